@@ -35,7 +35,9 @@ CUDA_TOLERANCE = Micro(10)  # GPUs of several makes have other kernels, and no p
 class Artefacts:
     """The artefacts that a project owner publishes, as bytes.
 
-    `data` is empty if the evaluator names no data set, and `base` if the architecture names no base.
+    `data` is empty if the evaluator names no data set, and `base` if the architecture names no base. `preprocessing`
+    turns raw rows into the model's inputs; it is empty unless the project was built from data. A hidden test set is
+    never part of the artefacts, so nothing that publishes them can leak it.
     """
 
     architecture: bytes
@@ -44,6 +46,7 @@ class Artefacts:
     metadata: bytes
     data: bytes = b""
     base: bytes = b""
+    preprocessing: bytes = b""
 
 
 @dataclass(frozen=True)
@@ -76,6 +79,7 @@ class Terms:
     token: Address = ZERO_ADDRESS
     gate: Address = ZERO_ADDRESS  # the contract for whose data submissions wait; zero: they wait for none
     gate_blocks: int = 100_000
+    deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden
 
 
 def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:

@@ -1,0 +1,119 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {Outcome} from "../types/Types.sol";
+
+/// @title Competitions on a hidden test set. One contract serves all projects of a market, as their gate.
+/// @dev Entrants register commitments until the deadline. The test set is released afterwards, every entrant scores its
+///      own model, and those who beat the baseline claim their gain. Operators verify only the best claim.
+///      Times are Unix seconds.
+interface IHoldout {
+    enum Phase {
+        NONE, // the project has no competition, or its owner has not opened it yet
+        REGISTRATION, // until the deadline
+        AWAITING_TEST_SET, // the deadline has passed, and the test set is still hidden
+        CLAIMS, // the test set is released, and entrants may claim
+        TURN, // the author of the best claim must enter it into the market
+        VERIFICATION, // the best claim is in the market, until `settle` records the result
+        WON,
+        NO_WINNER // every claim failed, none was made, or the project takes no more submissions
+    }
+
+    enum ClaimStatus {
+        NONE,
+        STANDING, // waiting for its turn, or being verified
+        WON,
+        FAILED // false, silent, or overturned in a dispute
+    }
+
+    struct Competition {
+        Phase phase;
+        bytes32 seal; // keccak256 of `data`; zero if the test rows do not exist yet, as in a forecast
+        bytes32 data; // the sha2-256 digest in the test set's CID; zero until the release
+        uint40 deadline;
+        uint40 releaseFrom;
+        uint40 claimsUntil; // zero until the release
+        uint40 turnUntil; // in phase TURN: when `skip` becomes possible, a pause included; otherwise zero
+        uint32 claims; // how many were made; claims are numbered from 1
+        uint32 best; // the best standing claim, or the winner; zero if there is none
+        uint32 index; // the submission of claim `best` in phases VERIFICATION and WON; otherwise zero
+    }
+
+    struct Claim {
+        address author;
+        uint96 bond; // what is left of its bond; zero once that is lost or refunded
+        bytes32 commitment;
+        uint32 gain; // the claimed lower bound, in millionths
+        uint40 registeredAt; // of equal gains, the earlier registration ranks higher
+        ClaimStatus status;
+    }
+
+    event CompetitionOpened(uint256 indexed projectId, bytes32 seal, uint40 deadline, uint40 releaseFrom);
+    event ModelRegistered(uint256 indexed projectId, address indexed author, bytes32 commitment);
+    event HoldoutReleased(uint256 indexed projectId, bytes32 data, uint40 claimsUntil, uint40 turnTime);
+    event ClaimMade(
+        uint256 indexed projectId, uint32 indexed number, address indexed author, bytes32 commitment, uint32 gain
+    );
+    event ClaimEntered(uint256 indexed projectId, uint32 indexed number, uint32 index);
+    /// @notice The claim got no verdict, through no fault of its author. It keeps its place and gets a new turn.
+    event ClaimRequeued(uint256 indexed projectId, uint32 indexed number);
+    /// @notice `outcome` is the market's, or UNREVEALED for a missed turn. An overturned IMPROVED is not `isWinner`.
+    event ClaimEnded(
+        uint256 indexed projectId,
+        uint32 indexed number,
+        address indexed author,
+        Outcome outcome,
+        bool isWinner,
+        uint96 lost
+    );
+    event ClaimRefunded(uint256 indexed projectId, uint32 indexed number, address indexed author, uint96 amount);
+
+    // ---- owners
+
+    /// @notice Fix the test set's seal and the deadline, once. The project's gate must be this contract.
+    function open(uint256 projectId, bytes32 seal, uint40 deadline) external;
+
+    /// @notice Name the test set and start the claim period. With a seal, anyone who has the file may call.
+    function release(uint256 projectId, bytes32 data) external;
+
+    // ---- entrants
+
+    /// @notice Register the market's commitment to a model. It binds the author to nothing, so anyone may pay the gas.
+    function register(uint256 projectId, address author, bytes32 commitment) external;
+
+    /// @notice Stake the project's bond on the claim that a registered model's gain has at least this lower bound.
+    function claim(uint256 projectId, bytes32 commitment, uint32 gain) external payable returns (uint32 number);
+
+    /// @notice Commit the best claim to the market. Only its author may call, and must then reveal it there.
+    function enter(uint256 projectId) external returns (uint32 index);
+
+    // ---- anyone
+
+    /// @notice End the best claim because its author missed the turn.
+    function skip(uint256 projectId) external;
+
+    /// @notice Record the market's result for the best claim. After IMPROVED, it waits until the reward is released.
+    function settle(uint256 projectId) external;
+
+    /// @notice Pay what is left of a claim's bond to its author, once the claim or the competition has ended.
+    function refund(uint256 projectId, uint32 number) external;
+
+    /// @notice Send forfeited bonds to the treasury. Returns the amount.
+    function sweep(address token) external returns (uint256 amount);
+
+    // ---- views
+
+    function competitionOf(uint256 projectId) external view returns (Competition memory);
+
+    /// @notice Return up to `count` claims, starting with number `first`.
+    function claimsOf(uint256 projectId, uint32 first, uint32 count) external view returns (Claim[] memory);
+
+    /// @notice Return when a commitment was registered and the number of its claim. Each is zero if there is none.
+    function entryOf(uint256 projectId, address author, bytes32 commitment)
+        external
+        view
+        returns (uint40 registeredAt, uint32 number);
+
+    /// @notice Return the seconds from the deadline to the earliest release, for claims, and for one turn.
+    function periods() external view returns (uint40 releaseDelay, uint40 claimTime, uint40 turnTime);
+}

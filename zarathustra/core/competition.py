@@ -1,0 +1,65 @@
+"""A competition on a hidden test set, as the `Holdout` contract stores it. Times are Unix seconds."""
+
+from dataclasses import dataclass
+from enum import IntEnum
+
+from zarathustra.core.types import Address, Micro, SubmissionIndex, Wei
+
+
+class Phase(IntEnum):
+    """The phase of a competition. Append-only, shared with `IHoldout.sol`."""
+
+    NONE = 0
+    REGISTRATION = 1
+    AWAITING_TEST_SET = 2
+    CLAIMS = 3
+    TURN = 4
+    VERIFICATION = 5
+    WON = 6
+    NO_WINNER = 7
+
+    @property
+    def is_over(self) -> bool:
+        return self in (Phase.WON, Phase.NO_WINNER)
+
+
+class ClaimStatus(IntEnum):
+    """The state of a claim. Append-only, shared with `IHoldout.sol`."""
+
+    NONE = 0
+    STANDING = 1
+    WON = 2
+    FAILED = 3
+
+
+@dataclass(frozen=True)
+class Competition:
+    """One competition at one block. `IHoldout.sol` explains the fields."""
+
+    phase: Phase
+    seal: bytes
+    data: bytes
+    deadline: int
+    release_from: int
+    claims_until: int
+    turn_until: int
+    claims: int
+    best: int
+    index: SubmissionIndex
+
+    @property
+    def is_released(self) -> bool:
+        """Whether the test set has been named on chain."""
+        return self.claims_until != 0
+
+
+@dataclass(frozen=True)
+class Claim:
+    """An entrant's bonded claim that its model beats the baseline by at least `gain`. `bond` is what is left of it."""
+
+    author: Address
+    bond: Wei
+    commitment: bytes
+    gain: Micro
+    registered_at: int
+    status: ClaimStatus

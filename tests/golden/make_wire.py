@@ -14,11 +14,11 @@ from zarathustra.wire.codec import encode
 # What the fields are that their types do not tell, by their names; for the property tests too.
 ADDRESSES = {
     "operator", "owner", "rewards_receiver", "to", "pointer", "signing_key", "disputer", "performer", "aggregator",
-    "contributor", "token", "account", "guardian",
+    "contributor", "token", "account", "guardian", "author",
 }  # fmt: skip
 LENGTHS = dict.fromkeys(ADDRESSES, 20) | {"signature": 96, "performer_signature": 65, "public_key": 48, "bls_key": 128}
 AMOUNTS = {"pool", "budget", "max_reward", "reward_rate", "bond", "fee"}
-BIG = AMOUNTS | {"stake", "amount", "total_stake", "signed_stake", "bitmap", "culprits"}
+BIG = AMOUNTS | {"stake", "amount", "total_stake", "signed_stake", "bitmap", "culprits", "lost"}
 
 
 def _make_fact(fact_class: type) -> Any:

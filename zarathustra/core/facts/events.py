@@ -421,6 +421,82 @@ class Withdrawn:
     amount: Wei
 
 
+# ---- Holdout. Times are Unix seconds, and `number` counts a competition's claims from 1.
+
+
+@dataclass(frozen=True)
+class CompetitionOpened:
+    project_id: ProjectId
+    seal: bytes
+    deadline: int
+    release_from: int
+
+
+@dataclass(frozen=True)
+class ModelRegistered:
+    """Anyone may register a commitment for any author, so this does not prove that `author` takes part."""
+
+    project_id: ProjectId
+    author: Address
+    commitment: bytes
+
+
+@dataclass(frozen=True)
+class HoldoutReleased:
+    """The test set is public. `data` is the sha2-256 digest in its CID."""
+
+    project_id: ProjectId
+    data: bytes
+    claims_until: int
+    turn_time: int
+
+
+@dataclass(frozen=True)
+class ClaimMade:
+    project_id: ProjectId
+    number: int
+    author: Address
+    commitment: bytes
+    gain: Micro
+
+
+@dataclass(frozen=True)
+class ClaimEntered:
+    """The claim is now the market's submission `index`."""
+
+    project_id: ProjectId
+    number: int
+    index: SubmissionIndex
+
+
+@dataclass(frozen=True)
+class ClaimRequeued:
+    """The claim got no verdict, through no fault of its author. It keeps its rank and gets a new turn."""
+
+    project_id: ProjectId
+    number: int
+
+
+@dataclass(frozen=True)
+class ClaimEnded:
+    """`outcome` is the market's, or UNREVEALED for a missed turn. `lost` is the forfeited part of the bond."""
+
+    project_id: ProjectId
+    number: int
+    author: Address
+    outcome: Outcome
+    is_winner: bool
+    lost: Wei
+
+
+@dataclass(frozen=True)
+class ClaimRefunded:
+    project_id: ProjectId
+    number: int
+    author: Address
+    amount: Wei
+
+
 AdministrationFact: TypeAlias = Paused | Unpaused
 GovernanceFact: TypeAlias = (
     OperatorAdmitted
@@ -478,7 +554,17 @@ MarketFact: TypeAlias = (
     | Credited
     | Withdrawn
 )
-Fact: TypeAlias = AdministrationFact | GovernanceFact | AttestationFact | MarketFact
+HoldoutFact: TypeAlias = (
+    CompetitionOpened
+    | ModelRegistered
+    | HoldoutReleased
+    | ClaimMade
+    | ClaimEntered
+    | ClaimRequeued
+    | ClaimEnded
+    | ClaimRefunded
+)
+Fact: TypeAlias = AdministrationFact | GovernanceFact | AttestationFact | MarketFact | HoldoutFact
 
 
 @dataclass(frozen=True)

@@ -1,6 +1,10 @@
-"""What a project's evaluator measures, in words that need no knowledge of its format."""
+"""The metric of a project: its usual name, and how an on-chain score converts to the number that people know.
 
-from dataclasses import dataclass
+On chain, a score is an integer in millionths and higher is always better, so losses such as RMSE are negated.
+"""
+
+from dataclasses import dataclass, replace
+from math import floor, log10
 from typing import Final
 
 from zarathustra.core.errors import Invalid
@@ -12,26 +16,33 @@ from zarathustra.formats.named_file import find_named_cid
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000
+SIGNIFICANT_DIGITS: Final = 4
 
-# Of each metric: the kind of task, what the score is, and the best one.
+# For each metric: the kind of task, the usual name, a description of the on-chain score, and the best possible score.
 METRICS: Final = {
-    "r2": ("regression", "R²: the share of the target's variance that the model explains", ONE),
-    "mse": ("regression", "the mean squared error, with a minus before it", 0),
-    "mae": ("regression", "the mean absolute error, with a minus before it", 0),
-    "accuracy": ("classification", "the share of samples that the model classifies correctly", ONE),
-    "f1": ("classification", "F1: how well the model finds one class without naming others so", ONE),
-    "auroc": ("classification", "the chance that a sample of the class ranks before another one", ONE),
-    "cross_entropy": ("classification", "the mean cross entropy, with a minus before it", 0),
-    NEXT_TOKEN: ("language model", "the mean cross entropy of the next token, in nats, with a minus before it", 0),
+    "r2": ("regression", "R²", "R², the fraction of the target's variance that the model explains", ONE),
+    "rmse": ("regression", "RMSE", "negative root mean squared error (RMSE)", 0),
+    "mse": ("regression", "MSE", "negative mean squared error (MSE)", 0),
+    "mae": ("regression", "MAE", "negative mean absolute error (MAE)", 0),
+    "accuracy": ("classification", "accuracy", "accuracy, the fraction of samples classified correctly", ONE),
+    "f1": ("classification", "F1", "F1, averaged over the classes (macro F1)", ONE),
+    "auroc": ("classification", "AUC", "AUC, the area under the ROC curve", ONE),
+    "cross_entropy": ("classification", "log loss", "negative log loss (mean cross-entropy)", 0),
+    NEXT_TOKEN: ("language model", "nats per token", "negative cross-entropy of the next token, in nats", 0),
 }
-IN_BITS: Final = "the bits that the model needs for a byte of text, with a minus before them"
+IN_BITS: Final = ("bits per byte", "negative cross-entropy of the text, in bits per byte")
+TARGET_POWERS: Final = {"rmse": 1, "mae": 1, "mse": 2}  # the power of the target's unit in which a metric is measured
 
 
 @dataclass(frozen=True)
 class Measure:
-    """What a score says. `best`: in 10⁻⁶, what no model can exceed; null where only the owner's code knows.
+    """A project's metric.
 
-    `samples` are drawn in each round, from the data set `data_cid` or as the evaluator describes them.
+    `words` describes the on-chain score. `best` is the highest possible score in millionths, or null if only the
+    owner's code knows it. Each round has `samples` samples, which are generated or come from the public data set
+    `data_cid` with its `rows`. `test_rows` is the size of the hidden test set, if the project has one.
+
+    The metric's usual value, called `name`, is the on-chain score in whole units times `factor`.
     """
 
     kind: str
@@ -41,34 +52,55 @@ class Measure:
     samples: int
     data_cid: str | None = None
     rows: int | None = None
+    name: str = "score"
+    factor: float = 1.0
+    test_rows: int | None = None
+
+    def in_target_unit(self, target_scale: float) -> "Measure":
+        """Return the measure with errors in the target's own unit; preprocessing divided it by `target_scale`."""
+        return replace(self, factor=self.factor * target_scale ** TARGET_POWERS.get(self.metric, 0))
+
+    def to_value(self, score: int) -> float:
+        """Convert an on-chain score to the metric's usual value."""
+        return self.factor * score / ONE + 0.0  # adding zero turns -0.0 into 0.0
+
+    def format_score(self, score: int) -> str:
+        """Format an on-chain score with the metric's name, such as "accuracy 0.7903" or "RMSE 23,412"."""
+        return f"{self.name} {format_number(self.to_value(score))}"
+
+    def format_gain(self, gain: int) -> str:
+        """Format a difference of scores in the metric's unit. An improvement is positive, also for a loss."""
+        return format_number(abs(self.factor) * gain / ONE)
+
+
+def format_number(value: float) -> str:
+    """Format a number with at least four significant digits and at most six decimals, without an exponent."""
+    decimals = SIGNIFICANT_DIGITS - 1 - floor(log10(abs(value))) if value else 0
+    return f"{value:,.{min(max(decimals, 0), 6)}f}"
 
 
 def describe_evaluator(raw: bytes) -> Measure:
-    """Return what an evaluator measures. Raises Invalid with the reason why it is refused."""
+    """Return the metric of an evaluator. Raises Invalid if the evaluator is not valid."""
     if is_python(raw):
         code = parse_python_evaluator(raw, EXACT)
-        words = "what the owner's own code returns: see the evaluator"
+        words = "computed by the owner's Python code: see the evaluator"
         return Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
     evaluator = _parse(raw)
     data = evaluator.data
     source = (None, None) if data is None else (data.cid, data.rows)
     if len(evaluator.goals) > 1:
         names = ", ".join(f"{goal.output} ({goal.metric})" for goal in evaluator.goals)
-        return Measure(
-            "several outputs",
-            "sum",
-            f"the weighted losses of {names}, with a minus before them",
-            0,
-            evaluator.samples,
-            *source,
-        )
+        words = f"negative weighted sum of the losses of {names}"
+        return Measure("several outputs", "sum", words, 0, evaluator.samples, *source, name="loss", factor=-1.0)
     goal = evaluator.goals[0]
-    kind, words, best = METRICS[goal.metric]
-    return Measure(kind, goal.metric, words if goal.unit == 1 else IN_BITS, best, evaluator.samples, *source)
+    kind, name, words, best = METRICS[goal.metric]
+    if goal.unit != 1:
+        name, words = IN_BITS
+    return Measure(kind, goal.metric, words, best, evaluator.samples, *source, name=name, factor=1.0 if best else -1.0)
 
 
 def _parse(raw: bytes) -> Evaluator:
-    """Parse an evaluator without its architecture: what differs between engines is no part of the description."""
+    """Parse an evaluator without its architecture. The description is the same for every engine."""
     try:
         return parse_evaluator(raw, EXACT)
     except Invalid:

@@ -1,9 +1,9 @@
-"""What programs written against the first release rely on: the names of the SDK, commands, the portal's routes.
+"""The public interface that programs written for a release rely on: the SDK, the commands and the portal's routes.
 
-`tests/golden/promises.json` holds what that release offered, and a test compares it with what there is now. For another
-baseline, run this in a checkout of that release, with this one's path:
+`tests/golden/promises` has a snapshot for each release, and a test checks that today's code still offers all of it. To
+record a release, run this in its checkout:
 
-python -m tools.promises FILE
+python -m tools.promises tests/golden/promises/X.Y.Z.json
 """
 
 import enum
@@ -87,7 +87,7 @@ def dump_promises(promises: Promises) -> str:
 
 def _read_python(is_baseline: bool) -> Iterator[str]:
     sdk = importlib.import_module("zarathustra.sdk")
-    names = [module.name for module in pkgutil.iter_modules(sdk.__path__, "zarathustra.sdk.")]
+    names = [module.name for module in pkgutil.walk_packages(sdk.__path__, "zarathustra.sdk.")]
     yield "zarathustra.Zarathustra"
     for name in (*DOCUMENTED, *names):
         module = importlib.import_module(name)

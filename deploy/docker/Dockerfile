@@ -29,7 +29,7 @@ COPY services /own/services
 COPY devnet /own/devnet
 
 FROM ${BASE} AS common
-ARG VERSION=0.1.0
+ARG VERSION=0.3.0.dev0
 ARG REVISION=unknown
 LABEL org.opencontainers.image.title="Zarathustra" \
       org.opencontainers.image.licenses="Apache-2.0" \

@@ -1,12 +1,16 @@
-"""A program that was written against the first release keeps working."""
+"""A program that was written for an earlier release keeps working."""
+
+import pytest
 
 from tests.kit.paths import GOLDEN
 from tools.promises import Promises, load_promises, read_promises
+from zarathustra.chain.deployments.releases import NEWEST, RELEASES
 
 
-def test_promises__of_the_first_release__are_kept() -> None:
+@pytest.mark.parametrize("version", [release.name for release in RELEASES if release is not NEWEST])
+def test_promises__of_an_earlier_release__are_kept(version: str) -> None:
     """What this names is gone or needs more: offer it as before, beside what replaces it."""
-    assert load_promises(GOLDEN / "promises.json").find_broken(read_promises()) == []
+    assert load_promises(GOLDEN / "promises" / f"{version}.json").find_broken(read_promises()) == []
 
 
 def test_find_broken__gone_and_more_needed__are_named_and_additions_are_not() -> None:

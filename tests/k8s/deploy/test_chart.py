@@ -227,4 +227,4 @@ def test_values__against_the_schema__are_refused(values: str, expected: str, tmp
 def test_chart__version__is_the_project_s() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())["project"]["version"]
     chart = yaml.safe_load((CHART / "Chart.yaml").read_text())
-    assert (chart["version"], chart["appVersion"]) == (project, project)
+    assert (chart["version"], chart["appVersion"]) == (project.replace(".dev", "-dev"), project)

@@ -5,7 +5,7 @@ that knows releases: everything else asks a deployment's release for an ABI or f
 """
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.chain import abi
@@ -40,16 +40,17 @@ FIRST: Final = Release(
     reveals_in_turn=False,
     takes_unfinished=False,
 )
-# What `deploy` deploys.
-NEWEST: Final = Release(
+SECOND: Final = Release(
     "0.2.0",
-    folder=abi.NEWEST,
+    folder="0.2.0",
     has_resolver_role=True,
     reveals_in_turn=True,
     takes_unfinished=True,
 )
+# What `deploy` deploys.
+NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST)
 
-RELEASES: Final = (FIRST, NEWEST)
+RELEASES: Final = (FIRST, SECOND, NEWEST)
 MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.MODEL_SUBMISSION)  # each market has its own; all else is shared
 
 
@@ -60,7 +61,7 @@ def find_release(
     parameters: DeploymentParameters,
 ) -> Release:
     """Return the release whose code contracts have: those of `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT)."""
-    for release in RELEASES:
+    for release in reversed(RELEASES):
         codes = compute_codes(release, chain_id, addresses, parameters)
         if all(keccak(codes[name]) == code_hash for name, code_hash in code_hashes.items()):
             return release

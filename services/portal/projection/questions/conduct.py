@@ -13,13 +13,13 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.answers import AbstentionCount, Conduct, Earning, LatenessCount, WorkingDay
 from services.portal.projection.history import read_events, read_rotated_keys
-from services.portal.projection.questions.fees import estimate_unclaimed
+from services.portal.projection.questions.fees import FEE_CLAIMS, estimate_unclaimed
 from services.portal.projection.questions.queries import find_operator, read_units
 from services.portal.projection.questions.story import explain_code
 from services.portal.projection.tables import facts
 from services.portal.projection.views import to_time
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.core.facts.events import ChainEvent, Credited, FeesClaimed, GovernanceFact
+from zarathustra.core.facts.events import ChainEvent, Credited, GovernanceFact
 from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.wire.codec import decode_as
 
@@ -92,15 +92,21 @@ async def _count_abstentions(
 
 
 async def _sum_earnings(connection: AsyncConnection, operator_id: bytes) -> tuple[Earning, ...]:
-    """Return what the market credited in the transactions in which the operator claimed its fees, by token."""
-    claims = await _read_chain(connection, and_(facts.c.operator == operator_id, facts.c.type == FeesClaimed.__name__))
+    """Return the fees that the operator's claims were paid, in all markets, by token.
+
+    A claim's credits are the logs directly after it. The rest of its transaction may be about other people: anyone can
+    batch a claim with other calls, and each of those emits an event of its own before it credits anything.
+    """
+    claims = await _read_chain(connection, and_(facts.c.operator == operator_id, facts.c.type.in_(FEE_CLAIMS)))
     blocks = {claim.block_number for claim in claims}
     credited = await _read_chain(connection, and_(facts.c.type == Credited.__name__, facts.c.block_number.in_(blocks)))
-    transactions = {claim.transaction_hash for claim in claims}
+    logs = {(event.transaction_hash, event.log_index): event.fact for event in credited}
     sums = Counter[str]()
-    for credit in credited:
-        if credit.transaction_hash in transactions and isinstance(credit.fact, Credited):
-            sums[format_address(credit.fact.token)] += credit.fact.amount
+    for claim in claims:
+        position = claim.log_index + 1
+        while isinstance(credit := logs.get((claim.transaction_hash, position)), Credited):
+            sums[format_address(credit.token)] += credit.amount
+            position += 1
     return tuple(Earning(token, str(amount)) for token, amount in sorted(sums.items()))
 
 

@@ -16,6 +16,7 @@ from zarathustra.core.facts import events
 from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import SetVersion
 
+FEE_CLAIMS: Final = (events.FeesClaimed.__name__, events.FeesClaimedIn.__name__)
 MAX_VERDICTS: Final = 1_000  # the latest; operators claim more often than that
 # Percent of a fee, as `contracts/src/libraries/projects/Rewards.sol` splits it.
 PERFORMER, ATTESTERS, AGGREGATOR = 40, 50, 10
@@ -45,8 +46,7 @@ async def estimate_unclaimed(
 
 async def _read_cursors(connection: AsyncConnection, names: frozenset[bytes]) -> dict[int, int]:
     """Return the first settlement that is not claimed, by market."""
-    kinds = (events.FeesClaimed.__name__, events.FeesClaimedIn.__name__)
-    claims = await read_events(connection, and_(facts.c.operator.in_(names), facts.c.type.in_(kinds)))
+    claims = await read_events(connection, and_(facts.c.operator.in_(names), facts.c.type.in_(FEE_CLAIMS)))
     found = [dated.fact for dated in claims]
     return {
         getattr(fact, "market", 0): fact.up_to

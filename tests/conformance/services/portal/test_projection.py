@@ -53,6 +53,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import (
     ZERO32,
     ZERO_ADDRESS,
+    Address,
     Attempt,
     BlockHash,
     BlockNumber,
@@ -228,6 +229,30 @@ async def test_conduct__votes_abstentions_and_claims__are_counted(database: Data
     assert {column.up_to_seconds: column.votes for column in conduct.lateness if column.votes} == {5: 1}
     assert {one.reason and one.reason.code: one.count for one in conduct.abstentions} == {"timeout": 1, None: 1}
     assert [one.amount for one in conduct.earnings] == ["7"]
+
+
+async def test_conduct__claims_batched_with_other_calls__counts_only_the_operator_s_own_credits(
+    database: Database, chain: MarketChain
+) -> None:
+    def credit(amount: int, token: Address = ZERO_ADDRESS) -> events.Credited:
+        return events.Credited(OWNER, token, Wei(amount))
+
+    first, second, idle = map(name_operator, range(3))
+    reward = [events.RewardPaid(ProjectId(1), SubmissionIndex(1), OWNER, REWARD), credit(REWARD)]
+    chain.mine(
+        [
+            *reward,
+            events.FeesClaimed(idle, 0, 3),
+            *(events.FeesClaimed(first, 0, 3), credit(1), credit(2, CONTRIBUTOR)),
+            *(events.FeesClaimed(second, 0, 3), credit(4)),
+            *(events.FeesClaimedIn(1, first, 0, 3), credit(8)),
+            *reward,
+        ]
+    )
+    await take(database, chain.records)
+    async with database.read() as connection:
+        conducts = [await read_conduct(connection, operator) for operator in (first, second, idle)]
+    assert [[one.amount for one in conduct.earnings] for conduct in conducts] == [["9", "2"], ["4"], []]
 
 
 async def test_lists__asked_part_by_part__have_every_entry_once(database: Database, chain: MarketChain) -> None:

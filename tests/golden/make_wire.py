@@ -14,7 +14,7 @@ from zarathustra.wire.codec import encode
 # What the fields are that their types do not tell, by their names; for the property tests too.
 ADDRESSES = {
     "operator", "owner", "rewards_receiver", "to", "pointer", "signing_key", "disputer", "performer", "aggregator",
-    "contributor", "token", "account", "guardian", "author",
+    "contributor", "token", "account", "guardian", "author", "gate",
 }  # fmt: skip
 LENGTHS = dict.fromkeys(ADDRESSES, 20) | {"signature": 96, "performer_signature": 65, "public_key": 48, "bls_key": 128}
 AMOUNTS = {"pool", "budget", "max_reward", "reward_rate", "bond", "fee"}

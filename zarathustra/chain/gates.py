@@ -13,22 +13,16 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.facts.events import GateNamed
 from zarathustra.core.project import ProjectStatus
-from zarathustra.core.types import Address, BlockNumber, ProjectId, SubmissionIndex
+from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
+
+__all__ = ["DataNamed", "GateNamed", "GateReader"]
 
 MAX_REMEMBERED_GATES: Final = 1_000  # an attacker pays for each project; beyond this the oldest are read again
 WORD: Final = 32
 
 T = TypeVar("T")
-
-
-@dataclass(frozen=True)
-class GateNamed:
-    """The event: a project's gate, and the last block in which it may name data."""
-
-    project_id: ProjectId
-    gate: Address
-    until: BlockNumber
 
 
 @dataclass(frozen=True)

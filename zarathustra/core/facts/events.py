@@ -258,6 +258,15 @@ class MetadataChanged:
 
 
 @dataclass(frozen=True)
+class GateNamed:
+    """A project's gate, and the last block in which it may name data."""
+
+    project_id: ProjectId
+    gate: Address
+    until: BlockNumber
+
+
+@dataclass(frozen=True)
 class ProjectOpened:
     project_id: ProjectId
     champion_score: Micro
@@ -531,6 +540,7 @@ AttestationFact: TypeAlias = (
 MarketFact: TypeAlias = (
     ProjectCreated
     | MetadataChanged
+    | GateNamed
     | ProjectOpened
     | ProjectClosed
     | ProjectSuspended

@@ -65,6 +65,22 @@ def echo_table(names: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
         echo_plain("  ".join(f"{value:<{width}}" for value, width in zip(row, widths, strict=True)).rstrip())
 
 
+def show_progress(text: str) -> None:
+    """Replace the terminal's status line on standard error; an empty text clears it. Pipes and files get nothing."""
+    if sys.stderr.isatty():
+        click.echo(f"\r\x1b[K{text[: WIDTH - 1]}", err=True, nl=False)
+
+
+@contextmanager
+def showing_progress(text: str) -> Iterator[None]:
+    """Show a status line on the terminal while the block runs."""
+    show_progress(text)
+    try:
+        yield
+    finally:
+        show_progress("")
+
+
 def format_time(time_ms: int | None) -> str:
     """Format a time since the epoch in UTC; empty if it is not known."""
     return "" if time_ms is None else datetime.fromtimestamp(time_ms / 1_000, UTC).strftime("%Y-%m-%d %H:%M")

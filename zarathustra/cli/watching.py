@@ -1,18 +1,20 @@
 """Wait for something on chain, and print each change as a line. On a terminal the time runs below it."""
 
-import sys
 import time
 from collections.abc import Awaitable, Callable
+from datetime import UTC, datetime
 from typing import Final, TypeVar
 
 import click
 
+from zarathustra.cli.output import show_progress
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.reading.watch import poll
 
+__all__ = ["follow", "show_progress"]
+
 MAX_FAILURES: Final = 30  # in a row; a node that restarts is back before that
-TERMINAL_WIDTH: Final = 79
 
 T = TypeVar("T")
 
@@ -54,10 +56,4 @@ async def follow(
 def _print(line: str, *, as_json: bool) -> None:
     show_progress("")
     if not as_json:
-        click.echo(f"{time.strftime('%H:%M:%S')}  {line}")
-
-
-def show_progress(text: str) -> None:
-    """Replace the terminal's last line, which holds no result: whoever reads a pipe never sees it."""
-    if sys.stderr.isatty():
-        click.echo(f"\r\x1b[K{text[:TERMINAL_WIDTH]}", err=True, nl=False)
+        click.echo(f"{datetime.now(UTC):%H:%M:%S} UTC  {line}")

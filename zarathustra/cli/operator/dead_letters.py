@@ -54,7 +54,7 @@ async def _list(access: BusAccess, group: str, *, as_json: bool) -> None:
             click.echo(("[" if count == 1 else ",") + indent(f"\n{text}", "  "), nl=False)
         else:
             if count == 1:
-                echo_plain(ROW.format_map({name: name for name in described}))
+                echo_plain(ROW.format_map({name: name for name in described} | {"time": "time (UTC)"}))
             echo_plain(ROW.format_map(described))
     if as_json:
         click.echo("\n]" if count else "[]")
@@ -73,7 +73,7 @@ def show(group: str, name: str, as_json: bool) -> None:
     if as_json:
         echo_json(details)
     else:
-        echo_rows(details)
+        echo_rows({**details, "time": f"{details['time']} UTC"})
 
 
 @dead_letters.command()

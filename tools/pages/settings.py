@@ -83,6 +83,7 @@ def _build_rules() -> list[str]:
         build_list(
             [
                 "An empty variable counts as missing.",
+                "Quotes around a value are dropped. A password in quotes is refused, since they may be part of it.",
                 "A secret is read from the file that `NAME_FILE` names, or else from `NAME`.",
                 "Lists and addresses are separated by commas. An address has 20 bytes in hexadecimal.",
                 f"Each variable may have the prefix `{PREFIX}`. The log names those that the service does not know.",

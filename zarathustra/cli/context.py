@@ -32,6 +32,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import parse_amount
+from zarathustra.core.texts.handwritten import unquote
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.settings import Secret, load_settings, setting
 from zarathustra.sdk.network import Network, NetworkFile, load_network, load_network_file
@@ -56,8 +57,6 @@ __all__ = [
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-FOLDER = click.Path(file_okay=False, path_type=Path)
-NEW_FILE = click.Path(dir_okay=False, path_type=Path)
 _HASH = re.compile(r"(0x)?[0-9a-fA-F]{64}")
 _WHOLE = re.compile(r"-?[0-9]+")
 
@@ -77,6 +76,11 @@ class Account:
 
     key_file: Path
     password_file: Path | None
+    shared_password_file: Path | None = None  # see `Profile`
+
+    @property
+    def profile(self) -> Profile:
+        return Profile(None, self.key_file, self.password_file, self.shared_password_file)
 
     @property
     def address(self) -> Address:
@@ -85,18 +89,29 @@ class Account:
 
     def unlock(self) -> EcdsaSecretKey:
         """Return the key. Asks for the password when there is no file of it. Raises Invalid(BAD_SETTING)."""
-        profile = Profile(key_file=self.key_file, password_file=self.password_file)
-        return load_ecdsa_keystore(self.key_file, read_password(profile, ask_password))
+        return load_ecdsa_keystore(self.key_file, read_password(self.profile, ask_password))
 
 
 def ask_password(question: str, *, is_new: bool = False) -> str:
     """Ask for a password on a terminal. Raises Invalid(BAD_SETTING) where nobody can be asked."""
     if not sys.stdin.isatty():
-        raise Invalid(Reason.BAD_SETTING, "no terminal to ask for the password; name --password-file")
+        raise Invalid(Reason.BAD_SETTING, "there is no terminal to ask for the password: pass --password-file")
     return str(click.prompt(question, hide_input=True, confirmation_prompt=is_new, err=True))
 
 
-class PlainFileType(click.Path):
+class PathType(click.Path):
+    """A path. If it comes from an environment variable, it loses the quotes that `docker run --env-file` leaves."""
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
+        if param is not None and isinstance(param.envvar, str) and value == os.environ.get(param.envvar):
+            try:
+                value = unquote(value)
+            except ValueError as error:
+                self.fail(f"{param.envvar}: {error}", param, ctx)
+        return super().convert(value, param, ctx)
+
+
+class PlainFileType(PathType):
     """A file that has an end. A device may have none, and a pipe nobody who writes."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
@@ -173,8 +188,10 @@ class AmountType(click.ParamType):
             self.fail(error.message, param, ctx)
 
 
+FOLDER = PathType(file_okay=False, path_type=Path)
+NEW_FILE = PathType(dir_okay=False, path_type=Path)
 FILE = PlainFileType(exists=True, dir_okay=False)
-PASSWORD_FILE = click.Path(exists=True, dir_okay=False, path_type=Path)  # also a pipe from a password manager
+PASSWORD_FILE = PathType(exists=True, dir_okay=False, path_type=Path)  # also a pipe from a password manager
 ID = WholeRange(min=0, max=MAX_PROJECT)  # of projects
 INDEX = WholeRange(min=0, max=2**32 - 1)  # of submissions
 SECONDS = SecondsType(min=0)
@@ -187,6 +204,16 @@ AMOUNT = AmountType()
 def network_option(command: F) -> F:
     """Add --network, as a `Network`."""
     return _add_network_option(command, load_network)
+
+
+def optional_network_option(command: F) -> F:
+    """Add --network, as a `Network`, or as None if neither the option nor the profile names one."""
+
+    def find(context: click.Context, _parameter: click.Parameter, value: Path | None) -> Network | None:
+        path = value or load_context_profile(context).network
+        return None if path is None else load_network(path)
+
+    return _build_network_option(find)(command)
 
 
 def network_file_option(command: F) -> F:
@@ -210,8 +237,11 @@ def _add_network_option(
         other = None if path else find_other()
         return other or load(_require(context, parameter, path))
 
-    option = click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, callback=find, help="The network file.")
-    return option(command)
+    return _build_network_option(find)(command)
+
+
+def _build_network_option(find: Callable[[click.Context, click.Parameter, Path | None], object]) -> Callable[[F], F]:
+    return click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, callback=find, help="The network file.")
 
 
 def load_services_network() -> NetworkFile | None:
@@ -229,9 +259,6 @@ def account_options(command: F) -> F:
     def find_key(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
         return _require(context, parameter, value or load_context_profile(context).key_file)
 
-    def find_password(context: click.Context, _parameter: click.Parameter, value: Path | None) -> Path | None:
-        return value or load_context_profile(context).password_file
-
     key = click.option(
         "--key-file", envvar="ZARATHUSTRA_KEY_FILE", type=FILE, callback=find_key, help="Your web3 v3 keystore."
     )
@@ -239,13 +266,16 @@ def account_options(command: F) -> F:
         "--password-file",
         envvar="ZARATHUSTRA_KEY_PASSWORD_FILE",
         type=PASSWORD_FILE,
-        callback=find_password,
-        help="The file that holds the keystore's password. Without it the keyring is, or you are.",
+        help="The file that holds the keystore's password. If omitted, the password is read from the system keyring, "
+        "or you are prompted for it.",
     )
 
     @wraps(command)
     def run(*arguments: Any, key_file: Path, password_file: Path | None, **options: Any) -> Any:
-        return command(*arguments, account=Account(key_file, password_file), **options)
+        stored = Profile() if password_file else load_context_profile(click.get_current_context())
+        profile = stored.override(key_file=key_file, password_file=password_file)
+        account = Account(key_file, profile.password_file, profile.shared_password_file)
+        return command(*arguments, account=account, **options)
 
     return cast(F, key(password(run)))
 

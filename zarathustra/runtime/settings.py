@@ -4,8 +4,8 @@ A field `data_dir: Path` is the variable DATA_DIR or ZARATHUSTRA_DATA_DIR; a fie
 `Secret` fields are read from the file that NAME_FILE names, or from NAME; their repr is `***`. All problems are
 reported at once.
 
-What nobody sees at the end of a value goes: a file with Windows line ends leaves one there, and a path with it names
-another file.
+Whitespace and one pair of quotes around a value are dropped: Windows line ends and `docker run --env-file` leave them
+there, and a path with them would name another file. A password only loses its line end.
 
 Every field is declared with `setting`, which keeps its meaning beside it; `make generate` writes both into documents.
 
@@ -22,7 +22,7 @@ from typing import Any, TypeVar, get_type_hints, overload
 from zarathustra.bus.kafka.access import Mechanism, Protocol
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_secret
+from zarathustra.core.texts.handwritten import decode_secret, is_quoted, unquote
 from zarathustra.core.texts.later import NEARLY_THE_SAME, find_meant
 from zarathustra.core.types import Address, validate_length
 
@@ -131,12 +131,24 @@ def _take_variables(known: frozenset[str], environ: Mapping[str, str]) -> tuple[
 
 
 def _read_text(variable: str, kind: Any, variables: Mapping[str, str]) -> str | None:
-    """The variable's text; None when it is missing or empty, as compose files leave what is not set."""
-    file = variables.get(f"{variable}_FILE", "").strip() if kind in _SECRETS else ""
+    """Return the variable's text, or None if it is missing or empty: compose files leave unset variables empty."""
+    file = unquote(variables.get(f"{variable}_FILE", "")) if kind in _SECRETS else ""
+    is_password = kind in _SECRETS and variable.endswith("PASSWORD")
     if file:
-        return decode_secret(_parse_path(file).read_bytes()) or None
+        secret = decode_secret(_parse_path(file).read_bytes())
+        return (secret if is_password else unquote(secret)) or None
     text = variables.get(variable, "")
-    return (text.strip("\r\n") if kind in _SECRETS else text.strip()) or None  # a password may end with a blank
+    return (_read_password(variable, text) if is_password else unquote(text)) or None
+
+
+def _read_password(variable: str, text: str) -> str:
+    """Return a password without its line end. Quotes around it are ambiguous: they may be part of it."""
+    password = text.strip("\r\n")
+    if not is_quoted(password.strip()):
+        return password
+    if password.strip()[1:-1]:
+        raise ValueError(f"the password is in quotes: remove them, or use {variable}_FILE if they are part of it")
+    return ""
 
 
 def _list_contradictions(settings: object) -> list[str]:

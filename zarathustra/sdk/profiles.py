@@ -13,7 +13,8 @@ password_file = "/home/ada/password"          optional: else the keyring is aske
 import os
 import re
 from collections.abc import Callable, Mapping
-from dataclasses import dataclass, field, fields, replace
+from contextlib import suppress
+from dataclasses import dataclass, field, replace
 from pathlib import Path
 from typing import Any, Final
 
@@ -21,18 +22,18 @@ import tomli_w
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_secret, decode_text, parse_toml
+from zarathustra.core.texts.handwritten import decode_secret, decode_text, parse_toml, unquote
 from zarathustra.core.texts.later import add_back, find_added, find_meant
 from zarathustra.durable import lock_folder
 from zarathustra.sdk.files import read_file, reserve_file
 from zarathustra.sdk.network import dump_network, load_network_file
 from zarathustra.sdk.system_keyring import find_password
-from zarathustra.signing.keystore import find_address
+from zarathustra.signing.keystore import find_address, load_ecdsa_keystore
 
 MAX_CONFIG_BYTES: Final = 256 * 1024
 MAX_PASSWORD_BYTES: Final = 4096  # a wrong path may be a huge file
 DEFAULT_NAME: Final = "default"
-# Over the profile; the names that the command line has for its options.
+# The stored fields of a profile, and the environment variables that override them.
 VARIABLES: Final = {
     "network": "ZARATHUSTRA_NETWORK",
     "key_file": "ZARATHUSTRA_KEY_FILE",
@@ -44,11 +45,23 @@ _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 @dataclass(frozen=True)
 class Profile:
-    """The files of one network and one account; None for what is not set."""
+    """The files of one network and one account; None for what is not set.
+
+    `shared_password_file` is never stored. It holds the password of another key, and is used only if it fits.
+    """
 
     network: Path | None = None
     key_file: Path | None = None
     password_file: Path | None = None
+    shared_password_file: Path | None = None
+
+    def override(self, *, key_file: Path | None = None, password_file: Path | None = None) -> "Profile":
+        """Return the profile with the given files in place of its own. Another key may have another password."""
+        profile = self
+        if key_file is not None and key_file != self.key_file:
+            shared = self.password_file or self.shared_password_file
+            profile = Profile(self.network, key_file, shared_password_file=shared)
+        return profile if password_file is None else replace(profile, password_file=password_file)
 
 
 @dataclass(frozen=True)
@@ -74,12 +87,21 @@ def load_profile(name: str | None = None, *, folder: Path | None = None) -> Prof
     Raises Invalid(BAD_SETTING) when there is none of that name, or the file is malformed.
     """
     config = load_config(folder or find_folder())
-    wanted = name or os.environ.get(PROFILE_VARIABLE) or config.use
+    wanted = name or _read_variable(PROFILE_VARIABLE) or config.use
     if wanted not in config.profiles and wanted != DEFAULT_NAME:
         known = " ".join(config.profiles) or "none"
         raise Invalid(Reason.BAD_SETTING, f"there is no profile {wanted!r}", known=known)
-    values = {one: Path(os.environ[variable]) for one, variable in VARIABLES.items() if os.environ.get(variable)}
-    return replace(config.profiles.get(wanted, Profile()), **values)
+    stored = config.profiles.get(wanted, Profile())
+    paths = {one: Path(text) for one, variable in VARIABLES.items() if (text := _read_variable(variable))}
+    network = paths.pop("network", stored.network)
+    return replace(stored.override(**paths), network=network)
+
+
+def _read_variable(name: str) -> str:
+    try:
+        return unquote(os.environ.get(name, ""))
+    except ValueError as error:
+        raise Invalid(Reason.BAD_SETTING, f"{name} cannot be read: {error}") from error
 
 
 def read_password(profile: Profile, ask: Callable[[str], str]) -> str:
@@ -87,13 +109,25 @@ def read_password(profile: Profile, ask: Callable[[str], str]) -> str:
 
     Raises Invalid(BAD_SETTING).
     """
-    if profile.password_file is not None:
-        return read_password_file(profile.password_file)
+    if (password := find_file_password(profile)) is not None:
+        return password
     kept = None
     if profile.key_file is not None and profile.key_file.exists():  # a new key has no password yet
         address = find_address(profile.key_file)  # Foundry's keystores name none
         kept = None if address is None else find_password(address)
     return ask(f"Password of {profile.key_file}") if kept is None else kept
+
+
+def find_file_password(profile: Profile) -> str | None:
+    """Return the key's password if one of the profile's files has it. Raises as `read_password_file`."""
+    if profile.password_file is not None:
+        return read_password_file(profile.password_file)
+    if profile.shared_password_file is not None and profile.key_file is not None:
+        with suppress(Invalid):
+            password = read_password_file(profile.shared_password_file)
+            load_ecdsa_keystore(profile.key_file, password)
+            return password
+    return None
 
 
 def read_password_file(path: Path) -> str:
@@ -102,9 +136,9 @@ def read_password_file(path: Path) -> str:
         with path.open("rb") as file:
             password = decode_secret(file.read(MAX_PASSWORD_BYTES))
     except (OSError, UnicodeDecodeError) as error:
-        raise Invalid(Reason.BAD_SETTING, "read the password", path=path) from error
+        raise Invalid(Reason.BAD_SETTING, "cannot read the password file", path=path) from error
     if not password:  # a new key would be open to whoever reads its file
-        raise Invalid(Reason.BAD_SETTING, "the password's file is empty", path=path)
+        raise Invalid(Reason.BAD_SETTING, "the password file is empty", path=path)
     return password
 
 
@@ -158,14 +192,14 @@ def validate_name(name: str) -> None:
 
 def _to_document(config: Config) -> dict[str, Any]:
     profiles = {
-        name: {one.name: str(value) for one in fields(Profile) if (value := getattr(profile, one.name))}
+        name: {one: str(value) for one in VARIABLES if (value := getattr(profile, one))}
         for name, profile in config.profiles.items()
     }
     return {"use": config.use, "profiles": profiles}
 
 
 def _parse_profile(profile: str, value: Mapping[str, object]) -> Profile:
-    known = [one.name for one in fields(Profile)]
+    known = list(VARIABLES)
     for name in set(value).difference(known):
         begun = (one for one in known if one.startswith(name.lower()))  # `key` for `key_file`
         if meant := find_meant(name.lower(), known) or next(begun, None):

@@ -16,7 +16,7 @@ from typing import Any
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_text, parse_json
+from zarathustra.core.texts.handwritten import FileSecret, decode_text, parse_json
 from zarathustra.core.types import Address, BlsPublicKey, validate_length
 from zarathustra.durable import PRIVATE, create_file
 from zarathustra.signing.bls import BlsBackend
@@ -53,7 +53,7 @@ def load_bls_keystore(path: Path, password: str, backend: BlsBackend) -> BlsSecr
     the password is wrong; Invalid(BAD_KEY) if it holds no BLS key, or another one than it names.
     """
     content = _read_private(path)
-    secret = BlsSecretKey(_decrypt(path, content, EIP2335, _normalize(password)))
+    secret = BlsSecretKey(_decrypt(path, content, EIP2335, *map(_normalize, _list_variants(password))))
     _validate_named(path, content.get("pubkey"), backend.public_key(secret))
     return secret
 
@@ -69,7 +69,9 @@ def load_ecdsa_keystore(path: Path, password: str) -> EcdsaSecretKey:
     """Decrypt a web3 v3 file and check that it holds the key it names. Errors as in `load_bls_keystore`."""
     content = _read_private(path)
     # geth takes the bytes as they are typed, ethers their normal form; keyboards differ in how they write an accent
-    spellings = dict.fromkeys((password, unicodedata.normalize("NFKC", password)))
+    spellings = dict.fromkeys(
+        spelling for one in _list_variants(password) for spelling in (one, unicodedata.normalize("NFKC", one))
+    )
     secret = EcdsaSecretKey(_decrypt(path, content, V3, *(spelling.encode() for spelling in spellings)))
     _validate_named(path, content.get("address"), compute_address(secret))
     return secret
@@ -158,6 +160,15 @@ def _validate_named(path: Path, named: object, derived: bytes) -> None:
     text = str(named or "").lower().removeprefix("0x")
     if text and text != derived.hex():
         raise Invalid(Reason.BAD_KEY, "keystore names another key than it holds", path=path)
+
+
+def _list_variants(password: str) -> list[str]:
+    """Return the password and, if it came from a file, also without outer spaces, as release 0.2.0 read files."""
+    return (
+        [password, password.strip()]
+        if isinstance(password, FileSecret) and password != password.strip()
+        else [password]
+    )
 
 
 def _normalize(password: str) -> bytes:

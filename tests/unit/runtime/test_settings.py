@@ -72,6 +72,11 @@ class Keys:
     spare_key: Secret | None = None
 
 
+@dataclass(frozen=True)
+class Login:
+    key_password: Secret | None = None
+
+
 COMPLETE = {
     "A_TEXT": "some text",
     "A_NUMBER": "-7",
@@ -165,8 +170,33 @@ def test_load__value_ends_invisibly__means_what_people_see(end: str) -> None:
     assert refuse(Numbers, {"RETRIES": end}) == "RETRIES is missing"
 
 
-def test_load__password_ends_with_a_blank__is_kept() -> None:
-    assert load_settings(Keys, {"API_KEY": "x \r\n"}).api_key.reveal() == "x "
+@pytest.mark.parametrize("password", ["x ", " x", "x\t", '"x', "it's"])
+def test_load__password_has_spaces_or_one_quote__is_kept_from_variable_and_file(password: str, tmp_path: Path) -> None:
+    (tmp_path / "password").write_text(f"{password}\r\n")
+    for given in ({"KEY_PASSWORD": f"{password}\r\n"}, {"KEY_PASSWORD_FILE": f'"{tmp_path}/password"'}):
+        assert load_settings(Login, given).key_password == Secret(password)
+
+
+@pytest.mark.parametrize("form", ['"{}"', "'{}'", "“{}”", ' "{}" \r'])
+def test_load__values_in_quotes_as_docker_leaves_them__are_read_without(form: str) -> None:
+    quoted = {name: form.format(text) for name, text in (COMPLETE | {"MAYBE_TEXT": ""}).items()}
+    assert load_settings(Everything, quoted) == load_settings(Everything, COMPLETE)
+    assert load_settings(Login, {"KEY_PASSWORD": form.format("")}).key_password is None
+
+
+@pytest.mark.parametrize("variable", ["A_PATH", "A_LIST", "A_SECRET"])
+@pytest.mark.parametrize("text", ['"hunter2', '"hunter2","b"', '"hunter2" # comment', "'hunter2\""])
+def test_load__stray_quotes__are_refused_without_showing_the_value(variable: str, text: str) -> None:
+    message = refuse(Everything, COMPLETE | {variable: text})
+    assert message == f"{variable} cannot be read: the value has stray quotes: write it without any"
+
+
+def test_load__password_in_quotes__is_refused_unless_it_comes_from_a_file(tmp_path: Path) -> None:
+    message = refuse(Login, {"KEY_PASSWORD": '"hunter2"'})
+    assert "KEY_PASSWORD_FILE" in message
+    assert "hunter2" not in message
+    (tmp_path / "password").write_text('"hunter2"\n')
+    assert load_settings(Login, {"KEY_PASSWORD_FILE": f"{tmp_path}/password"}).key_password == Secret('"hunter2"')
 
 
 @pytest.mark.parametrize("variable", ["A_TEXT", "A_PATH", "MAYBE_PATH"])

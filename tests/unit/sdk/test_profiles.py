@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 
 from tests.kit.chain.deployment import build_record
+from tests.kit.signing.values import KEYS
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.network import NetworkFile, load_network_file, save_network
 from zarathustra.sdk.profiles import (
@@ -18,11 +19,19 @@ from zarathustra.sdk.profiles import (
     find_folder,
     load_config,
     load_profile,
+    read_password,
     read_password_file,
     save_config,
 )
+from zarathustra.signing.backends import load_backend
 from zarathustra.signing.keys import EcdsaSecretKey
-from zarathustra.signing.keystore import KeystoreCost, load_ecdsa_keystore, save_ecdsa_keystore
+from zarathustra.signing.keystore import (
+    KeystoreCost,
+    load_bls_keystore,
+    load_ecdsa_keystore,
+    save_bls_keystore,
+    save_ecdsa_keystore,
+)
 
 HOMELESS = "[profiles.a]\nnetwork = '~no-such-user/network.json'"
 DEVNET, MAINNET = Profile(Path("/devnet.json"), Path("/key.json")), Profile(Path("/mainnet.json"))
@@ -106,6 +115,35 @@ def test_password__file_has_none_or_no_end__opens_no_key(file: str, tmp_path: Pa
 def test_password__written_by_an_editor__has_neither_mark_nor_line_end(encoding: str, tmp_path: Path) -> None:
     (tmp_path / "password").write_bytes("\ufeffcorrect horse\r\n".encode(encoding))
     assert read_password_file(tmp_path / "password") == "correct horse"
+
+
+@pytest.mark.parametrize(
+    ("password", "written"),
+    [
+        ("horse ", "horse \r\n"),
+        (" horse", " horse\n"),
+        ("horse\u00a0", "horse\u00a0"),
+        ("horse", " horse \n\n"),  # release 0.2.0 stripped the file's spaces before it encrypted a new key
+    ],
+)
+def test_password__file_has_spaces_around_it__opens_its_keystores(password: str, written: str, tmp_path: Path) -> None:
+    (tmp_path / "password").write_bytes(written.encode())
+    save_ecdsa_keystore(tmp_path / "ecdsa", KEYS.ecdsa, password, cost=KeystoreCost.DEVELOPMENT)
+    save_bls_keystore(tmp_path / "bls", KEYS.bls, password, cost=KeystoreCost.DEVELOPMENT)
+    found = read_password_file(tmp_path / "password")
+    assert load_ecdsa_keystore(tmp_path / "ecdsa", found).reveal() == KEYS.ecdsa.reveal()
+    assert load_bls_keystore(tmp_path / "bls", found, load_backend("fast")).reveal() == KEYS.bls.reveal()
+
+
+@pytest.mark.parametrize(("password", "expected"), [("mine", "mine"), ("other", "typed")])
+def test_password__variable_names_another_key__is_the_profiles_only_if_that_fits(
+    password: str, expected: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    (tmp_path / "password").write_text("mine")
+    save_config(tmp_path, Config("a", {"a": Profile(None, tmp_path / "mine.json", tmp_path / "password")}))
+    save_ecdsa_keystore(tmp_path / "other.json", KEYS.ecdsa, password, cost=KeystoreCost.DEVELOPMENT)
+    monkeypatch.setenv("ZARATHUSTRA_KEY_FILE", f'"{tmp_path}/other.json"')
+    assert read_password(load_profile(folder=tmp_path), lambda _question: "typed") == expected
 
 
 def test_change_config__another_command_added_a_profile_meanwhile__keeps_it(folder: Path) -> None:

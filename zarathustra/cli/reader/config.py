@@ -27,11 +27,11 @@ from zarathustra.sdk.profiles import (
     Profile,
     add_network,
     change_config,
+    find_file_password,
     find_folder,
     load_config,
     load_profile,
     read_password,
-    read_password_file,
     validate_name,
 )
 from zarathustra.sdk.system_keyring import keep_password
@@ -47,8 +47,8 @@ def config() -> None:
 @config.command()
 @click.argument("name", default=DEFAULT_NAME)
 @click.option("--network", type=FILE, required=True, help="The network file; a copy of it is kept.")
-@click.option("--key-file", type=FILE, help="Your web3 v3 keystore. Without it a new key is drawn.")
-@click.option("--password-file", type=PASSWORD_FILE, help="The file that holds its password. Without it you are asked.")
+@click.option("--key-file", type=FILE, help="Your web3 v3 keystore. If omitted, a new key is generated.")
+@click.option("--password-file", type=PASSWORD_FILE, help="The file with its password. If omitted, you are prompted.")
 @json_option
 def init(name: str, network: Path, key_file: Path | None, password_file: Path | None, as_json: bool) -> None:
     """Write the profile NAME and use it from now on."""
@@ -92,8 +92,7 @@ def use(name: str, as_json: bool) -> None:
 @account_options
 def keep_password_command(account: Account, as_json: bool) -> None:
     """Keep the password of your key in the system's keyring: you are not asked again."""
-    question = f"Password of {account.key_file}"
-    password = read_password_file(account.password_file) if account.password_file else ask_password(question)
+    password = find_file_password(account.profile) or ask_password(f"Password of {account.key_file}")
     load_ecdsa_keystore(account.key_file, password)  # a wrong one would fail at every later command
     address = read_address(account.key_file)  # by which the password is found again
     keep_password(address, password)

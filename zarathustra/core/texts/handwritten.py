@@ -27,6 +27,7 @@ _NO_BLANKS: Final = "\u00ad\u200b-\u200f\u2060\ufeff"  # soft hyphen, of no widt
 _INVISIBLE: Final = re.compile(f"[{_NO_BLANKS}]")
 _WIDE: Final = re.compile(f"[{_WIDE_BLANKS}]")
 _LONE_RETURN: Final = re.compile(r"\r(?!\n)")
+_QUOTES: Final = MappingProxyType({'"': '"', "'": "'", "“": "”", "‘": "’"})  # opening and closing
 
 # What stands where a parser stopped, and what to do about it.
 _CAUSES: Final = MappingProxyType(
@@ -74,9 +75,38 @@ def decode_text(raw: bytes) -> str:
     return _LONE_RETURN.sub("\n", text)
 
 
-def decode_secret(raw: bytes) -> str:
-    """Decode a password's file as `decode_text` does, without the blanks around it. Its error quotes nothing of it."""
-    return raw.decode(json.detect_encoding(raw)).strip()
+class FileSecret(str):
+    """A secret that was read from a file, where spaces around it may or may not be part of it."""
+
+    __slots__ = ()
+
+
+def decode_secret(raw: bytes) -> FileSecret:
+    """Decode a file that holds a secret, and drop its line ends. Spaces stay: they may be part of a password.
+
+    A file with nothing but whitespace is empty. Errors never quote the content.
+    """
+    text = raw.decode(json.detect_encoding(raw))
+    return FileSecret(text.strip("\r\n") if text.strip() else "")
+
+
+def is_quoted(text: str) -> bool:
+    """Return whether a text starts with a quote and ends with the matching one."""
+    return len(text) > 1 and _QUOTES.get(text[0]) == text[-1]
+
+
+def unquote(text: str) -> str:
+    """Return an environment variable's value without the whitespace and the pair of quotes around it.
+
+    A shell removes the quotes of `NAME="value"`, but `docker run --env-file` keeps them. Raises ValueError if an
+    opening quote is not closed at the end of the value.
+    """
+    text = text.strip()
+    if text[:1] not in _QUOTES:
+        return text
+    if not is_quoted(text) or text[-1] in text[1:-1]:
+        raise ValueError("the value has stray quotes: write it without any")
+    return text[1:-1].strip()
 
 
 def tidy_json(text: str) -> str:

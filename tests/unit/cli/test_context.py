@@ -1,0 +1,49 @@
+"""Options that commands share: which password file goes with which key, and paths from the environment."""
+
+from pathlib import Path
+
+import click
+import pytest
+from click.testing import CliRunner
+
+from tests.kit.signing.values import KEYS
+from zarathustra.cli.context import FOLDER, Account, account_options
+from zarathustra.sdk.profiles import Config, Profile, save_config
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+
+
+@click.command()
+@account_options
+def unlock(account: Account) -> None:
+    account.unlock()
+
+
+@pytest.mark.parametrize(
+    ("options", "error"),
+    [
+        ((), "None"),
+        (("--key-file", "alike.json"), "None"),
+        (("--key-file", "other.json"), "no terminal to ask for the password"),
+        (("--key-file", "other.json", "--password-file", "password"), "is the password right?"),
+    ],
+)
+def test_account__another_key__uses_the_profiles_password_only_if_it_fits(
+    options: tuple[str, ...], error: str, tmp_path: Path
+) -> None:
+    for name, password in (("mine", "mine"), ("alike", "mine"), ("other", "other")):
+        save_ecdsa_keystore(tmp_path / f"{name}.json", KEYS.ecdsa, password, cost=KeystoreCost.DEVELOPMENT)
+    (tmp_path / "password").write_text("mine")
+    profile = Profile(None, tmp_path / "mine.json", tmp_path / "password")
+    save_config(tmp_path / "zarathustra", Config("a", {"a": profile}))
+    arguments = [one if one.startswith("--") else str(tmp_path / one) for one in options]
+    assert error in str(CliRunner().invoke(unlock, arguments, env={"XDG_CONFIG_HOME": str(tmp_path)}).exception)
+
+
+def test_path_option__quotes__are_dropped_from_a_variable_and_kept_on_the_command_line() -> None:
+    @click.command()
+    @click.option("--tickets", envvar="TICKETS", type=FOLDER)
+    def show(tickets: Path) -> None:
+        click.echo(tickets)
+
+    assert CliRunner().invoke(show, env={"TICKETS": '"/z/my tickets"'}).output == "/z/my tickets\n"
+    assert CliRunner().invoke(show, ["--tickets", '"odd"']).output == '"odd"\n'

@@ -4,8 +4,11 @@
  "title": "f(x) = x²",
  "description": "…", "licence": "Apache-2.0", "tags": ["regression"],      all optional
  "links": {"paper": "https://…"}, "dropBox": "https://…"}                  dropBox: where contributors put parameters
+
+The link `"preprocessing": "ipfs://CID"` names the project's `preprocessing/1` file.
 """
 
+import json
 import re
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -15,6 +18,7 @@ from unicodedata import bidirectional, category
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.later import find_meant
+from zarathustra.core.types import Cid
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
 FORMAT: Final = "metadata/1"
@@ -25,6 +29,8 @@ MAX_TITLE: Final = 120  # characters: a title fits on one line
 MAX_TEXT: Final = 8_000
 MAX_ADDRESS: Final = 2_000  # characters; longer ones do not work in every browser
 MAX_ITEMS: Final = 32  # of tags and of links
+PREPROCESSING_LINK: Final = "preprocessing"
+IPFS: Final = "ipfs://"
 LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run or read what is local
 DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools send parameters there
 # A scheme, a host, and the rest: ASCII without spaces, controls and what could end an address in a page or a shell.
@@ -49,6 +55,12 @@ class Metadata:
     links: Mapping[str, str] | None = None
     drop_box: str = ""
 
+    @property
+    def preprocessing_cid(self) -> Cid | None:
+        """The CID of the project's preprocessing file, as the owner wrote it; None if there is no such link."""
+        link = (self.links or {}).get(PREPROCESSING_LINK, "")
+        return Cid(link.removeprefix(IPFS)) if link.startswith(IPFS) else None
+
 
 def parse_metadata(raw: bytes) -> Metadata:
     """Parse and check a metadata file. Raises Invalid with the reason why it is refused."""
@@ -66,6 +78,31 @@ def parse_metadata(raw: bytes) -> Metadata:
         links=_parse_links(document.get("links", {})),
         drop_box=_parse_drop_box(document.get("dropBox", "")),
     )
+
+
+def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
+    """Return the metadata with its link to the preprocessing file set, or removed. Raises as `parse_metadata`."""
+    metadata = parse_metadata(raw)
+    if metadata.preprocessing_cid == cid:
+        return raw
+    links = {name: link for name, link in (metadata.links or {}).items() if name != PREPROCESSING_LINK}
+    document = {**json.loads(raw), "links": links if cid is None else {**links, PREPROCESSING_LINK: IPFS + cid}}
+    if not document["links"]:
+        del document["links"]
+    linked = (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
+    parse_metadata(linked)  # the link may exceed a limit
+    return linked
+
+
+def clean_text(text: str) -> str:
+    """Return a text that is safe to print: control characters and runs of white space become one space."""
+    if not text.isprintable():
+        text = "".join(" " if _is_control(one) else one for one in text)
+    return " ".join(text.split())
+
+
+def _is_control(character: str) -> bool:
+    return category(character) in _UNPRINTABLE or bidirectional(character) in _TURNING
 
 
 def _parse_links(value: object) -> Mapping[str, str]:
@@ -97,6 +134,6 @@ def _expect_name(value: object, name: str) -> str:
 def _expect_text(value: object, name: str, limit: int, *, allowed: str = "") -> str:
     if not isinstance(value, str) or len(value) > limit:
         raise Invalid(Reason.BAD_JSON, f"{name} is not a text of at most {limit} characters")
-    if any((category(one) in _UNPRINTABLE or bidirectional(one) in _TURNING) and one not in allowed for one in value):
+    if any(_is_control(one) and one not in allowed for one in value):
         raise Invalid(Reason.BAD_JSON, f"{name} has control characters")
     return value

@@ -44,8 +44,8 @@ def test_read__plain_table__is_numbers_around_zero(tmp_path: Path) -> None:
     found = read(tmp_path, PLAIN)
     assert found.inputs.shape == (ROWS, 4)  # the size, and three areas
     np.testing.assert_allclose([found.targets.mean(), found.targets.std()], [0, 1], atol=1e-5)
-    assert found.notes == {"left out": "id (numbers the rows)"}
-    assert found.meanings["area"] == "1 for east, then for north, then for south"
+    assert found.notes == {"left out": "id (row numbers)"}
+    assert found.meanings["area"] == "one-hot for east, north, south"
 
 
 @pytest.mark.parametrize(
@@ -101,8 +101,8 @@ def test_read__missing_values_and_useless_columns__are_told(tmp_path: Path) -> N
     found = read(tmp_path, "a,b,c,built,price\n" + rows)
     assert found.notes == {
         "without target": "1 rows left out",
-        "filled a": "8 missing values by the median",
-        "left out": "b (one value), c (59 different texts)",
+        "filled a": "8 missing values with the median",
+        "left out": "b (constant), c (text with 59 distinct values)",
     }
     assert found.inputs.shape == (59, 2)  # a and the date
 
@@ -122,7 +122,7 @@ def test_init__table__can_be_published_and_its_script_makes_a_better_model(tmp_p
         init, [str(tmp_path / "new"), "--data", str(tmp_path / "houses.csv"), "--target", "price"]
     )
     assert ended.exit_code == 0, ended.output
-    assert "id (numbers the rows)" in ended.output
+    assert "id (row numbers)" in ended.output
     artefacts = load_artefacts(tmp_path / "new")
     check_artefacts(artefacts, rounds=32)
     recall = measure_recall(artefacts, rounds=32)

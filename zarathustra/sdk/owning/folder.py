@@ -14,8 +14,10 @@ from zarathustra.formats.architecture import CPU, ENGINES, EXACT, parse_architec
 from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
-from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
+from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.kit.training import SCRIPT, write_owner_script
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_data_set, read_file, read_parameters, read_text, write_file
@@ -26,6 +28,7 @@ from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.kit import build_kit
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.owning.terms import parse_terms
+from zarathustra.sdk.reading.preprocessing import fetch_linked_preprocessing
 from zarathustra.sdk.reading.projects import fetch_metadata_cid
 from zarathustra.store.cid import choose_data
 from zarathustra.store.unixfs import compute_cid
@@ -36,6 +39,8 @@ PYTHON_EVALUATOR: Final = "evaluator.py"  # an owner has one or the other
 DATA: Final = "data.safetensors"  # only if the evaluator names a data set
 BASE: Final = "base.safetensors"  # only if the architecture names a base
 METADATA: Final = "metadata.json"
+PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
+TEST_SET: Final = ".test-set.safetensors"  # appended to the folder's name
 INITIAL: Final = "initial.safetensors"  # the owner's: the first champion
 CHAMPION: Final = "champion.safetensors"  # what a contributor has to beat
 TERMS: Final = "terms.toml"
@@ -88,7 +93,8 @@ def create_from_data(
         INITIAL: artefacts.parameters,
         EVALUATOR: artefacts.evaluator,
         DATA: artefacts.data,
-        METADATA: artefacts.metadata,
+        METADATA: link_preprocessing(artefacts.metadata, None),  # `load_artefacts` links the file as it is then
+        **({PREPROCESSING: artefacts.preprocessing} if artefacts.preprocessing else {}),
         TERMS: terms,
         SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator),
     }
@@ -126,14 +132,34 @@ def load_artefacts(folder: Path) -> Artefacts:
     architecture = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
     base, architecture = _read_named(folder / BASE, read_parameters, architecture)
     data, evaluator = _read_named(folder / DATA, read_data_set, _read_evaluator(folder))
+    metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
+    preprocessing = _read_preprocessing(folder / PREPROCESSING)
     return Artefacts(
         architecture=architecture,
         parameters=fit_parameters(read_parameters(folder / INITIAL), parse_architecture(architecture)),
         evaluator=evaluator,
-        metadata=read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES),
+        metadata=link_preprocessing(metadata, compute_cid(preprocessing)) if preprocessing else metadata,
         data=data,
         base=base,
+        preprocessing=preprocessing,
     )
+
+
+def locate_test_set(folder: Path) -> Path:
+    """Return the path of a project's hidden test set. It is beside the folder, so sharing the folder cannot leak it."""
+    named = folder.resolve() if folder.name in ("", "..") else folder
+    return named.with_name(named.name + TEST_SET)
+
+
+def _read_preprocessing(path: Path) -> bytes:
+    if not path.exists():
+        return b""
+    content = read_text(path, max_bytes=MAX_PREPROCESSING_BYTES).encode()
+    try:
+        parse_preprocessing(content)
+    except Invalid as error:
+        raise Invalid(error.reason, error.message, path=path, **error.details) from error
+    return content
 
 
 def _read_named(path: Path, read: Callable[[Path], bytes], artefact: bytes) -> tuple[bytes, bytes]:
@@ -175,12 +201,17 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
     fetch = reader.artefacts.fetch
     architecture = await fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     evaluator = await fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-    named = {BASE: await fetch_named(reader, architecture), DATA: await fetch_named(reader, evaluator)}
+    metadata = await fetch(metadata_cid, max_bytes=MAX_METADATA_BYTES)
+    named = {
+        BASE: await fetch_named(reader, architecture),
+        DATA: await fetch_named(reader, evaluator),
+        PREPROCESSING: await fetch_linked_preprocessing(reader, metadata),
+    }
     return {
         ARCHITECTURE: architecture,
         EVALUATOR: evaluator,
         **{name: content for name, content in named.items() if content},
-        METADATA: await fetch(metadata_cid, max_bytes=MAX_METADATA_BYTES),
+        METADATA: metadata,
         CHAMPION: await fetch(await reader.market.fetch_champion_cid(project_id), max_bytes=MAX_PARAMETERS_BYTES),
     }
 

@@ -23,7 +23,8 @@ from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.token_stream import NEXT, TOKENIZER
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
-from zarathustra.formats.metadata import MAX_TITLE
+from zarathustra.formats.metadata import MAX_TITLE, link_preprocessing
+from zarathustra.formats.preprocessing import TEXT, TextPreprocessing, apply_preprocessing, encode_preprocessing
 from zarathustra.sdk.files import read_file
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Artefacts
@@ -55,7 +56,8 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
         message = "the text is too short for a task, or the vocabulary too large"
         raise Invalid(Reason.BAD_DATA, message, tokens=tokens.size, needed=needed, vocabulary=vocabulary)
     rows = (tokens.size - 1) // length
-    stream: Tokens = tokens[: rows * length + 1].astype(np.uint16 if vocabulary <= 2**16 else np.int32)
+    fitted = TextPreprocessing(length, vocabulary, has_tokenizer=bool(rules))
+    stream = apply_preprocessing(fitted, {TEXT: tokens})
     data = save({INPUT: stream, **({TOKENIZER: np.frombuffer(rules, np.uint8)} if rules else {})})
     if len(data) > MAX_DATA_BYTES:
         raise Invalid(Reason.BAD_DATA, "the text is too long", length=len(data), limit=MAX_DATA_BYTES)
@@ -64,6 +66,8 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
     density = len(text) / tokens.size
     evaluator = _encode(_describe_score(compute_cid(data), rows, density))
     metadata = _encode({"format": METADATA_FORMAT, "title": f"The next token of {corpus.stem}"[:MAX_TITLE]})
+    preprocessing = encode_preprocessing(fitted)
+    metadata = link_preprocessing(metadata, compute_cid(preprocessing))
     parameters = _predict_frequencies(build_random_parameters(architecture, seed=0), stream, vocabulary)
     notes = {
         "text": f"{len(text)} bytes, {tokens.size} tokens of {vocabulary}",
@@ -71,7 +75,8 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
         "score": "bits a byte, with a minus before it: 0 is perfect, and tokenizers can be compared",
         "careful": "the text is public, and large models can learn it by heart",
     }
-    return Start(Artefacts(architecture, parameters, evaluator, metadata, data), MIN_ROUNDS, notes)
+    artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
+    return Start(artefacts, MIN_ROUNDS, notes)
 
 
 def load_tokenizer(rules: bytes) -> Any:

@@ -1,14 +1,14 @@
-"""What a network learns from: the columns of a table as numbers around 0, and what each of them is.
+"""Fits the preprocessing of a table or of images on training rows, and encodes those rows.
 
-Numbers are counted in spreads from their mean. Missing ones are the median. A text of few values becomes a number for
-each value. What says nothing about other rows is left out: constants, row numbers, and texts that differ in each row.
+Numeric columns are standardized, with the median for missing values. Categorical columns are one-hot encoded. Columns
+that cannot generalize are left out: constants, row numbers, and text with too many distinct values.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
-from dataclasses import dataclass
-from typing import Any, Final
-from unicodedata import normalize
+from dataclasses import dataclass, replace
+from math import ceil, prod
+from typing import Final
 
 import numpy as np
 from numpy.typing import NDArray
@@ -16,166 +16,264 @@ from numpy.typing import NDArray
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing import (
+    DATE_ORIGIN,
+    Array,
+    CategoryColumn,
+    Columns,
+    ImagePreprocessing,
+    NumberColumn,
+    TablePreprocessing,
+    Target,
+    apply_preprocessing,
+    encode_target,
+    fold_text,
+    is_present,
+    list_features,
+)
 from zarathustra.sdk.tables.csv_file import find_column
 from zarathustra.sdk.tables.sources import Table
 
-MAX_VALUES: Final = 32  # of a text that becomes numbers
+MAX_VALUES: Final = 32  # categories of a column
 MAX_CLASSES: Final = 1_000
 MAX_SHOWN: Final = 12  # classes in a line
+MIN_LIMIT: Final = 10  # standard deviations at which new values are clipped, unless training rows go further
+PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
 ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", "column 1", "unnamed: 0"})
-HEADER_BYTES: Final = 4_096  # of the file, and more
+HEADER_BYTES: Final = 4_096  # upper bound for a data set's header
 CHANNELS: Final = (1, 3, 4)  # of an image
+SMALL_RANGE: Final = 16  # bytes up to this are counts or masks, not 8-bit pixels
 
-Numbers = NDArray[Any]
+Rows = NDArray[np.int64]  # row numbers
+Fitted = TablePreprocessing | ImagePreprocessing
 
 
 @dataclass(frozen=True)
 class Features:
-    """Rows in random order. `inputs` is rows × columns, or rows × channels × height × width.
+    """Encoded training rows. `inputs` is rows × features, or rows × channels × height × width.
 
-    `targets` has one number a row: that of its class, if there are `classes`. `meanings` says what the numbers are, and
-    `notes` what was done to the data.
+    `targets` holds class indices or the standardized target. `notes` tell the owner what was done to the data.
     """
 
-    inputs: Numbers
-    targets: Numbers
-    classes: Sequence[str]
-    meanings: Mapping[str, str]
+    inputs: Array
+    targets: Array
+    preprocessing: Fitted
     notes: Mapping[str, str]
+
+    @property
+    def classes(self) -> Sequence[str]:
+        return list(self.preprocessing.target.classes)
+
+    @property
+    def meanings(self) -> Mapping[str, str]:
+        """A short description of each column's encoding, for people."""
+        fitted = self.preprocessing
+        if isinstance(fitted, ImagePreprocessing):
+            inputs = {fitted.name: "pixels scaled from 0 to 1"}
+        else:
+            inputs = {column.name: _describe_column(column) for column in fitted.columns}
+        return {**inputs, fitted.target.name: _describe_target(fitted.target)}
 
 
 def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
-    """Turn a table into numbers. `has_classes`: the target's numbers are names. `dropped`: columns to leave out.
+    """Encode all labelled rows, shuffled. `has_classes`: treat a numeric target as class labels.
 
-    Raises Invalid(BAD_DATA) if nothing can be learned from it.
+    Raises Invalid(BAD_DATA) if nothing can be learned from the table.
     """
-    dropped = [find_column(name, list(table.columns)) for name in dropped]
+    rows = np.random.default_rng(0).permutation(find_labelled_rows(table))  # a table may be sorted by its target
+    return fit_features(drop_columns(table, dropped), rows, has_classes=is_classification(table, forced=has_classes))
+
+
+def find_labelled_rows(table: Table) -> Rows:
+    """Return the rows that have a target. Raises Invalid(BAD_DATA) unless the target is one column that varies."""
+    values = table.columns[table.target]
+    if values.ndim > 1:
+        raise _refuse(f"the target {table.target!r} has several columns; it must have one", shape=values.shape)
+    rows = np.flatnonzero(is_present(values))
+    if not len(rows):
+        raise _refuse(f"the target {table.target!r} is missing in every row: there is nothing to learn")
+    return rows
+
+
+def is_classification(table: Table, *, forced: bool) -> bool:
+    """Return whether the target holds classes: it is text, has two values, or labels images."""
+    values = table.columns[table.target]
+    if forced or values.dtype == object or any(column.ndim > 2 for column in table.columns.values()):
+        return True
+    return len(np.unique(values[is_present(values)])) == 2
+
+
+def drop_columns(table: Table, names: Sequence[str]) -> Table:
+    """Return the table without these columns. Raises Invalid(BAD_DATA) for the target or an unknown name."""
+    dropped = {find_column(name, list(table.columns)) for name in names}
+    if table.target in dropped:
+        raise _refuse(f"{table.target!r} is the target, so it cannot be dropped")
+    return replace(table, columns={name: values for name, values in table.columns.items() if name not in dropped})
+
+
+def fit_features(table: Table, rows: Rows, *, has_classes: bool) -> Features:
+    """Fit the preprocessing on these rows alone, and encode them. Of too many rows, the last ones are used.
+
+    Raises Invalid(BAD_DATA) if nothing can be learned from them.
+    """
     notes = dict(table.notes)
-    known = np.flatnonzero([one is not None and one == one for one in table.columns[table.target].tolist()])  # noqa: PLR0124
-    if left := len(table.columns[table.target]) - len(known):
-        notes["without target"] = f"{left} rows left out"
-    order = np.random.default_rng(0).permutation(known)  # a table may be sorted by its target
-    columns = {name: _join_spellings(values[order]) for name, values in table.columns.items() if name not in dropped}
-    target = columns.pop(table.target)
-
-    images = next((name for name, values in columns.items() if values.ndim > 2), None)
-    if images is None:
-        inputs, meanings = _join_columns(columns, notes)
-    else:
-        inputs, meanings = _scale_images(images, columns), {images: "from 0 to 1"}
-    targets, classes = _number_target(table.target, target, has_classes=has_classes or images is not None)
-    meanings[table.target] = _describe_target(target, classes)
-    most = (MAX_DATA_BYTES - HEADER_BYTES) // (inputs[0].nbytes + targets.itemsize)
-    if len(inputs) > most:
-        notes["too large"] = f"{most} of {len(inputs)} rows taken, drawn at random"
-    return Features(inputs[:most], targets[:most], classes, meanings, notes)
+    if unlabelled := int((~is_present(table.columns[table.target])).sum()):
+        notes["without target"] = f"{unlabelled:,} rows left out"
+    counters = {name for name, values in table.columns.items() if name != table.target and _is_counter(name, values)}
+    kept = rows
+    if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
+        kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], counters) :]
+    columns = take_rows(table.columns, kept)
+    target = _fit_target(table.target, columns[table.target], has_classes=has_classes)
+    fitted = _fit_inputs(table, columns, target, counters=counters, notes=notes)
+    most = _count_fitting_rows(fitted)
+    if min(most, len(kept)) < len(rows):
+        notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
+    columns = {name: values[-most:] for name, values in columns.items()}
+    return Features(apply_preprocessing(fitted, columns), encode_target(target, columns[table.target]), fitted, notes)
 
 
-def _join_spellings(values: Numbers) -> Numbers:
-    """Return texts that differ only in case, in accents' encoding or by a full stop as the most frequent of them."""
+def take_rows(columns: Columns, rows: Rows) -> Columns:
+    """Return these rows of each column."""
+    return {name: values[rows] for name, values in columns.items()}
+
+
+def _count_max_rows(table: Table, probe: Rows, counters: set[str]) -> int:
+    """Estimate from a sample how many rows fit into a data set."""
+    try:
+        fitted = _fit_inputs(table, take_rows(table.columns, probe), Target(""), counters=counters, notes={})
+    except Invalid:  # the columns may vary in other rows only
+        return len(table.columns[table.target])
+    return _count_fitting_rows(fitted)
+
+
+def _count_fitting_rows(fitted: Fitted) -> int:
+    inputs = 2 * prod(fitted.shape) if isinstance(fitted, ImagePreprocessing) else 4 * len(list_features(fitted))
+    return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + (8 if fitted.target.classes else 4)))
+
+
+def _is_counter(name: str, values: Array) -> bool:
+    """Return whether a column numbers the rows: it holds distinct integers, and is dense or named like an id."""
+    if values.ndim > 1 or values.dtype == object or len(values) < 2 or not (values == np.rint(values)).all():
+        return False
+    is_suspect = np.ptp(values) <= 1.1 * len(values) or name.lower() in ROW_NUMBERS
+    return bool(is_suspect) and len(np.unique(values)) == len(values)
+
+
+def _fit_inputs(table: Table, columns: Columns, target: Target, *, counters: set[str], notes: dict[str, str]) -> Fitted:
+    _validate_names(list(columns))
+    inputs = {name: values for name, values in columns.items() if name != table.target}
+    if any(values.ndim > 2 for values in inputs.values()):
+        return _fit_images(inputs, target)
+    fitted: list[NumberColumn | CategoryColumn] = []
+    left_out: list[str] = []
+    for raw_name, values in inputs.items():
+        name = clean_text(raw_name)
+        found = "row numbers" if raw_name in counters else _fit_column(name, values)
+        if isinstance(found, str):
+            left_out.append(f"{name} ({found})")
+            continue
+        fitted += found
+        if values.dtype != object and (missing := int((~np.isfinite(values)).sum())):
+            notes[f"filled {name}"] = f"{missing:,} missing values with the median"
+    if left_out:
+        notes["left out"] = ", ".join(left_out)
+    if not fitted:
+        raise _refuse("no column is left to learn from", **notes)
+    return TablePreprocessing(tuple(fitted), target)
+
+
+def _validate_names(names: Sequence[str]) -> None:
+    name, count = Counter(map(clean_text, names)).most_common(1)[0]
+    if count > 1:
+        raise _refuse(f"two columns are named {name!r} once white space and control characters are removed: rename one")
+
+
+def _fit_column(name: str, values: Array) -> Sequence[NumberColumn | CategoryColumn] | str:
+    """Return the encoding of a column, or the reason for leaving it out."""
+    if values.ndim > 1:
+        return [replace(_fit_number(name, values[:, index]), index=index) for index in range(values.shape[1])]
+    known = values[is_present(values)]
     if values.dtype != object:
-        return values
-    spellings: dict[str, Counter[str]] = defaultdict(Counter)
-    for text in values[values != None]:  # noqa: E711  (of each element)
-        spellings[_fold(text)][text] += 1
-    chosen = {key: min(counts, key=lambda text: (-counts[text], text)) for key, counts in spellings.items()}
-    return np.array([None if text is None else chosen[_fold(text)] for text in values], object)
+        return [_fit_number(name, values)] if len(known) and known.min() < known.max() else "constant"
+    categories = list_categories(known)
+    if not 2 <= len(categories) <= MAX_VALUES:
+        return "constant" if len(categories) < 2 else f"text with {len(categories):,} distinct values"
+    if len(categories) == 2 and len(known) == len(values):
+        return [CategoryColumn(name, categories[1:], reference=categories[0])]
+    return [CategoryColumn(name, categories)]
 
 
-def _fold(text: str) -> str:
-    return normalize("NFC", text).casefold().rstrip(".")
+def list_categories(values: Array) -> tuple[str, ...]:
+    """Return the sorted distinct values of a column without gaps. The most frequent spelling of each is used."""
+    if values.dtype != object:
+        return tuple(str(one + 0).removesuffix(".0") for one in np.unique(values).tolist())  # + 0 turns -0.0 into 0.0
+    spellings: dict[str, list[tuple[int, str]]] = defaultdict(list)
+    for text, count in Counter(values.tolist()).items():
+        spellings[fold_text(text)].append((-count, text))
+    return tuple(sorted(clean_text(min(found)[1]) for found in spellings.values()))
 
 
-def _join_columns(columns: Mapping[str, Numbers], notes: dict[str, str]) -> tuple[Numbers, dict[str, str]]:
-    """Return all columns beside each other, and what each is."""
-    joined: list[Numbers] = []
-    meanings: dict[str, str] = {}
-    left: list[str] = []
-    for name, values in columns.items():
-        if why := _find_useless(name, values):
-            left.append(f"{name} ({why})")
-        elif values.dtype == object:
-            texts = sorted(set(values.tolist()) - {None})
-            used = texts[1:] if len(texts) == 2 and None not in values else texts  # the other one is its absence
-            joined += [(values == text).astype(np.float64) for text in used]
-            meanings[name] = "1 for " + ", then for ".join(used)
-        else:
-            wide = values.reshape(len(values), -1).astype(np.float64)
-            joined += [_scale(name, one, notes) for one in wide.T]
-            meanings[name] = _describe_scale(wide[:, 0]) if wide.shape[1] == 1 else f"{wide.shape[1]} columns, scaled"
-    if left:
-        notes["left out"] = ", ".join(left)
-    if not joined:
-        raise Invalid(Reason.BAD_DATA, "no column is left to learn from", **notes)
-    return np.stack(joined, axis=1).astype(np.float32), meanings
-
-
-def _find_useless(name: str, values: Numbers) -> str:
-    """Return why a column says nothing that holds for other rows; empty if it may."""
-    if values.ndim > 1:
-        return ""
-    if values.dtype == object:
-        texts = set(values.tolist()) - {None}
-        return "one value" if len(texts) < 2 else f"{len(texts)} different texts" if len(texts) > MAX_VALUES else ""
-    known = values[np.isfinite(values)]
-    different = np.unique(known)
-    if len(different) < 2:
-        return "one value"
-    is_counting = len(different) == len(values) and (different == np.rint(different)).all()
-    spans_rows = different[-1] - different[0] <= 1.1 * len(values)  # some rows may have no target
-    return "numbers the rows" if is_counting and (spans_rows or name.lower() in ROW_NUMBERS) else ""
-
-
-def _scale(name: str, values: Numbers, notes: dict[str, str]) -> Numbers:
-    """Return a column in spreads from its mean, and its median for what is missing."""
+def _fit_number(name: str, values: Array) -> NumberColumn:
+    values = values.astype(np.float64, copy=False)
     is_known = np.isfinite(values)
-    if not is_known.all():
-        notes[f"filled {name}"] = f"{int((~is_known).sum())} missing values by the median"
-        values = np.where(is_known, values, np.median(values[is_known]) if is_known.any() else 0.0)
-    scaled: Numbers = (values - values.mean()) / (values.std() or 1.0)
-    return scaled
+    median = float(np.median(values[is_known])) if is_known.any() else 0.0
+    filled = np.where(is_known, values, median)
+    mean, scale = _measure(name, filled)
+    return NumberColumn(name, median, mean, scale, max(MIN_LIMIT, ceil(np.abs(filled - mean).max() / scale)))
 
 
-def _describe_scale(values: Numbers) -> str:
-    known = values[np.isfinite(values)]
-    return f"(value − {known.mean():.6g}) / {known.std() or 1.0:.6g}"
+def _measure(name: str, values: Array) -> tuple[float, float]:
+    """Return the mean and the standard deviation, or 1 in place of a deviation of 0."""
+    with np.errstate(over="ignore", invalid="ignore"):
+        mean, deviation = float(values.mean()), float(values.std())
+    if not np.isfinite(deviation):
+        raise _refuse(f"{name!r} has values too large to standardize, such as {np.abs(values).max():g}")
+    return mean, deviation or 1.0
 
 
-def _scale_images(name: str, columns: Mapping[str, Numbers]) -> Numbers:
-    """Return images from 0 to 1, channels first."""
-    if others := [other for other in columns if other != name]:
-        why = f"{name!r} holds images: leave the other arrays out, with --drop"
-        raise Invalid(Reason.BAD_DATA, why, others=others)
-    values = columns[name]
-    if values.ndim == 3:
-        values = values[:, np.newaxis]
-    elif values.ndim == 4 and values.shape[1] not in CHANNELS and values.shape[3] in CHANNELS:
-        values = values.transpose(0, 3, 1, 2)
-    if values.ndim != 4 or not np.isfinite(values.astype(np.float64)).all():
-        raise Invalid(Reason.BAD_DATA, "the images are no numbers, rows × height × width", shape=values.shape)
+def _fit_images(inputs: Columns, target: Target) -> ImagePreprocessing:
+    name = next(name for name, values in inputs.items() if values.ndim > 2)
+    if others := [other for other in inputs if other != name]:
+        raise _refuse(f"{name!r} holds images, which cannot be combined with other inputs: --drop those", others=others)
+    values = inputs[name]
+    if values.ndim > 4 or values.dtype.kind not in "fiub" or not np.isfinite(values).all():
+        raise _refuse("images must be finite numbers, rows × height × width with optional channels", shape=values.shape)
+    first, second, third = values.shape[1:] if values.ndim == 4 else (1, *values.shape[1:])
+    channels_last = first not in CHANNELS and third in CHANNELS
+    shape = (third, first, second) if channels_last else (first, second, third)
     low, high = float(values.min()), float(values.max())
-    return ((values - low) / ((high - low) or 1.0)).astype(np.float16)
+    if values.dtype == np.uint8 and high > SMALL_RANGE:
+        low, high = 0.0, 255.0  # new images may be darker or brighter than any training image
+    return ImagePreprocessing(clean_text(name), shape, low, high if high > low else low + 1, channels_last, target)
 
 
-def _number_target(name: str, values: Numbers, *, has_classes: bool) -> tuple[Numbers, Sequence[str]]:
-    """Return a number for each row, and the names of the classes if it has some."""
-    if values.ndim > 1:
-        raise Invalid(Reason.BAD_DATA, f"{name!r} has several columns: name one", shape=values.shape)
-    different = sorted(set(values.tolist()))
-    if len(different) < 2:
-        raise Invalid(Reason.BAD_DATA, f"{name!r} is the same in all rows: there is nothing to learn")
-    if not (has_classes or values.dtype == object or len(different) == 2):
-        return ((values - values.mean()) / values.std()).astype(np.float32), ()
-    if len(different) > MAX_CLASSES:
-        why = f"{name!r} has {len(different)} different values: too many for classes"
-        raise Invalid(Reason.BAD_DATA, why, limit=MAX_CLASSES)
-    numbers = {one: number for number, one in enumerate(different)}
-    classes = [one if isinstance(one, str) else f"{one:g}" for one in different]
-    return np.array([numbers[one] for one in values.tolist()], np.int64), classes
+def _fit_target(name: str, values: Array, *, has_classes: bool) -> Target:
+    name = clean_text(name)
+    classes = list_categories(values) if has_classes else ()
+    if len(classes) == 1 or (not has_classes and values.min() == values.max()):
+        raise _refuse(f"the target {name!r} is the same in all training rows: there is nothing to learn")
+    if len(classes) > MAX_CLASSES:
+        raise _refuse(f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES)
+    return Target(name, classes) if has_classes else Target(name, (), *_measure(name, values))
 
 
-def _describe_target(values: Numbers, classes: Sequence[str]) -> str:
-    if not classes:
-        return _describe_scale(values)
-    shown = ", ".join(f"{number} = {name}" for number, name in enumerate(classes[:MAX_SHOWN]))
-    return shown + (f", … {len(classes)} classes" if len(classes) > MAX_SHOWN else "")
+def _describe_column(column: NumberColumn | CategoryColumn) -> str:
+    if isinstance(column, CategoryColumn):
+        return "one-hot for " + ", ".join(column.categories)
+    if column.index is not None:
+        return f"{column.index + 1} standardized numbers"  # the last position's description replaces the others
+    value = "value" if column.date_order is None else f"days since {DATE_ORIGIN}"
+    return f"({value} − {column.mean:.6g}) / {column.scale:.6g}"
+
+
+def _describe_target(target: Target) -> str:
+    if not target.classes:
+        return f"(value − {target.mean:.6g}) / {target.scale:.6g}"
+    shown = ", ".join(f"{number} = {name}" for number, name in enumerate(target.classes[:MAX_SHOWN]))
+    return shown + (f", … {len(target.classes)} classes" if len(target.classes) > MAX_SHOWN else "")
+
+
+def _refuse(why: str, /, **details: object) -> Invalid:
+    return Invalid(Reason.BAD_DATA, why, **details)

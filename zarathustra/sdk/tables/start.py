@@ -17,7 +17,8 @@ from zarathustra.formats.architecture import EXACT, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
-from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE
+from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
+from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.sdk.arrays import encode_data_set
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Artefacts
@@ -58,11 +59,12 @@ def build_start(features: Features, title: str) -> Start:
         raise Invalid(Reason.BAD_DATA, f"too few rows: a task needs {least} and uses none twice", rows=rows)
     data = encode_data_set({INPUT: features.inputs, TARGET: features.targets})
     architecture = _encode(_describe_network(features.inputs.shape[1:], len(features.classes) or 1))
-    metadata = _encode(_describe_project(features, title))
+    preprocessing = encode_preprocessing(features.preprocessing)
+    metadata = link_preprocessing(_encode(_describe_project(features, title)), compute_cid(preprocessing))
     parameters = _predict_mean(build_random_parameters(architecture, seed=0), features)
     for noise in NOISE:
         evaluator = _encode(_describe_score(features, compute_cid(data), noise))
-        artefacts = Artefacts(architecture, parameters, evaluator, metadata, data)
+        artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
         recall = measure_recall(artefacts, rounds=rounds)
         if recall is None or recall.gain <= MAX_GAIN:
             return Start(artefacts, rounds, _describe_start(features, noise))
@@ -139,7 +141,7 @@ def _describe_score(features: Features, data: Cid, noise: float) -> Mapping[str,
 
 def _describe_project(features: Features, title: str) -> Mapping[str, Any]:
     columns = "\n".join(f"{name}: {meaning}" for name, meaning in features.meanings.items())
-    return {"format": METADATA_FORMAT, "title": title[:MAX_TITLE], "description": columns[:MAX_TEXT]}
+    return {"format": METADATA_FORMAT, "title": clean_text(title)[:MAX_TITLE], "description": columns[:MAX_TEXT]}
 
 
 def _predict_mean(parameters: bytes, features: Features) -> bytes:

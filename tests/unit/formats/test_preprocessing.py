@@ -1,0 +1,137 @@
+"""The preprocessing file reproduces the training inputs from raw rows, and turns outputs back into predictions."""
+
+import json
+from pathlib import Path
+
+import numpy as np
+import pytest
+
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.preprocessing import (
+    TextPreprocessing,
+    apply_preprocessing,
+    count_unseen,
+    decode_target,
+    encode_preprocessing,
+    encode_target,
+    list_features,
+    parse_preprocessing,
+)
+from zarathustra.sdk.owning.folder import create_from_data, load_artefacts
+from zarathustra.sdk.tables.features import build_features, fit_features
+from zarathustra.sdk.tables.sources import Table
+from zarathustra.sdk.tables.start import build_start
+from zarathustra.store.unixfs import compute_cid
+
+ROWS = 600
+random = np.random.default_rng(0)
+COLUMNS = {
+    "income": np.where(np.arange(ROWS) % 3, random.lognormal(4, 0.6, ROWS), np.nan),
+    "area": random.choice(np.array(["north", "south", "01", None], object), ROWS),
+    "garden": random.choice(np.array(["yes", "no"], object), ROWS),
+    "pair": random.normal(size=(ROWS, 2)),
+    "price": random.normal(300_000, 50_000, ROWS),
+}
+
+
+def fit(columns, target="price", *, has_classes=False):
+    """Return the features of all rows in their order, and the preprocessing as read back from its file."""
+    features = fit_features(Table(columns, target), np.arange(ROWS), has_classes=has_classes)
+    return features, parse_preprocessing(encode_preprocessing(features.preprocessing))
+
+
+def test_file__column_with_gaps__records_the_scaling_that_was_applied() -> None:
+    features, fitted = fit(COLUMNS)
+    income = json.loads(encode_preprocessing(fitted))["columns"][0]
+    filled = np.nan_to_num(COLUMNS["income"], nan=income["median"])
+    np.testing.assert_allclose(features.inputs[:, 0], (filled - income["mean"]) / income["scale"], atol=1e-6)
+    np.testing.assert_array_equal(apply_preprocessing(fitted, COLUMNS), features.inputs)
+    np.testing.assert_allclose(decode_target(fitted.target, features.targets[:, None]), COLUMNS["price"], rtol=1e-6)
+    assert list_features(fitted) == [
+        "income",
+        "area=01",
+        "area=north",
+        "area=south",
+        "garden=yes",
+        "pair[0]",
+        "pair[1]",
+    ]
+
+
+@pytest.mark.parametrize("labels", [[f"kind-{one}" for one in range(20)], [1_234_567.0, 1_234_568.0, 0.1 + 0.2, -0.0]])
+def test_file__many_columns_and_classes__keeps_them_all(labels) -> None:
+    columns = {f"feature {one}": random.normal(size=ROWS) for one in range(300)}
+    kinds = random.choice(np.array(labels, object if isinstance(labels[0], str) else float), ROWS)
+    features, fitted = fit({**columns, "kind": kinds}, "kind", has_classes=True)
+    assert list_features(fitted) == list(columns)
+    decoded = decode_target(fitted.target, np.eye(len(labels))[features.targets])
+    np.testing.assert_array_equal(decoded.astype(kinds.dtype), kinds)
+
+
+def test_apply__unseen_missing_and_extreme_values__are_defined() -> None:
+    _, fitted = fit(COLUMNS)
+    new = {
+        "INCOME": np.array([1e308, np.nan, -1e30]),
+        "area": np.array(["west", None, "NORTH"], object),
+        "garden": np.array(["no", "Yes", "shared"], object),
+        "pair": np.zeros((3, 2)),
+    }
+    inputs, income = apply_preprocessing(fitted, new), fitted.columns[0]
+    assert inputs[:, 0] == pytest.approx([10, (income.median - income.mean) / income.scale, -10])
+    assert inputs[:, 1:5].tolist() == [[0, 0, 0, 0], [0, 0, 0, 1], [0, 1, 0, 0]]
+    assert count_unseen(fitted, new) == {"area": 1, "garden": 1}
+    assert apply_preprocessing(fitted, {**new, "area": np.ones(3)})[:, 1].tolist() == [1, 1, 1]
+    assert encode_target(fitted.target, np.array([1e300])).tolist() == [1e6]
+
+
+@pytest.mark.parametrize(
+    "change, why",
+    [
+        ({"income": None}, "does not have: 'income'"),
+        ({"income": np.full(ROWS, "high", object)}, "'income' was numeric"),
+        ({"pair": np.zeros(ROWS)}, "'pair' has another shape"),
+    ],
+)
+def test_apply__column_does_not_fit__is_named(change, why: str) -> None:
+    columns = {name: values for name, values in {**COLUMNS, **change}.items() if values is not None}
+    with pytest.raises(Invalid, match=why):
+        apply_preprocessing(fit(COLUMNS)[1], columns)
+
+
+def test_apply__images_and_texts__give_what_the_data_set_stores() -> None:
+    images = random.integers(20, 200, (ROWS, 6, 5, 3), np.uint8)
+    _, fitted = fit({"image": images, "class": COLUMNS["garden"]}, "class", has_classes=True)
+    np.testing.assert_allclose(apply_preprocessing(fitted, {"image": images}), images.transpose(0, 3, 1, 2) / 255, 1e-3)
+    text = parse_preprocessing(encode_preprocessing(TextPreprocessing(4, 256, has_tokenizer=False)))
+    assert apply_preprocessing(text, {"text": np.arange(12)}).tolist() == list(range(9))
+
+
+@pytest.mark.parametrize(
+    "change",
+    [
+        lambda file: file.update(format="preprocessing/2"),
+        lambda file: file.update(kind=["table"]),
+        lambda file: file.update(columns=[]),
+        lambda file: file["columns"][0].update(scale=0),
+        lambda file: file["columns"][0].update(mean=True),
+        lambda file: file["columns"][0].update(name="a\x1b[2J"),
+        lambda file: file["columns"][1].update(categories=["a", "A"]),
+        lambda file: file["target"].update(classes=["a", "b"]),
+    ],
+)
+def test_parse__malformed_file__is_refused(change) -> None:
+    document = json.loads(encode_preprocessing(fit(COLUMNS)[1]))
+    change(document)
+    with pytest.raises(Invalid):
+        parse_preprocessing(json.dumps(document).encode())
+
+
+def test_load_artefacts__edited_file__is_linked_by_its_new_cid(tmp_path: Path) -> None:
+    start = build_start(build_features(Table({"a\x07\nb": COLUMNS["income"], "c": COLUMNS["price"]}, "c")), "c")
+    create_from_data(tmp_path, start.artefacts, start.rounds)
+    assert load_artefacts(tmp_path) == start.artefacts
+    edited = start.artefacts.preprocessing.replace(b'"a b"', b'"income"')
+    assert edited != start.artefacts.preprocessing
+    (tmp_path / "preprocessing.json").write_bytes(edited)
+    assert parse_metadata(load_artefacts(tmp_path).metadata).preprocessing_cid == compute_cid(edited)

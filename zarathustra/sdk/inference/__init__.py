@@ -1,0 +1,1 @@
+"""Inference with a project's model: predictions for raw rows, and export to ONNX."""

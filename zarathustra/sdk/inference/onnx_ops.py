@@ -1,0 +1,258 @@
+"""ONNX exporters for the ops of `architecture/1`. The exported network computes in float32."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import partial, reduce
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.exact.rows import EPSILON
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.ops.costs import Shape
+from zarathustra.formats.parameters import Tensors
+from zarathustra.scoring.exact.ops import compute_turns
+from zarathustra.sdk.inference.onnx_graph import GraphBuilder
+
+SAME: Final = 0  # in the target shape of a Reshape: keep the size of this dimension
+
+Weights = NDArray[np.float32]
+
+
+@dataclass(frozen=True)
+class Layer:
+    """One node of an architecture, ready for export. Shapes leave out the batch dimension."""
+
+    inputs: Sequence[str]
+    input_shapes: Sequence[Shape]
+    output_shape: Shape
+    arguments: Mapping[str, Any]
+    tensors: Tensors
+
+    @property
+    def x(self) -> str:
+        """The ONNX name of the first input."""
+        return self.inputs[0]
+
+    @property
+    def shape(self) -> Shape:
+        """The shape of the first input."""
+        return self.input_shapes[0]
+
+
+Exporter = Callable[[GraphBuilder, Layer], str]
+
+
+def add_network(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: Sequence[str]) -> list[str]:
+    """Append a whole network, given the ONNX names of its inputs. Return the names of its outputs."""
+    names = {item.id: name for item, name in zip(architecture.inputs, inputs, strict=True)}
+    shapes = {item.id: item.shape for item in architecture.inputs}
+    for node in architecture.nodes:
+        layer = Layer(
+            inputs=[names[source] for source in node.sources],
+            input_shapes=[shapes[source] for source in node.sources],
+            output_shape=node.cost.shape,
+            arguments=node.arguments,
+            tensors={spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors},
+        )
+        graph.scope = node.id
+        names[node.id], shapes[node.id] = EXPORTERS[node.op](graph, layer), node.cost.shape
+    return [names[output] for output in architecture.outputs]
+
+
+def _export_linear(graph: GraphBuilder, layer: Layer) -> str:
+    return _add_linear(graph, layer.x, layer.tensors["weight"], layer.tensors.get("bias"))
+
+
+def _add_linear(graph: GraphBuilder, x: str, weight: Weights, bias: Weights | None) -> str:
+    # The runtime folds the Transpose. Transposing here would store a weight twice if an Embedding shares it.
+    product = graph.add("MatMul", x, graph.add("Transpose", weight))
+    return product if bias is None else graph.add("Add", product, bias)
+
+
+def _export_convolution(graph: GraphBuilder, layer: Layer) -> str:
+    tensors = [layer.tensors[name] for name in ("weight", "bias") if name in layer.tensors]
+    return graph.add("Conv", layer.x, *tensors, group=layer.arguments["groups"], **_describe_window(layer))
+
+
+def _export_transposed_convolution(graph: GraphBuilder, layer: Layer) -> str:
+    """A separate Pad crops and extends the result: ONNX Runtime refuses an output padding as large as the stride."""
+    rank, padding, extra = len(layer.shape) - 1, layer.arguments["padding"], layer.arguments["output_padding"]
+    window = _describe_window(layer) | {"pads": [0] * 2 * rank}
+    full = graph.add("ConvTranspose", layer.x, layer.tensors["weight"], group=layer.arguments["groups"], **window)
+    y = graph.add("Pad", full, [0, 0, *[-padding] * rank, 0, 0, *[extra - padding] * rank])
+    return graph.add("Add", y, _get_per_channel(layer, "bias")) if layer.arguments["bias"] else y
+
+
+def _get_per_channel(layer: Layer, name: str) -> Weights:
+    """Return a tensor with one value for each channel, shaped to broadcast over the spatial dimensions."""
+    return layer.tensors[name].reshape(-1, *[1] * (len(layer.shape) - 1))
+
+
+def _export_pool(graph: GraphBuilder, layer: Layer, *, op: str, **attributes: int) -> str:
+    return graph.add(op, layer.x, **_describe_window(layer), **attributes)
+
+
+def _describe_window(layer: Layer) -> dict[str, list[int]]:
+    """Return the ONNX attributes of a sliding window, which have one value for each spatial dimension."""
+    rank, given = len(layer.shape) - 1, layer.arguments
+    names = {"kernel_size": "kernel_shape", "stride": "strides", "dilation": "dilations"}
+    attributes = {theirs: [given[ours]] * rank for ours, theirs in names.items() if ours in given}
+    return attributes | {"pads": [given["padding"]] * 2 * rank}
+
+
+def _export_adaptive_pool(graph: GraphBuilder, layer: Layer) -> str:
+    """ONNX has no adaptive pooling, so two matrix products average the rows and then the columns."""
+    rows, columns = (_build_averages(size, layer.arguments["output_size"]) for size in layer.shape[1:])
+    return graph.add("MatMul", graph.add("MatMul", rows, layer.x), columns.T)
+
+
+def _build_averages(size: int, windows: int) -> Weights:
+    matrix = np.zeros((windows, size), np.float32)
+    for index in range(windows):
+        start, stop = index * size // windows, -(-(index + 1) * size // windows)
+        matrix[index, start:stop] = 1 / (stop - start)
+    return matrix
+
+
+def _export_batch_norm(graph: GraphBuilder, layer: Layer) -> str:
+    tensors = (layer.tensors[name] for name in ("weight", "bias", "running_mean", "running_var"))
+    return graph.add("BatchNormalization", layer.x, *tensors, epsilon=EPSILON)
+
+
+def _export_layer_norm(graph: GraphBuilder, layer: Layer) -> str:
+    return graph.add("LayerNormalization", layer.x, layer.tensors["weight"], layer.tensors["bias"], epsilon=EPSILON)
+
+
+def _export_group_norm(graph: GraphBuilder, layer: Layer) -> str:
+    """GroupNormalization is deprecated in this opset, so each group becomes a channel of an instance norm."""
+    groups = layer.arguments["num_groups"]
+    grouped = graph.add("Reshape", layer.x, [SAME, groups, int(np.prod(layer.shape)) // groups])
+    identity = np.ones(groups, np.float32), np.zeros(groups, np.float32)
+    normalized = _reshape_output(graph, graph.add("InstanceNormalization", grouped, *identity, epsilon=EPSILON), layer)
+    scaled = graph.add("Mul", normalized, _get_per_channel(layer, "weight"))
+    return graph.add("Add", scaled, _get_per_channel(layer, "bias"))
+
+
+def _export_rms_norm(graph: GraphBuilder, layer: Layer) -> str:
+    mean_square = graph.add("ReduceMean", graph.add("Mul", layer.x, layer.x), [-1])
+    root = graph.add("Sqrt", graph.add("Add", mean_square, layer.arguments["eps"]))
+    return graph.add("Mul", graph.add("Div", layer.x, root), layer.tensors["weight"])
+
+
+def _export_self_attention(graph: GraphBuilder, layer: Layer) -> str:
+    weights, biases = (np.split(layer.tensors[f"qkv.{name}"], 3) for name in ("weight", "bias"))
+    projected = [_add_linear(graph, layer.x, weight, bias) for weight, bias in zip(weights, biases, strict=True)]
+    arguments = {"size": layer.shape[1] // layer.arguments["num_heads"], "causal": layer.arguments["causal"]}
+    mixed = _export_attention(graph, Layer(projected, [layer.shape] * 3, layer.shape, arguments, {}))
+    return _add_linear(graph, mixed, layer.tensors["projection.weight"], layer.tensors["projection.bias"])
+
+
+def _export_attention(graph: GraphBuilder, layer: Layer) -> str:
+    """Grouped-query attention: MatMul broadcasts each key and value head over the query heads that share it."""
+    size = layer.arguments["size"]
+    key_width = layer.input_shapes[1][1]
+
+    def split_heads(index: int, order: list[int]) -> str:
+        length, width = layer.input_shapes[index]
+        heads = graph.add("Reshape", layer.inputs[index], [SAME, length, key_width // size, width // key_width, size])
+        return graph.add("Transpose", heads, perm=order)
+
+    query, value = (split_heads(index, [0, 2, 3, 1, 4]) for index in (0, 2))
+    scores = graph.add("MatMul", graph.add("Mul", query, size**-0.5), split_heads(1, [0, 2, 3, 4, 1]))
+    if layer.arguments["causal"]:
+        positions = np.arange(layer.shape[0])
+        scores = graph.add("Where", graph.add("Less", positions[:, None], positions), -np.inf, scores)
+    mixed = graph.add("MatMul", graph.add("Softmax", scores, axis=-1), value)
+    return _reshape_output(graph, graph.add("Transpose", mixed, perm=[0, 3, 1, 2, 4]), layer)
+
+
+def _export_rotary(graph: GraphBuilder, layer: Layer) -> str:
+    (length, width), size = layer.shape, layer.arguments["size"]
+    turns = compute_turns(np, length, size, layer.arguments["base"], np.empty(0))
+    cosines, sines = (one.T.astype(np.float32)[:, :, None] for one in turns)  # length × 1 × 1 × pairs
+    halves = graph.add("Reshape", layer.x, [SAME, length, width // size, 2, size // 2])
+    swapped = graph.add("Mul", graph.add("Gather", halves, [1, 0], axis=3), np.concatenate([-sines, sines], axis=2))
+    return _reshape_output(graph, graph.add("Add", graph.add("Mul", halves, cosines), swapped), layer)
+
+
+def _export_recurrence(graph: GraphBuilder, layer: Layer, *, op: str, gates: Sequence[int], **attributes: int) -> str:
+    """`gates` lists torch's gates in the order in which ONNX stores them."""
+
+    def reorder(name: str) -> Weights:
+        parts = np.split(layer.tensors[name], len(gates))
+        return np.concatenate([parts[gate] for gate in gates])[None]
+
+    tensors = [reorder("weight_ih_l0"), reorder("weight_hh_l0")]
+    if layer.arguments["bias"]:
+        tensors.append(np.concatenate([reorder("bias_ih_l0"), reorder("bias_hh_l0")], axis=1))
+    sequence = graph.add("Transpose", layer.x, perm=[1, 0, 2])  # ONNX Runtime has no batch-first layout
+    states = graph.add(op, sequence, *tensors, hidden_size=layer.arguments["hidden_size"], **attributes)
+    return graph.add("Transpose", graph.add("Squeeze", states, [1]), perm=[1, 0, 2])
+
+
+def _export_transpose(graph: GraphBuilder, layer: Layer) -> str:
+    first, second = layer.arguments["a"], layer.arguments["b"]
+    order = list(range(len(layer.shape) + 1))
+    order[first], order[second] = second, first
+    return graph.add("Transpose", layer.x, perm=order)
+
+
+def _export_slice(graph: GraphBuilder, layer: Layer) -> str:
+    return graph.add("Slice", layer.x, *([layer.arguments[name]] for name in ("start", "stop", "dim", "step")))
+
+
+def _export_elementwise(graph: GraphBuilder, layer: Layer, *, op: str) -> str:
+    return reduce(partial(graph.add, op), layer.inputs)
+
+
+def _export_along_dimension(graph: GraphBuilder, layer: Layer, *, op: str) -> str:
+    return graph.add(op, *layer.inputs, axis=layer.arguments["dim"])
+
+
+def _reshape_output(graph: GraphBuilder, x: str, layer: Layer) -> str:
+    return graph.add("Reshape", x, [SAME, *layer.output_shape])
+
+
+EXPORTERS: Final[Mapping[str, Exporter]] = {
+    "Linear": _export_linear,
+    "Conv1d": _export_convolution,
+    "Conv2d": _export_convolution,
+    "MaxPool2d": partial(_export_pool, op="MaxPool"),
+    "AvgPool2d": partial(_export_pool, op="AveragePool", count_include_pad=1),
+    "AdaptiveAvgPool2d": _export_adaptive_pool,
+    "BatchNorm1d": _export_batch_norm,
+    "BatchNorm2d": _export_batch_norm,
+    "LayerNorm": _export_layer_norm,
+    "Embedding": lambda graph, layer: graph.add("Gather", layer.tensors["weight"], layer.x),
+    "PosEmbedding": lambda graph, layer: graph.add("Add", layer.x, layer.tensors["weight"][: layer.shape[0]]),
+    "SelfAttention": _export_self_attention,
+    "ReLU": lambda graph, layer: graph.add("Relu", layer.x),
+    "GELU": lambda graph, layer: graph.add("Gelu", layer.x),
+    "SiLU": lambda graph, layer: graph.add("Mul", layer.x, graph.add("Sigmoid", layer.x)),
+    "Tanh": lambda graph, layer: graph.add("Tanh", layer.x),
+    "Sigmoid": lambda graph, layer: graph.add("Sigmoid", layer.x),
+    "LeakyReLU": lambda graph, layer: graph.add("LeakyRelu", layer.x, alpha=layer.arguments["negative_slope"]),
+    "Softmax": partial(_export_along_dimension, op="Softmax"),
+    "LogSoftmax": partial(_export_along_dimension, op="LogSoftmax"),
+    "Flatten": lambda graph, layer: _reshape_output(graph, layer.x, layer),
+    "Reshape": lambda graph, layer: _reshape_output(graph, layer.x, layer),
+    "Transpose": _export_transpose,
+    "MeanPool": lambda graph, layer: graph.add("ReduceMean", layer.x, [layer.arguments["dim"]], keepdims=0),
+    "Add": partial(_export_elementwise, op="Add"),
+    "Mul": partial(_export_elementwise, op="Mul"),
+    "Concat": partial(_export_along_dimension, op="Concat"),
+    "LSTM": partial(_export_recurrence, op="LSTM", gates=(0, 3, 1, 2)),
+    "GRU": partial(_export_recurrence, op="GRU", gates=(1, 0, 2), linear_before_reset=1),
+    "ConvTranspose1d": _export_transposed_convolution,
+    "ConvTranspose2d": _export_transposed_convolution,
+    "GroupNorm": _export_group_norm,
+    "Sub": partial(_export_elementwise, op="Sub"),
+    "MatMul": lambda graph, layer: graph.add("MatMul", *layer.inputs),
+    "Slice": _export_slice,
+    "Attention": _export_attention,
+    "RMSNorm": _export_rms_norm,
+    "Rotary": _export_rotary,
+    "FastGELU": lambda graph, layer: graph.add("Gelu", layer.x, approximate="tanh"),
+}

@@ -27,6 +27,7 @@ if TYPE_CHECKING:
 MIN_ROUNDS = 16  # the mean of fewer is far from normal, and their spread says little
 MAX_K = 2**32 - 1  # keeps the level α_k above 10⁻²⁶, where PRECISION still leaves 50 correct digits
 MAX_ALPHA_PPM = 499_999  # a level of 50 % or more gives no lower bound
+JACKKNIFE_LEVEL = Decimal("0.001")  # one-sided, the same for every entry on a hidden test set
 GAIN_TOLERANCE_FACTOR = 6  # the bound combines two means and a spread: each moves by at most the tolerance
 
 BORDERLINE = 1000  # a capital within a thousandth of 1/α_k may fall on the other side on another machine
@@ -41,6 +42,7 @@ class ModelRun:
     `losses` has one integer a sample, 10⁻⁹, round after round; None if the metric is a property of whole rounds.
     `quantum` is the least difference that one sample makes to a round's score, or 0 if the losses say it. No sample can
     lose more than `largest_loss`. `largest_difference` is what two models may differ by on a sample, or 0 for no limit.
+    With `is_jackknife`, the scores are the pseudo-values of a hidden test set's blocks.
     """
 
     scores: tuple[Micro, ...]
@@ -48,6 +50,7 @@ class ModelRun:
     quantum: Micro = Micro(0)
     largest_loss: int = MAX_LOSS_NANO
     largest_difference: int = 0
+    is_jackknife: bool = False
 
     def __post_init__(self) -> None:
         validate_range("quantum", self.quantum, 0, MAX_SCORE_MICRO)
@@ -68,12 +71,14 @@ class Gain:
     `other_bound` differs from it only in a borderline case: then another honest machine may find this one instead.
     `is_approximate` says that the bound assumes nearly normal rounds, because the metric has no loss a sample.
     `is_limited` says that the bets saw differences of samples up to the evaluator's limit only.
+    `is_jackknife` says that it is the bound on a hidden test set, which is approximate too.
     """
 
     lower_bound: Micro
     other_bound: Micro
     is_approximate: bool
     is_limited: bool = False
+    is_jackknife: bool = False
 
 
 @dataclass(frozen=True)
@@ -129,7 +134,12 @@ def compute_gain(champion: ModelRun, challenger: ModelRun, *, k: int, alpha_ppm:
     The level of a project's task number k is α_k = α · 6 / (π² (k+1)²). The levels sum to α, so over all tries the
     chance of one false promotion is at most α. With losses a positive bound needs two locks to open: the means of the
     rounds (`gain_lower_bound`) and the bets on single samples (`promotion_bets`).
+
+    On a hidden test set the bound is `jackknife_lower_bound` alone, whatever k and α are.
     """
+    if champion.is_jackknife:
+        bound = jackknife_lower_bound(champion.scores, challenger.scores)
+        return Gain(bound, bound, is_approximate=True, is_jackknife=True)
     bound = gain_lower_bound(
         champion=champion.scores,
         challenger=challenger.scores,
@@ -166,10 +176,23 @@ def gain_lower_bound(
 
     The standard deviation counts as at least one `quantum`: rounds that happen to be equal prove nothing.
     """
-    if len(champion) != len(challenger) or len(champion) < MIN_ROUNDS:
-        raise Invalid(Reason.BAD_SCORE, "rounds are not paired", champion=len(champion), challenger=len(challenger))
     validate_range("k", k, 0, MAX_K)
     validate_range("alpha_ppm", alpha_ppm, 1, MAX_ALPHA_PPM)
+    with localcontext(ARITHMETIC):
+        level = _compute_level(k, alpha_ppm)
+    return _compute_student_bound(champion, challenger, level, quantum)
+
+
+def jackknife_lower_bound(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
+    """Return the Student-t bound of the gain from two models' pseudo-values, at JACKKNIFE_LEVEL."""
+    return _compute_student_bound(champion, challenger, JACKKNIFE_LEVEL, Micro(0))
+
+
+def _compute_student_bound(
+    champion: Sequence[Micro], challenger: Sequence[Micro], level: Decimal, quantum: Micro
+) -> Micro:
+    if len(champion) != len(challenger) or len(champion) < MIN_ROUNDS:
+        raise Invalid(Reason.BAD_SCORE, "rounds are not paired", champion=len(champion), challenger=len(challenger))
 
     differences = [theirs - ours for ours, theirs in zip(champion, challenger, strict=True)]
     count, total = len(differences), sum(differences)
@@ -178,7 +201,7 @@ def gain_lower_bound(
 
     # mean − t·s/√n  with  s² = scaled_variance / (n(n−1)),  written with one division in order to round once.
     with localcontext(ARITHMETIC):
-        quantile = compute_student_quantile(count - 1, _compute_level(k, alpha_ppm))
+        quantile = compute_student_quantile(count - 1, level)
         spread = (Decimal(scaled_variance) / (count - 1)).sqrt()
         bound = ((total - quantile * spread) / count).to_integral_value(rounding=ROUND_FLOOR)
     return Micro(int(bound))

@@ -83,7 +83,7 @@ class Reason(Enum):
     BAD_EVALUATOR = _evaluation(
         "bad_evaluator",
         "evaluator not accepted",
-        "The file is neither a valid `evaluator/1` nor a Python evaluator that is accepted.",
+        "The file is not a valid `evaluator/1`, `evaluator/2` or Python evaluator.",
     )
     BAD_DATA = _evaluation(
         "bad_data",
@@ -255,6 +255,17 @@ class Reason(Enum):
         "not_disputable",
         "verdict stands",
         "Only a verdict that promoted a model can be disputed, once, and only while its reward is withheld.",
+    )
+    WRONG_PHASE = _chain(
+        "wrong_phase",
+        "competition is in another phase",
+        "The competition is not in the phase that this needs; the message names the current one.",
+    )
+    WRONG_TEST_SET = _chain(
+        "wrong_test_set",
+        "not the sealed test set",
+        "The file is not the test set that was sealed when the project was published. Only that file, byte for byte, "
+        "can be released.",
     )
     BAD_TERMS = _chain(
         "bad_terms",

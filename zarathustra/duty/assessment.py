@@ -22,6 +22,7 @@ from zarathustra.core.types import Cid, Seed
 from zarathustra.duty.named_files import NamedFiles
 from zarathustra.duty.room import SharedRoom
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_bytes
@@ -125,7 +126,7 @@ class Assessor:
     async def _measure(self, task: Task) -> "_Files":
         """Return what the task's files are, once our node has all of them. Keeps none: many tasks may wait for room."""
         architecture, evaluator = await self._fetch_small(task)
-        base_cid, data_cid = find_named_cid(architecture), choose_data(find_named_cid(evaluator), task.input.data)
+        base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
         max_bytes, max_base_bytes = _limit_files(architecture)
         parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # a baseline's are one file
         sizes = {cid: await self._prepare(cid, max_bytes) for cid in parameters}
@@ -213,6 +214,13 @@ class _Files:
     sizes: Mapping[Cid, int | Retry]
     max_bytes: int  # of parameters
     max_base_bytes: int
+
+
+def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
+    """Return the CID of a task's data set, given the digest that its gate named, if any."""
+    if digest and find_holdout(evaluator):
+        return find_test_set_cid(evaluator, digest)
+    return choose_data(find_named_cid(evaluator), digest)
 
 
 def _limit_files(architecture: bytes) -> tuple[int, int]:

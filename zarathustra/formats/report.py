@@ -85,6 +85,8 @@ def name_bound(gain: Gain | None) -> str:
     """Return the report's word for how far the bound can be trusted; empty without one."""
     if gain is None:
         return ""
+    if gain.is_jackknife:
+        return "jackknife"
     if gain.is_limited:
         return "limited"
     return "approximate" if gain.is_approximate else "robust"

@@ -1,5 +1,6 @@
 """The work budget: which scoring jobs an operator accepts, decided before anything is drawn or allocated."""
 
+from bisect import bisect_left
 from dataclasses import dataclass, replace
 from math import prod
 
@@ -7,14 +8,16 @@ from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MAX_LOSSES, MIN_ROUNDS
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import Architecture, Input
-from zarathustra.formats.evaluators.data_set import DataSet, load_data
+from zarathustra.formats.architecture import Architecture, Input, parse_architecture
+from zarathustra.formats.evaluators.data_set import DataSet, count_file_rows, load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.goals import APPROXIMATE_METRICS, NEXT_TOKEN
+from zarathustra.formats.evaluators.goals import APPROXIMATE_METRICS, NEXT_TOKEN, ROUND_METRICS
+from zarathustra.formats.evaluators.holdout import BLOCKS, MAX_ROWS
 
 MAX_ROUNDS = 128  # two integers per round must fit into the report's 4 KiB
 MAX_ROUND_ELEMENTS = 2**23  # held at one time: 64 MiB per array
 MAX_DEALT_ROWS = 2 * MAX_LOSSES  # a task can use no more, and they are shuffled
+HEADER_BYTES = 4096  # enough for the header of a data set with the most inputs and labels
 
 
 @dataclass(frozen=True)
@@ -43,13 +46,38 @@ class Effort:
 def prepare_evaluator(architecture: Architecture, raw: bytes, raw_data: bytes, rounds: int) -> Evaluator:
     """Parse an evaluator, price it, and load its data set: in this order, so that what costs too much is never read.
 
-    `raw_data` is empty for an evaluator without one. Raises Invalid with the reason for which operators refuse it.
+    `raw_data` is empty for an evaluator without one. For an `evaluator/2` it is the training file or the hidden test
+    set, and `data.rows` of the result is that file's. Raises Invalid with the reason for which operators refuse it.
     """
     evaluator = parse_evaluator(raw, architecture.engine, rounds=rounds)
     validate_work(architecture, evaluator, rounds)
-    if evaluator.data is None:
+    data, holdout = evaluator.data, evaluator.holdout
+    if data is None:
         return evaluator
-    return replace(evaluator, data=load_data(evaluator.data, architecture, raw_data))
+    if holdout is not None and count_file_rows(data, architecture.inputs, raw_data) == holdout.rows:
+        data = replace(data, rows=holdout.rows)
+    return replace(evaluator, data=load_data(data, architecture, raw_data))
+
+
+def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> int:
+    """Return the most rows of `row_bytes` each that a hidden test set may have, by the limits on size and work.
+
+    The CID and the row counts in the `evaluator/2` do not matter, if they are valid. Raises Invalid if an artefact is.
+    """
+    model = parse_architecture(architecture)
+    parsed = parse_evaluator(evaluator, model.engine)
+    data = parsed.data
+    if data is None or parsed.holdout is None:
+        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
+
+    def is_too_many(rows: int) -> bool:
+        try:
+            validate_budget(model, _estimate_holdout(model, parsed, replace(data, rows=rows), rows))
+        except Invalid:
+            return True
+        return False
+
+    return bisect_left(range(1, min(MAX_ROWS, (MAX_DATA_BYTES - HEADER_BYTES) // row_bytes) + 1), True, key=is_too_many)
 
 
 def validate_work(architecture: Architecture, evaluator: Evaluator, rounds: int) -> None:
@@ -65,15 +93,32 @@ def validate_work(architecture: Architecture, evaluator: Evaluator, rounds: int)
             _validate_rows(architecture, evaluator, item)
     if evaluator.dealt is not None:
         _validate_deal(evaluator.dealt, rounds, evaluator.samples)
+    if evaluator.holdout is None or evaluator.data is None:
+        effort = _estimate(architecture, evaluator, evaluator.samples, rounds)
+        effort = effort if evaluator.data is None else _add_data(effort, architecture, evaluator.data)
+    elif rounds == BLOCKS:
+        effort = _estimate_holdout(architecture, evaluator, evaluator.data, evaluator.holdout.rows)
+    else:
+        raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs rounds = {BLOCKS}", rounds=rounds)
+    validate_budget(architecture, effort)
+
+
+def _estimate(architecture: Architecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
     is_whole = not architecture.is_exact or any(goal.metric in APPROXIMATE_METRICS for goal in evaluator.goals)
-    effort = Effort(
-        evaluator.samples,
+    return Effort(
+        samples,
         rounds,
         steps=1 + sum(goal.target.operations for goal in evaluator.goals),
-        kept=0 if is_whole else min(evaluator.samples, architecture.batch_size),
+        kept=0 if is_whole else min(samples, architecture.batch_size),
         is_late=architecture.is_late and evaluator.goals[0].metric == NEXT_TOKEN,
     )
-    validate_budget(architecture, effort if evaluator.data is None else _add_data(effort, architecture, evaluator.data))
+
+
+def _estimate_holdout(architecture: Architecture, evaluator: Evaluator, data: DataSet, rows: int) -> Effort:
+    """Return the effort of scoring `rows` hidden rows. A task may load either file, so the larger one counts."""
+    effort = _estimate(architecture, evaluator, -(-rows // BLOCKS), BLOCKS)
+    effort = _add_data(effort, architecture, replace(data, rows=max(data.rows, rows)))
+    return replace(effort, dealt=0, kept=rows if evaluator.goals[0].metric in ROUND_METRICS else effort.kept)
 
 
 def _validate_deal(data: DataSet, rounds: int, samples: int) -> None:

@@ -10,6 +10,7 @@ from dataclasses import replace
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import ModelRun, compute_gain
+from zarathustra.scoring.holdout import validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
@@ -27,6 +28,8 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
     champion_job, challenger_job = build_jobs(request)
     try:
         champion = await score(champion_job)
+        if champion.is_jackknife:
+            validate_baseline(champion.scores)
     except Invalid as error:
         return EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), (), engine=engine, detail=_get_detail(error))
 

@@ -3,8 +3,8 @@
 job      1 u8 | lengths of architecture, evaluator, parameters, data set, base, u32 each | rounds u16 | seed 32 B |
          its share of the rounds, and of how many, u16 each | the files
 engine   3 u8 | length u32 | an architecture                            which engine it names
-answer   1 u8 | quantum, largest loss, largest difference, u64 each | rounds u16 | a score for each, i64 |
-         losses, n × i64                                                a model's run; n may be 0
+answer   1 u8 | quantum, largest loss, largest difference, u64 each | is jackknife u8 | rounds u16 |
+         a score for each, i64 | losses, n × i64                        a model's run; n may be 0
          0 u8 | reason code, ASCII                                       a model without a score
          2 u8 | samples u32 | loss range f64, 0 for none | has data u8 | calls u32, 0 for none declared |
          difference range f64, 0 for none | imports scipy u8             the evaluator is Python: run it, and call
@@ -31,7 +31,7 @@ from zarathustra.scoring.shares import WHOLE, Share
 JOB, CALL, ARCHITECTURE = 1, 2, 3
 JOB_HEADER = struct.Struct("<BIIIIIH32sHH")
 PART_HEADER = struct.Struct("<BI")
-RUN_HEADER = struct.Struct("<BQQQH")
+RUN_HEADER = struct.Struct("<BQQQ?H")
 INTEGER = np.dtype("<i8")
 RUN, REFUSAL, PYTHON, ENGINE = 1, 0, 2, 3
 PYTHON_ANSWER = struct.Struct("<BId?Id?")
@@ -109,7 +109,8 @@ def read_question(read: Callable[[int], bytes]) -> Question:
 def encode_run(run: ModelRun) -> bytes:
     """Encode a model's run as the worker's answer."""
     losses = b"" if run.losses is None else run.losses.astype(INTEGER).tobytes()
-    header = RUN_HEADER.pack(RUN, run.quantum, run.largest_loss, run.largest_difference, len(run.scores))
+    limits = run.quantum, run.largest_loss, run.largest_difference
+    header = RUN_HEADER.pack(RUN, *limits, run.is_jackknife, len(run.scores))
     return header + np.array(run.scores, INTEGER).tobytes() + losses
 
 
@@ -155,13 +156,13 @@ def parse_run(body: bytes) -> ModelRun:
     if body[:1] != bytes([RUN]) or integers < 0 or rest:
         raise Invalid(Reason.CRASH, "the worker's answer is malformed")
 
-    _, quantum, largest_loss, largest_difference, rounds = RUN_HEADER.unpack_from(body)
+    _, quantum, *fields, rounds = RUN_HEADER.unpack_from(body)
     values = np.frombuffer(body, INTEGER, offset=RUN_HEADER.size)
     scores, losses = tuple(Micro(score) for score in values[:rounds].tolist()), values[rounds:]
     if integers < rounds or losses.size % max(rounds, 1):
         raise Invalid(Reason.CRASH, "the worker's rounds differ in their number of losses")
     try:
-        return ModelRun(scores, losses if losses.size else None, Micro(quantum), largest_loss, largest_difference)
+        return ModelRun(scores, losses if losses.size else None, Micro(quantum), *fields)
     except Invalid as error:  # its reason would look like the worker's own reason
         raise Invalid(Reason.CRASH, "the worker's answer is out of range") from error
 

@@ -24,7 +24,7 @@ from zarathustra.core.types import MAX_SCORE_MICRO, Micro
 from zarathustra.exact import elementwise
 from zarathustra.formats.evaluators.elementwise import Function
 from zarathustra.formats.evaluators.expression import sum_columns
-from zarathustra.formats.evaluators.goals import MAX_LOSS, NEXT_TOKEN, Goal
+from zarathustra.formats.evaluators.goals import MAX_LOSS, NEXT_TOKEN, RMSE, Goal
 from zarathustra.scoring.next_token import compute_sequence_losses
 
 Columns = NDArray[np.float64]
@@ -73,10 +73,10 @@ def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Colu
     """Return what each sample loses in all outputs together. Raises as `score_round`."""
     if len(goals) == 1:
         (output,) = outputs.values()
-        return goals[0].unit * _compute_losses(goals[0].metric, output, targets[0], losses)
+        return goals[0].unit * compute_losses(goals[0].metric, output, targets[0], losses)
     total = np.zeros(len(targets[0]))
     for goal, target in zip(goals, targets, strict=True):
-        lost = _compute_losses(goal.metric, outputs[goal.output], target, losses)
+        lost = compute_losses(goal.metric, outputs[goal.output], target, losses)
         total += goal.weight * np.clip(lost, 0, goal.loss_range)
     return total
 
@@ -94,7 +94,7 @@ def score_round(
     """Score the `outputs` of one round. Raises Invalid(BAD_SHAPE) or Invalid(BAD_SCORE) if the score is undefined."""
     if metric in WHOLE_ROUND:
         return _score_whole(metric, outputs, targets, 1)[0]
-    lost = _compute_losses(metric, outputs, targets, losses or LOSSES)
+    lost = compute_losses(metric, outputs, targets, losses or LOSSES)
     return _score_losses(metric, lost, targets, loss_range, 1)[0]
 
 
@@ -105,7 +105,7 @@ def score_losses(losses: Columns, loss_range: float, *, rounds: int = 1) -> list
 
 
 def _score_whole(metric: str, outputs: Columns, targets: Columns, rounds: int) -> list[Round]:
-    _validate_shapes(metric, outputs, targets)
+    validate_shapes(metric, outputs, targets)
     parts = zip(np.split(outputs, rounds), np.split(targets, rounds), strict=True)
     return [Round(to_micro(Fraction(WHOLE_ROUND[metric](*part))), None) for part in parts]
 
@@ -114,7 +114,7 @@ def _score_losses(metric: str, lost: Columns, targets: Columns, loss_range: floa
     if metric not in ("accuracy", "r2"):
         return score_losses(lost, loss_range, rounds=rounds)
     integers, means = _average(lost, loss_range, rounds)
-    worst = _compute_variances(targets, rounds) if metric == "r2" else [Fraction(1)] * rounds
+    worst = compute_variances(targets, rounds) if metric == "r2" else [Fraction(1)] * rounds
     return _build_rounds([1 - mean / most for mean, most in zip(means, worst, strict=True)], integers)
 
 
@@ -162,20 +162,22 @@ def to_micro(score: Fraction) -> Micro:
     return Micro(max(-MAX_SCORE_MICRO, min(MAX_SCORE_MICRO, round(score * MICRO))))
 
 
-def _compute_losses(metric: str, outputs: Columns, targets: Columns, losses: Losses) -> Columns:
+def compute_losses(metric: str, outputs: Columns, targets: Columns, losses: Losses) -> Columns:
+    """Return the loss of each sample, not clipped. Raises as `score_round`."""
     if metric != NEXT_TOKEN:
-        _validate_shapes(metric, outputs, targets)
+        validate_shapes(metric, outputs, targets)
     with np.errstate(over="ignore"):  # an infinite loss counts as the evaluator's `loss_range`
         return losses[metric](outputs, targets)
 
 
-def _validate_shapes(metric: str, outputs: Columns, targets: Columns) -> None:
+def validate_shapes(metric: str, outputs: Columns, targets: Columns) -> None:
+    """Raise Invalid(BAD_SHAPE) unless the targets have the columns that the metric compares with the outputs."""
     width = outputs.shape[1] if metric in REGRESSION else 1
     if targets.shape != (outputs.shape[0], width):
         raise Invalid(Reason.BAD_SHAPE, "target and output differ in shape", target=targets.shape, output=outputs.shape)
 
 
-def _compute_variances(targets: Columns, rounds: int) -> list[Fraction]:
+def compute_variances(targets: Columns, rounds: int) -> list[Fraction]:
     """Return each round's mean squared distance from the columns' means: what a model that knows these would lose."""
     rows = targets.reshape(rounds, -1, targets.shape[1])
     count = rows.shape[1]
@@ -253,7 +255,7 @@ def _to_classes(outputs: Columns, targets: Columns) -> tuple[Columns, Labels]:
     return logits, labels
 
 
-REGRESSION = frozenset({"r2", "mse", "mae"})
+REGRESSION = frozenset({"r2", "mse", "mae", RMSE})
 LOSSES: Losses = {
     "r2": _compute_squared_errors,
     "mse": _compute_squared_errors,

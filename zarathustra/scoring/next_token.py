@@ -21,16 +21,21 @@ NANO = 10**9
 Columns = NDArray[np.float64]
 
 
-def compute_sequence_losses(outputs: Columns, targets: Columns) -> Columns:
-    """Return one loss a sequence. Raises Invalid(BAD_SHAPE), and Invalid(BAD_SCORE) if a target is no token."""
+def compute_sequence_losses(outputs: Columns, targets: Columns, *, clips: bool = True) -> Columns:
+    """Return one loss a sequence. With `clips`, a position loses at most MAX_LOSS.
+
+    Raises Invalid(BAD_SHAPE), and Invalid(BAD_SCORE) if a target is no token.
+    """
     vocabulary, rest = divmod(outputs.shape[1], targets.shape[1])
     if rest or len(targets) != len(outputs):
         raise Invalid(Reason.BAD_SHAPE, "target and output differ", target=targets.shape, output=outputs.shape)
     logits = outputs.reshape(-1, vocabulary)
-    return read_sequence_losses(lambda positions: logits[positions], vocabulary, targets)
+    return read_sequence_losses(lambda positions: logits[positions], vocabulary, targets, clips=clips)
 
 
-def read_sequence_losses(read: Callable[[slice], Columns], vocabulary: int, targets: Columns) -> Columns:
+def read_sequence_losses(
+    read: Callable[[slice], Columns], vocabulary: int, targets: Columns, *, clips: bool = True
+) -> Columns:
     """Return the same for logits that are read a few positions at one time, counted over all sequences."""
     if vocabulary < 2:
         raise Invalid(Reason.BAD_SHAPE, "a vocabulary has two tokens at least", vocabulary=vocabulary)
@@ -44,9 +49,13 @@ def read_sequence_losses(read: Callable[[slice], Columns], vocabulary: int, targ
 
     step, wanted = max(POSITIONS, BLOCK // vocabulary), np.maximum(tokens, 0).reshape(-1)
     parts = [slice(start, min(start + step, wanted.size)) for start in range(0, wanted.size, step)]
-    lost = [_lose(read(part), wanted[part]) for part in parts]
+    lost = np.concatenate([_lose(read(part), wanted[part]) for part in parts]).reshape(tokens.shape)
+    if not clips:
+        with np.errstate(over="ignore"):
+            means: Columns = np.cumsum(np.where(is_counted, lost, 0), axis=1)[:, -1] / counts  # adds in one order
+        return means
     # Integers, so that their sum is exact in any order.
-    integers = np.rint(np.minimum(np.concatenate(lost), MAX_LOSS) * NANO).astype(np.int64).reshape(tokens.shape)
+    integers = np.rint(np.minimum(lost, MAX_LOSS) * NANO).astype(np.int64)
     losses: Columns = (integers * is_counted).sum(axis=1) / (counts * NANO)
     return losses
 

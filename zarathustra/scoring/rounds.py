@@ -17,6 +17,7 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, Samples, Targets
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, Goal
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.holdout import score_blocks
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     Outputs,
@@ -31,7 +32,7 @@ from zarathustra.scoring.metrics import (
 )
 from zarathustra.scoring.next_token import read_sequence_losses
 from zarathustra.scoring.owner_code.answers import Compute
-from zarathustra.scoring.shares import WHOLE, Share
+from zarathustra.scoring.shares import NOTHING, WHOLE, Share
 
 JOINED_SAMPLES = 4096  # small rounds are computed together
 
@@ -53,6 +54,8 @@ def score_model(
 ) -> ModelRun:
     """Score a model in each round of a share. Raises Invalid with the reason why there is no score."""
     graph = Graph(architecture, tensors)
+    if evaluator.holdout is not None:  # every pseudo-value depends on all blocks, so the first share does all the work
+        return score_blocks(architecture, graph, evaluator) if share.number == 0 else NOTHING
     draw = evaluator.open_task(architecture.inputs, seed, rounds)
     results: list[Round] = []
     for part in iter_parts(evaluator, draw, rounds, most=JOINED_SAMPLES, share=share):

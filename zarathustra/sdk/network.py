@@ -3,7 +3,9 @@
 `ipfs_api_url` is the user's own IPFS node, which takes what the user publishes. Contributors can do without one: then
 `ipfs_gateway_urls` say where artefacts are read, and submissions go to the project's drop box.
 
-`engines` are those that the network's operators have; only projects with one of them are evaluated.
+`engines` are those that the network's operators have; only projects with one of them are evaluated. `formats` are
+the newer artefact formats that they have enabled, such as `evaluator/2`. `upload_url` is an upload service that
+operators run, which takes winning models and released test sets.
 """
 
 import json
@@ -44,6 +46,8 @@ class Network:
     deployment: Deployment
     ipfs_gateway_urls: tuple[str, ...] = ()
     engines: tuple[str, ...] = DEFAULT_ENGINES
+    formats: tuple[str, ...] = ()
+    upload_url: str = ""
 
     @property
     def is_local(self) -> bool:
@@ -62,10 +66,20 @@ class NetworkFile:
     ipfs_gateway_urls: tuple[str, ...] = ()
     engines: tuple[str, ...] = DEFAULT_ENGINES
     added: Mapping[str, Any] = field(default_factory=dict)
+    formats: tuple[str, ...] = ()
+    upload_url: str = ""
 
     @property
     def network(self) -> Network:
-        return Network(self.rpc_urls, self.ipfs_api_url, self.record.deployment, self.ipfs_gateway_urls, self.engines)
+        return Network(
+            rpc_urls=self.rpc_urls,
+            ipfs_api_url=self.ipfs_api_url,
+            deployment=self.record.deployment,
+            ipfs_gateway_urls=self.ipfs_gateway_urls,
+            engines=self.engines,
+            formats=self.formats,
+            upload_url=self.upload_url,
+        )
 
 
 def load_network(path: Path) -> Network:
@@ -85,7 +99,8 @@ def load_network_file(path: Path) -> NetworkFile:
 def parse_network_file(text: str, folder: Path) -> NetworkFile:
     """Parse a network file that lies in `folder`. Raises ValueError that says what is wrong, and as `load_record`."""
     document = parse_json(text)
-    validate_names("network file", document, ("rpc_urls", "deployment"), optional=(*IPFS_NAMES, "engines"))
+    optional = (*IPFS_NAMES, "engines", "formats", "upload_url")
+    validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
     has_own, has_gateways = (name in document for name in IPFS_NAMES)
     if not has_own and not has_gateways:
         raise ValueError(f"network file lacks {' or '.join(IPFS_NAMES)}")
@@ -95,6 +110,8 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
         record=_parse_deployment(document["deployment"], folder),
         ipfs_gateway_urls=_parse_urls("ipfs_gateway_urls", document["ipfs_gateway_urls"]) if has_gateways else (),
         engines=_parse_engines(document.get("engines", list(DEFAULT_ENGINES))),
+        formats=_parse_formats(document.get("formats", [])),
+        upload_url=_parse_url("upload_url", document["upload_url"]) if "upload_url" in document else "",
     )
     return replace(file, added=find_added(document, _to_document(file)))
 
@@ -111,10 +128,12 @@ def dump_network(file: NetworkFile) -> str:
 
 def _to_document(file: NetworkFile) -> dict[str, Any]:
     ipfs = {"ipfs_api_url": file.ipfs_api_url, "ipfs_gateway_urls": list(file.ipfs_gateway_urls)}
+    optional = {"formats": list(file.formats), "upload_url": file.upload_url}
     return {
         "rpc_urls": list(file.rpc_urls),
         **{name: value for name, value in ipfs.items() if value},
         "engines": list(file.engines),
+        **{name: value for name, value in optional.items() if value},
         "deployment": to_document(file.record),
     }
 
@@ -134,6 +153,13 @@ def _parse_engines(value: Any) -> tuple[str, ...]:
     for name in set(value).difference(ENGINES):
         if meant := find_meant(name.lower(), absent):
             raise ValueError(f"engines has {name!r}: write {meant!r}")
+    return tuple(value)
+
+
+def _parse_formats(value: Any) -> tuple[str, ...]:
+    """Parse the enabled formats. Unknown ones are kept: a later release may have them."""
+    if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
+        raise ValueError('formats is not a list of names, such as ["evaluator/2"]')
     return tuple(value)
 
 

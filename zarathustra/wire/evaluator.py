@@ -163,4 +163,5 @@ def _read_reason(code: str) -> Reason | LaterReason:
 
 
 def _decode_gain(message: evaluator_pb2.Gain) -> Gain:
-    return Gain(Micro(message.lower_bound), Micro(message.other_bound), message.is_approximate, message.is_limited)
+    bounds = Micro(message.lower_bound), Micro(message.other_bound)
+    return Gain(*bounds, message.is_approximate, message.is_limited, message.is_jackknife)

@@ -144,6 +144,16 @@ def load_data(data: DataSet, architecture: Architecture, raw: bytes) -> DataSet:
     return replace(data, tensors=tensors)
 
 
+def count_file_rows(data: DataSet, inputs: tuple[Input, ...], raw: bytes) -> int | None:
+    """Return how many rows a file's header states, or None if it is malformed: `load_data` then says why."""
+    name, row = next(iter(data.find_shapes(inputs).items()))
+    try:
+        length, *_ = find_shapes(raw).get(name) or (0,)
+    except Invalid:
+        return None
+    return (length - 1) // prod(row) if data.is_stream else length
+
+
 def read_arrays(raw: bytes) -> dict[str, NDArray[Any]]:
     """Return the data set of a Python evaluator: whatever names and shapes it has, as read-only views of `raw`.
 

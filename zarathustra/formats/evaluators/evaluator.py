@@ -8,10 +8,10 @@
  "samples": 1024}                                                      per round; optional
 
 Inputs may also come from a data set, whose labels a target may name: see `data_set`. An architecture with several
-outputs has a target and a metric for each: see `goals`.
+outputs has a target and a metric for each: see `goals`. For a hidden test set, see `holdout`.
 """
 
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Iterator, Mapping
 from dataclasses import dataclass
 from math import prod
 from typing import Any
@@ -24,10 +24,19 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES, Input
+from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.evaluators.data_set import DataSet, Drawn, parse_data_set
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS
 from zarathustra.formats.evaluators.expression import Expression
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN, ROUND_METRICS, Goal, Vocabulary, parse_goals
+from zarathustra.formats.evaluators.goals import (
+    HOLDOUT_METRICS,
+    NEXT_TOKEN,
+    ROUND_METRICS,
+    Goal,
+    Vocabulary,
+    parse_goals,
+)
+from zarathustra.formats.evaluators.holdout import BLOCKS, Holdout, parse_holdout, split_blocks
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer, parse_number, parse_positive
 from zarathustra.formats.evaluators.random_stream import Random, RandomStream
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
@@ -49,7 +58,7 @@ Generate = Callable[[Random, tuple[int, ...]], NDArray[np.float64] | NDArray[np.
 
 @dataclass(frozen=True)
 class Evaluator:
-    """A checked evaluator."""
+    """A checked evaluator. With a `holdout`, `samples` is the size of the hidden test set's largest block."""
 
     generators: Mapping[str, Generate]  # of the inputs that no data set feeds
     data: DataSet | None
@@ -57,11 +66,22 @@ class Evaluator:
     goals: tuple[Goal, ...]  # one for each output
     samples: int
     engine: str
+    holdout: Holdout | None = None
 
     @property
     def dealt(self) -> DataSet | None:
         """The data set, if the rounds of a task share its rows and use none twice."""
-        return self.data if self.engine in EXACT_ENGINES else None
+        return self.data if self.engine in EXACT_ENGINES and self.holdout is None else None
+
+    def iter_blocks(self, inputs: tuple[Input, ...]) -> Iterator[Samples]:
+        """Yield the samples of each block of an `evaluator/2`, in the order of the loaded file.
+
+        The baseline task loads the training file. Only its first `holdout.rows` rows count, which bounds the work.
+        """
+        if self.data is None or self.holdout is None:
+            raise ValueError("only an evaluator with a hidden test set has blocks")
+        for block in split_blocks(min(self.data.rows, self.holdout.rows)):
+            yield _convert({name: values[block] for name, values in self.data.tensors.items()}, inputs)
 
     def open_task(self, inputs: tuple[Input, ...], seed: Seed, rounds: int) -> Callable[[int], Samples]:
         """Return what draws the samples of each of the task's rounds, by its number from 0 on. Raises as `draw`."""
@@ -97,17 +117,14 @@ class Evaluator:
         for item in inputs:
             if item.id in self.generators:
                 drawn[item.id] = self.generators[item.id](random, (self.samples, *item.shape))
-            # Integers may feed a float32 input, and a target may name it: both take the values as they are.
-            dtype: np.dtype[Any] = np.dtype(np.int64 if item.is_integer else np.float64)
-            drawn[item.id] = drawn[item.id].astype(dtype, copy=False)
-        return drawn
+        return _convert(drawn, inputs)
 
     def compute_targets(self, samples: Samples) -> Targets:
         """Return what each output should be, samples × columns, in the order of `goals`.
 
         Raises Invalid(BAD_SCORE) unless all are finite, Invalid(BAD_EVALUATOR) if columns do not fit.
         """
-        columns = {name: values.reshape(self.samples, -1).astype(np.float64) for name, values in samples.items()}
+        columns = {name: values.reshape(len(values), -1).astype(np.float64) for name, values in samples.items()}
         return tuple(self._compute_target(goal.target, columns) for goal in self.goals)
 
     def _compute_target(
@@ -116,7 +133,15 @@ class Evaluator:
         target = expression.evaluate(columns)
         if not np.isfinite(target).all():
             raise Invalid(Reason.BAD_SCORE, "target is not finite on these samples")
-        return np.broadcast_to(target, (self.samples, target.shape[1]))
+        return np.broadcast_to(target, (len(next(iter(columns.values()))), target.shape[1]))
+
+
+def _convert(drawn: Drawn, inputs: tuple[Input, ...]) -> Samples:
+    for item in inputs:
+        # Integers may feed a float32 input, and a target may name it: both take the values as they are.
+        dtype: np.dtype[Any] = np.dtype(np.int64 if item.is_integer else np.float64)
+        drawn[item.id] = drawn[item.id].astype(dtype, copy=False)
+    return drawn
 
 
 def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) -> Evaluator:
@@ -125,8 +150,10 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
     Raises Invalid with the reason why it is refused.
     """
     document = parse_object(raw, max_bytes=MAX_EVALUATOR_BYTES)
+    if document.get("format") == holdout.FORMAT:
+        return _parse_holdout_evaluator(document, engine)
     if document.get("format") != FORMAT:
-        raise Invalid(Reason.BAD_FORMAT, "format is not evaluator/1")
+        raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT} or {holdout.FORMAT}")
     goal_keys, more = (("outputs",), ()) if "outputs" in document else (("target", "metric"), GOAL_OPTIONS)
     required = ("format", "inputs", *goal_keys)
     validate_keys(document, "evaluator", required=required, optional=("data", "samples", *more))
@@ -148,6 +175,23 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
         samples=_parse_samples(document, goals, data if engine in EXACT_ENGINES else None, rounds),
         engine=engine,
     )
+
+
+def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evaluator:
+    """Parse an `evaluator/2`. Entrants compute their own verdict, so nothing may depend on seed or machine."""
+    required = ("format", "data", "holdout", "inputs", "target", "metric")
+    validate_keys(document, "evaluator", required=required, optional=("bytes_per_token",))
+    if engine not in EXACT_ENGINES:
+        raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs the engine {EXACT}", engine=engine)
+    inputs = expect_object(document["inputs"], "inputs")
+    fields = {name: expect_object(value, "an input") for name, value in inputs.items()}
+    if any(one != {"generator": "data"} for one in fields.values()):
+        raise Invalid(Reason.BAD_EVALUATOR, 'with a hidden test set, every input must be {"generator": "data"}')
+    data, hidden = parse_data_set(document["data"], fields), parse_holdout(document["holdout"])
+    if data.rows < BLOCKS:
+        raise Invalid(Reason.BAD_EVALUATOR, "the training file has too few rows", rows=data.rows, needed=BLOCKS)
+    goals = parse_goals(document, Vocabulary({*inputs, *data.label_names}, TARGET_FUNCTIONS), HOLDOUT_METRICS)
+    return Evaluator({}, data, {}, goals, samples=-(-hidden.rows // BLOCKS), engine=engine, holdout=hidden)
 
 
 def _parse_samples(document: dict[str, object], goals: tuple[Goal, ...], dealt: DataSet | None, rounds: int) -> int:

@@ -28,6 +28,8 @@ from zarathustra.formats.strict_json import expect_object, validate_keys
 
 # Computed by `scoring.metrics`. Append-only: published evaluators name them.
 METRIC_NAMES = ("r2", "mse", "mae", "accuracy", "f1", "auroc", "cross_entropy", "next_token")
+RMSE = "rmse"
+HOLDOUT_METRICS = (*METRIC_NAMES, RMSE)  # of `evaluator/2`
 APPROXIMATE_METRICS = ("f1", "auroc")  # of a whole round: they have no loss a sample
 ROUND_METRICS = ("r2", *APPROXIMATE_METRICS)  # compare the samples of a round with each other: a few say nothing
 ADDING_METRICS = ("mse", "mae", "accuracy", "cross_entropy")  # what several outputs lose can be added up
@@ -57,10 +59,12 @@ class Vocabulary:
     functions: Mapping[str, Function]
 
 
-def parse_goals(document: dict[str, object], vocabulary: Vocabulary) -> tuple[Goal, ...]:
+def parse_goals(
+    document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...] = METRIC_NAMES
+) -> tuple[Goal, ...]:
     """Parse what an evaluator says of the outputs, in the vocabulary of its targets. Raises Invalid."""
     if "outputs" not in document:
-        return (_parse_only(document, vocabulary),)
+        return (_parse_only(document, vocabulary, metrics),)
     outputs = expect_object(document["outputs"], "outputs")
     goals = tuple(_parse_part(name, expect_object(value, "an output"), vocabulary) for name, value in outputs.items())
     if not 2 <= len(goals) <= MAX_OUTPUTS:
@@ -70,9 +74,9 @@ def parse_goals(document: dict[str, object], vocabulary: Vocabulary) -> tuple[Go
     return goals
 
 
-def _parse_only(document: dict[str, object], vocabulary: Vocabulary) -> Goal:
+def _parse_only(document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...]) -> Goal:
     """Parse the goal of an architecture with one output."""
-    metric = _parse_metric(document["metric"], METRIC_NAMES)
+    metric = _parse_metric(document["metric"], metrics)
     loss_range = _parse_loss_range(document)
     unit, difference_range = 1.0, None
     if "bytes_per_token" in document:

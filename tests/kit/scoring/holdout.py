@@ -1,0 +1,49 @@
+"""A small competition for f(x) = x²: an `evaluator/2`, its training file and its hidden test set."""
+
+import json
+from typing import Any
+
+import numpy as np
+from safetensors.numpy import save
+
+from tests.kit.scoring.artefacts import SEED, SQUARE, square_parameters, square_request
+from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.store.unixfs import compute_cid
+from zarathustra.wire.evaluator import EvaluateRequest
+
+TRAINING_ROWS, HIDDEN_ROWS = 700, 501
+
+
+def build_rows(rows: int, *, seed: int) -> dict[str, Any]:
+    """Return x, its noisy square `y`, and the class `large`: whether y is above 1. Philox's raw bits never change."""
+    x, noise = (np.random.Philox(seed).random_raw(2 * rows).reshape(2, rows) >> np.uint64(40)) / 2**23 - 1
+    y = 4 * x * x + noise
+    return {"x": (2 * x).astype(np.float32).reshape(rows, 1), "y": y.astype(np.float32), "large": (y > 1).astype("u1")}
+
+
+TRAINING_FILE = save(build_rows(TRAINING_ROWS, seed=1))
+TEST_SET = save(build_rows(HIDDEN_ROWS, seed=2))
+
+
+def holdout_evaluator(metric: str = "rmse", **changes: object) -> bytes:
+    is_classifier = metric in ("accuracy", "cross_entropy", "f1", "auroc")
+    document = {
+        "format": FORMAT,
+        "data": {"cid": compute_cid(TRAINING_FILE), "rows": TRAINING_ROWS, "labels": {"y": 1, "large": 1}},
+        "holdout": {"rows": HIDDEN_ROWS, "codec": "raw"},
+        "inputs": {"x": {"generator": "data"}},
+        "target": "large" if is_classifier else "y",
+        "metric": metric,
+    }
+    return json.dumps(document | changes).encode()
+
+
+def holdout_job(metric: str = "rmse", *, shift: float = -1.0) -> ScoringJob:
+    """Return the job of a model that predicts about x² + `shift`, on the test set."""
+    return ScoringJob(SQUARE, holdout_evaluator(metric), square_parameters(noise=shift), BLOCKS, SEED, TEST_SET)
+
+
+def holdout_request(**changes: Any) -> EvaluateRequest:
+    """Return a request on the test set, whose challenger is clearly better than its champion."""
+    return square_request(**({"evaluator": holdout_evaluator(), "rounds": BLOCKS, "data": TEST_SET} | changes))

@@ -1,0 +1,79 @@
+"""`evaluator/2`: the evaluator of a competition, which scores models on a hidden test set.
+
+{"format": "evaluator/2",
+ "data": {"cid": "bafk…", "rows": 7000, "labels": {"target": 1}},      the public training file, see `data_set`
+ "holdout": {"rows": 3000, "codec": "raw"},                            the hidden file, which has the same tensors
+ "inputs": {"x": {"generator": "data"}},
+ "target": "target",
+ "metric": "rmse"}
+
+The project's gate supplies the digest of the hidden file's CID. The codec depends on the file's size, so it can differ
+from the training file's. `evaluator` parses the whole document. This module needs no numpy, so that services which only
+fetch files can import it.
+"""
+
+import base64
+from collections.abc import Mapping
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Final
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import MAX_LOSSES
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid, validate_length
+from zarathustra.formats.evaluators.numbers import parse_integer
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
+
+FORMAT: Final = "evaluator/2"
+BLOCKS: Final = 32  # the jackknife leaves out one at a time; the project's `rounds` must equal this
+MIN_ROWS: Final = 500  # with fewer, skewed losses let too many models pass that are no better
+MAX_ROWS: Final = MAX_LOSSES
+CODECS: Final[Mapping[str, int]] = {"raw": 0x55, "dag-pb": 0x70}  # from the multicodec table
+
+
+@dataclass(frozen=True)
+class Holdout:
+    """What an evaluator declares about its hidden test set."""
+
+    rows: int
+    codec: str
+
+
+def find_holdout(evaluator: bytes) -> Holdout | None:
+    """Return the hidden test set that an evaluator declares, or None for another format or a malformed declaration."""
+    try:
+        document = parse_object(evaluator, max_bytes=MAX_EVALUATOR_BYTES)
+        return parse_holdout(document.get("holdout")) if document.get("format") == FORMAT else None
+    except Invalid:
+        return None
+
+
+def parse_holdout(value: object) -> Holdout:
+    """Parse an evaluator's `holdout`. Raises Invalid."""
+    fields = expect_object(value, "holdout")
+    validate_keys(fields, "holdout", required=("rows", "codec"))
+    codec = fields["codec"]
+    if not isinstance(codec, str) or codec not in CODECS:
+        raise Invalid(Reason.BAD_EVALUATOR, f"holdout.codec must be {' or '.join(CODECS)}", codec=str(codec)[:64])
+    return Holdout(parse_integer(fields["rows"], "holdout.rows", low=MIN_ROWS, high=MAX_ROWS), codec)
+
+
+def find_test_set_cid(evaluator: bytes, digest: bytes) -> Cid:
+    """Return the canonical CID of the hidden test set with this sha2-256 digest.
+
+    Raises Invalid(BAD_EVALUATOR) if the evaluator declares no hidden test set.
+    """
+    holdout = find_holdout(evaluator)
+    if holdout is None:
+        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
+    validate_length("digest", digest, 32)
+    raw = bytes((1, CODECS[holdout.codec], 0x12, len(digest))) + digest
+    return Cid("b" + base64.b32encode(raw).decode().lower().rstrip("="))
+
+
+def split_blocks(rows: int) -> list[slice]:
+    """Return the BLOCKS consecutive blocks of a file: row i is in block ⌊BLOCKS · i / rows⌋."""
+    starts = [-(-rows * number // BLOCKS) for number in range(BLOCKS + 1)]
+    return [slice(start, stop) for start, stop in pairwise(starts)]

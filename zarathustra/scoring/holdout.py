@@ -1,0 +1,136 @@
+"""Scoring on a hidden test set: every row once, and a delete-one-block jackknife for the uncertainty.
+
+A model's 32 "rounds" are its pseudo-values. With s the score on all rows and sᵢ the score without block i, they are
+s + 31 · (mean of the sᵢ − sᵢ). Their mean is s, and their standard error is the jackknife's, so a paired t bound on two
+models' pseudo-values is the jackknife bound of the gain.
+
+Sums are correctly rounded and the rest is rational arithmetic, so every machine finds the same integers.
+"""
+
+import math
+from collections.abc import Iterator, Sequence
+from fractions import Fraction
+from itertools import accumulate, pairwise
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import ModelRun, jackknife_lower_bound
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import MAX_SCORE_MICRO, Micro
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
+from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE, ROUND_METRICS
+from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
+from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.metrics import (
+    EXACT_LOSSES,
+    MICRO,
+    WHOLE_ROUND,
+    Columns,
+    compute_losses,
+    compute_variances,
+    validate_shapes,
+)
+from zarathustra.scoring.next_token import compute_sequence_losses, read_sequence_losses
+
+# The pseudo-values of a model if any of them leaves the range of scores. Clipping only that one would hide the worst
+# block and flatter the model. With the lowest score in every block, it cannot beat any baseline.
+OUT_OF_RANGE: Final = (Micro(-MAX_SCORE_MICRO),) * BLOCKS
+MAX_SUMMABLE_LOSS: Final = 1e300  # sums of larger losses could overflow
+
+
+def compute_pseudo_values(metric: str, outputs: Columns, targets: Columns, *, unit: float = 1.0) -> tuple[Micro, ...]:
+    """Return the BLOCKS pseudo-values of a model, whose mean is its score, or OUT_OF_RANGE.
+
+    `outputs` and `targets` are rows × columns, as in `metrics`. `unit` multiplies the loss of `next_token`.
+    Raises Invalid(BAD_SHAPE), and Invalid(BAD_SCORE) if the metric is undefined on all rows or without some block.
+    """
+    return _jackknife(metric, _measure_rows(metric, outputs, targets, unit), targets)
+
+
+def compute_lower_bound(baseline: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
+    """Return the lower bound of the gain from two models' pseudo-values. Raises as `validate_baseline`."""
+    validate_baseline(baseline)
+    return jackknife_lower_bound(baseline, challenger)
+
+
+def validate_baseline(pseudo_values: Sequence[Micro]) -> None:
+    """Raise Invalid(OUT_OF_RANGE) for a baseline out of range: even a worse model could beat its stand-in score."""
+    if tuple(pseudo_values) == OUT_OF_RANGE:
+        raise Invalid(Reason.OUT_OF_RANGE, "the baseline's score on some block is beyond ±1000; scale the target")
+
+
+def score_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator) -> ModelRun:
+    """Score a model on the rows that an `evaluator/2` has loaded. Raises as `compute_pseudo_values`."""
+    (goal,) = evaluator.goals
+    measured, kept = list[Columns](), list[Columns]()
+    for samples in evaluator.iter_blocks(architecture.inputs):
+        (targets,) = evaluator.compute_targets(samples)
+        measured += _measure_batches(architecture, graph, evaluator, samples=samples, targets=targets)
+        if goal.metric in ROUND_METRICS:  # the others need only the losses, and a text's targets are large
+            kept.append(targets)
+    all_targets = np.concatenate(kept) if kept else np.empty((0, 0))
+    return ModelRun(_jackknife(goal.metric, np.concatenate(measured), all_targets), None, is_jackknife=True)
+
+
+def _measure_batches(
+    architecture: Architecture, graph: Graph, evaluator: Evaluator, *, samples: Samples, targets: Columns
+) -> Iterator[Columns]:
+    (goal,) = evaluator.goals
+    if goal.metric == NEXT_TOKEN and architecture.is_late:
+        for batch, read in graph.iter_late(samples):
+            yield goal.unit * read_sequence_losses(read, architecture.output_shapes[0][1], targets[batch], clips=False)
+    else:
+        for batch, outputs in graph.iter_batches(samples):
+            yield _measure_rows(goal.metric, outputs[architecture.outputs[0]], targets[batch], goal.unit)
+
+
+def _measure_rows(metric: str, outputs: Columns, targets: Columns, unit: float) -> Columns:
+    """Return what the metric needs of each row: its loss, or its outputs if the metric is no mean of losses."""
+    if metric in WHOLE_ROUND:
+        validate_shapes(metric, outputs, targets)
+        return outputs
+    if metric == NEXT_TOKEN:
+        return unit * compute_sequence_losses(outputs, targets, clips=False)
+    return compute_losses("mse" if metric == RMSE else metric, outputs, targets, EXACT_LOSSES)
+
+
+def _jackknife(metric: str, measured: Columns, targets: Columns) -> tuple[Micro, ...]:
+    if len(measured) < BLOCKS:
+        raise Invalid(Reason.BAD_SCORE, "the jackknife needs a row in every block", rows=len(measured), blocks=BLOCKS)
+    omitted = [slice(0, 0), *split_blocks(len(measured))]
+    if metric in WHOLE_ROUND:
+        scores = [Fraction(WHOLE_ROUND[metric](_omit(measured, one), _omit(targets, one))) for one in omitted]
+    elif (measured <= MAX_SUMMABLE_LOSS).all():
+        scores = _score_losses(metric, measured, targets, omitted)
+    else:
+        return OUT_OF_RANGE
+    values = _build_pseudo_values(scores[0], scores[1:])
+    return values if max(map(abs, values)) <= MAX_SCORE_MICRO else OUT_OF_RANGE
+
+
+def _score_losses(metric: str, losses: Columns, targets: Columns, omitted: Sequence[slice]) -> list[Fraction]:
+    """Return the score without each of the `omitted` slices, which together cover every row once."""
+    sums = [Fraction(math.fsum(losses[one].tolist())) for one in omitted]
+    total = sum(sums)
+    means = [(total - part) / (len(losses) - len(losses[one])) for part, one in zip(sums, omitted, strict=True)]
+    if metric == "r2":
+        variances = [compute_variances(_omit(targets, one), 1)[0] for one in omitted]
+        return [1 - mean / variance for mean, variance in zip(means, variances, strict=True)]
+    if metric == RMSE:
+        return [-Fraction(math.sqrt(mean)) for mean in means]
+    return [1 - mean if metric == "accuracy" else -mean for mean in means]
+
+
+def _build_pseudo_values(whole: Fraction, without: Sequence[Fraction]) -> tuple[Micro, ...]:
+    """Round the running sum of the deviations, not each one: they then cancel exactly, and the mean is the score."""
+    center = sum(without, Fraction(0)) / BLOCKS
+    deviations = ((BLOCKS - 1) * (center - one) * MICRO for one in without)
+    running = [round(total) for total in accumulate(deviations, initial=Fraction(0))]
+    return tuple(Micro(round(whole * MICRO) + after - before) for before, after in pairwise(running))
+
+
+def _omit(values: Columns, rows: slice) -> Columns:
+    return np.delete(values, rows, axis=0)

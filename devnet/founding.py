@@ -28,6 +28,7 @@ ETHER = Wei(10**18)
 STAKE = Wei(32 * ETHER)
 FAUCET = Wei(1_000 * ETHER)
 TIMELOCK_SECONDS = 10  # long enough to see an operation wait
+PERIOD_SECONDS = 120  # of a competition's claims and of each turn: long enough to type the commands
 HURRY_SECONDS = 0.05  # how often a block is mined on demand while the network is set up
 
 
@@ -49,9 +50,18 @@ async def in_a_hurry(chain: DevelopmentChain, rpc: Rpc) -> AsyncIterator[None]:
 
 
 async def deploy_contracts(
-    chain: DevelopmentChain, rpc: Rpc, administrator: AdministratorKey, treasury: Address, operator_count: int
+    chain: DevelopmentChain,
+    rpc: Rpc,
+    administrator: AdministratorKey,
+    treasury: Address,
+    operator_count: int,
+    *,
+    period_s: int = PERIOD_SECONDS,
 ) -> DeploymentRecord:
-    """Deploy all contracts. A timelock administrates them, as in production; its delay is short. Anyone registers."""
+    """Deploy all contracts. A timelock administrates them, as in production; its delay is short. Anyone registers.
+
+    A competition takes claims for `period_s` seconds, and each turn lasts as long.
+    """
     deployer = EcdsaSecretKey.generate()
     for address in (compute_address(deployer), administrator.address):
         await chain.fund(rpc, address, FAUCET)
@@ -67,6 +77,9 @@ async def deploy_contracts(
         activation_delay=0,
         min_dispute_blocks=0,
         min_operators=min(3, operator_count),
+        release_delay_s=1,
+        claim_time_s=period_s,
+        turn_time_s=period_s,
     )
     return await deploy(sender, rpc, parameters, chain_id=chain.chain_id)
 

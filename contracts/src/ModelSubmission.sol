@@ -10,6 +10,7 @@ import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "./interfaces/IAvsGovernance.sol";
 import {IAvsLogic} from "./interfaces/IAvsLogic.sol";
+import {IHoldout} from "./interfaces/IHoldout.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
 import {Champions} from "./libraries/projects/Champions.sol";
 import {Consents} from "./libraries/projects/Consents.sol";
@@ -66,6 +67,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     address public immutable avsLogic;
     IAttestationCenter public immutable attestationCenter;
     address public immutable treasury;
+    address public immutable holdout;
 
     Market private _market; // the first variable, as in ProjectDesk
     ProjectDesk private immutable _desk;
@@ -86,18 +88,21 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         // slither-disable-next-line missing-zero-check The deployment checks the wiring.
         address avsLogic_,
         address treasury_,
+        IHoldout holdout_,
         Limits memory limits_
     ) {
         if (treasury_ == address(0)) revert ZeroAddress();
         Wiring.validate(
             administration_, governance, attestationCenter_, IAvsLogic(avsLogic_), treasury_, limits_.firstProject
         );
+        Wiring.validateHoldout(holdout_, administration_, treasury_);
         ProjectRules.validateLimits(limits_, governance.unbondingBlocks());
         administration = administration_;
         avsLogic = avsLogic_;
         attestationCenter = attestationCenter_;
         treasury = treasury_;
-        _desk = new ProjectDesk(administration_, attestationCenter_, treasury_);
+        holdout = address(holdout_);
+        _desk = new ProjectDesk(administration_, attestationCenter_, treasury_, address(holdout_));
         _market.limits = limits_;
         _market.escrow.setToken(Tokens.COIN, limits_.coinMinFee);
     }
@@ -106,7 +111,19 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
 
     /// @inheritdoc IModelSubmission
     function createProject(ProjectParams calldata params) external payable returns (uint256 projectId) {
-        return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.createProject, (params))), (uint256));
+        // slither-disable-next-line redundant-statements It keeps its name in the ABI without a compiler warning.
+        params; // forwarded as it came: the code to encode this struct again would not fit into the contract
+        return abi.decode(_callDesk(msg.data), (uint256));
+    }
+
+    /// @inheritdoc IModelSubmission
+    function createGatedProject(ProjectParams calldata params, address gate)
+        external
+        payable
+        returns (uint256 projectId)
+    {
+        (params, gate); // forwarded as in `createProject`
+        return abi.decode(_callDesk(msg.data), (uint256));
     }
 
     /// @inheritdoc IModelSubmission
@@ -153,7 +170,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         nonReentrant
         returns (uint32 index)
     {
-        _market.useEntry(author, commitment, signature);
+        if (msg.sender != holdout) _market.useEntry(author, commitment, signature);
         return _enter(projectId, commitment, author);
     }
 
@@ -199,7 +216,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         administration.requireRunning();
         ProjectEntry storage entry = _market.entryOf(projectId);
         _committedAt = block.number;
-        entry.requireClosed(projectId, entry.project.submissionCount);
+        entry.requireUnseen(projectId, entry.project.submissionCount);
         index = entry.push(projectId, commitment, contributor, _market.limits);
         emit SubmissionCommitted(projectId, index, contributor, commitment);
         _market.escrow.collect(_market.tokenOf(entry.project), entry.project.bond);
@@ -292,6 +309,11 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function projectCount() external view returns (uint256) {
         return _market.projectCount;
+    }
+
+    /// @inheritdoc IModelSubmission
+    function gateOf(uint256 projectId) external view returns (address) {
+        return _market.entryOf(projectId).gate.where;
     }
 
     /// @inheritdoc IModelSubmission

@@ -30,17 +30,38 @@ contract ProjectDesk is ReentrancyGuardTransient {
     IAdministration private immutable _administration;
     IAttestationCenter private immutable _attestationCenter;
     address private immutable _treasury;
+    address private immutable _holdout;
 
     Market private _market;
 
     // slither-disable-next-line missing-zero-check ModelSubmission checked them.
-    constructor(IAdministration administration, IAttestationCenter attestationCenter, address treasury) {
+    constructor(
+        IAdministration administration,
+        IAttestationCenter attestationCenter,
+        address treasury,
+        address holdout
+    ) {
         _administration = administration;
         _attestationCenter = attestationCenter;
         _treasury = treasury;
+        _holdout = holdout;
     }
 
     function createProject(ProjectParams calldata params) external payable nonReentrant returns (uint256 projectId) {
+        return _create(params);
+    }
+
+    function createGatedProject(ProjectParams calldata params, address gate)
+        external
+        payable
+        nonReentrant
+        returns (uint256 projectId)
+    {
+        projectId = _create(params);
+        _market.entries[projectId].setGate(projectId, gate, params.openUntil, _holdout);
+    }
+
+    function _create(ProjectParams calldata params) private returns (uint256 projectId) {
         _administration.requireRunning();
         (uint16 tokenId, uint96 minFee) = _market.escrow.requireToken(params.token);
         ProjectRules.validate(params, _market.limits, minFee);
@@ -72,7 +93,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
         ProjectEntry storage entry = _market.entryOf(projectId);
         if (msg.sender != entry.ownerOf()) revert IModelSubmission.NotProjectOwner(msg.sender);
         ProjectRules.validateEnd(until, "until");
-        entry.setGate(projectId, gate, until);
+        entry.setGate(projectId, gate, until, _holdout);
     }
 
     function setSponsor(uint256 projectId, address sponsor, uint32 places) external {

@@ -48,6 +48,7 @@ PRODUCT = Export(
         "AttestationCenter",
         "AvsGovernance",
         "AvsLogic",
+        "Holdout",
         "ModelSubmission",
         "ProjectDesk",
         "Timelock",

@@ -25,6 +25,7 @@ GOVERNANCE: Final = "AvsGovernance"
 ATTESTATION_CENTER: Final = "AttestationCenter"
 AVS_LOGIC: Final = "AvsLogic"
 MODEL_SUBMISSION: Final = "ModelSubmission"
+HOLDOUT: Final = "Holdout"  # releases before 0.3.0 do not have it
 ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission creates it, and runs its code
@@ -35,6 +36,7 @@ CONTRACTS: Final = (
     MODEL_SUBMISSION,
     ADMINISTRATION,
     TIMELOCK,
+    HOLDOUT,
 )
 
 NEWEST: Final = ""  # the folder of the contracts that this version deploys; `releases` names those before them
@@ -279,7 +281,8 @@ def _error_entries() -> Mapping[bytes, Entry]:
     entries = {entry.selector: entry for entry in builtin}
     folders = [entry.name for entry in _FOLDER.iterdir() if entry.is_dir()]
     for name, folder in product(CONTRACTS, (*folders, NEWEST)):
-        entries |= load_abi(name, folder).errors
+        if _FOLDER.joinpath(folder, f"{name}.json").is_file():
+            entries |= load_abi(name, folder).errors
     return entries
 
 

@@ -36,6 +36,7 @@ class LaterMarket:
     model_submission: Address
     deployed_at: BlockNumber
     release: Release = NEWEST  # of its contracts
+    holdout: Address | None = None  # None before release 0.3.0
 
 
 @dataclass(frozen=True)
@@ -51,6 +52,7 @@ class Deployment:
     deployed_at: BlockNumber
     release: Release = NEWEST  # of the contracts
     later_markets: tuple[LaterMarket, ...] = ()  # by their numbers
+    holdout: Address | None = None  # of the first market; None before release 0.3.0
 
     @cached_property
     def markets(self) -> Mapping[int, Contract]:
@@ -60,6 +62,17 @@ class Deployment:
             for market in self.later_markets
         }
         return {FIRST_MARKET: self.get_contract(abi.MODEL_SUBMISSION)} | later
+
+    @cached_property
+    def holdouts(self) -> Mapping[int, Contract]:
+        """The Holdout of every market that has one, by the market's number."""
+        markets = [(FIRST_MARKET, self.release, self.holdout)]
+        markets += [(market.number, market.release, market.holdout) for market in self.later_markets]
+        return {
+            number: Contract(release.load_abi(abi.HOLDOUT), address)
+            for number, release, address in markets
+            if address is not None
+        }
 
     @property
     def newest_market(self) -> int:
@@ -72,6 +85,10 @@ class Deployment:
         if market is None:
             raise Invalid(Reason.NOT_FOUND, "the deployment file names no market with this project", project=project_id)
         return market
+
+    def find_holdout(self, project_id: ProjectId) -> Contract | None:
+        """Return the Holdout of a project's market, or None if it has none. The project need not be a competition."""
+        return self.holdouts.get(market_of(project_id))
 
     def has_project(self, chain_id: int, market: Address, project_id: ProjectId) -> bool:
         """Return whether a project is one of this deployment; `market`: the address of its ModelSubmission."""

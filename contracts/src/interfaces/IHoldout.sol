@@ -2,6 +2,8 @@
 pragma solidity ^0.8.30;
 
 import {Outcome} from "../types/Types.sol";
+import {IAdministration} from "./IAdministration.sol";
+import {IModelSubmission} from "./IModelSubmission.sol";
 
 /// @title Competitions on a hidden test set. One contract serves all projects of a market, as their gate.
 /// @dev Entrants register commitments until the deadline. The test set is released afterwards, every entrant scores its
@@ -23,7 +25,7 @@ interface IHoldout {
         NONE,
         STANDING, // waiting for its turn, or being verified
         WON,
-        FAILED // false, silent, or overturned in a dispute
+        FAILED // out of the ranking: false, silent, overturned in a dispute, or the evaluator failed
     }
 
     struct Competition {
@@ -68,12 +70,29 @@ interface IHoldout {
     );
     event ClaimRefunded(uint256 indexed projectId, uint32 indexed number, address indexed author, uint96 amount);
 
+    error WrongPhase(Phase phase);
+    error WrongGate(uint256 projectId);
+    error RegistrationOver(uint40 deadline);
+    error ReleaseTooEarly(uint40 releaseFrom);
+    error WrongTestSet();
+    error AlreadyRegistered();
+    error NotRegistered();
+    error AlreadyClaimed(uint32 number);
+    error GainTooSmall(int64 minGain);
+    error NotYourTurn(address author);
+    error ProjectUnderfunded(uint256 projectId);
+    error TurnNotOver(uint40 turnUntil);
+    error UnknownClaim(uint256 projectId, uint32 number);
+    error RefundNeedsAuthor(address author);
+    error NotMarket(address caller);
+
     // ---- owners
 
     /// @notice Fix the test set's seal and the deadline, once. The project's gate must be this contract.
     function open(uint256 projectId, bytes32 seal, uint40 deadline) external;
 
     /// @notice Name the test set and start the claim period. With a seal, anyone who has the file may call.
+    /// @dev Refused before `releaseFrom`, and while the project's baseline is pending.
     function release(uint256 projectId, bytes32 data) external;
 
     // ---- entrants
@@ -85,23 +104,33 @@ interface IHoldout {
     function claim(uint256 projectId, bytes32 commitment, uint32 gain) external payable returns (uint32 number);
 
     /// @notice Commit the best claim to the market. Only its author may call, and must then reveal it there.
+    /// @dev Possible until somebody calls `skip`, also with too few operators. Refused during a pause, and while pool or
+    ///      budget cannot pay for the task.
     function enter(uint256 projectId) external returns (uint32 index);
 
     // ---- anyone
 
     /// @notice End the best claim because its author missed the turn.
+    /// @dev The bond is forfeited, unless the claim had been requeued. If the project could not pay for a task when the
+    ///      turn began, the claim is requeued instead.
     function skip(uint256 projectId) external;
 
     /// @notice Record the market's result for the best claim. After IMPROVED, it waits until the reward is released.
+    /// @dev It releases a withheld reward that is due, and reverts with `WithheldUntil` before that.
     function settle(uint256 projectId) external;
 
     /// @notice Pay what is left of a claim's bond to its author, once the claim or the competition has ended.
+    /// @dev An author that has code, such as a smart wallet, must call it itself.
     function refund(uint256 projectId, uint32 number) external;
 
     /// @notice Send forfeited bonds to the treasury. Returns the amount.
     function sweep(address token) external returns (uint256 amount);
 
     // ---- views
+
+    /// @notice Answer the market as an `IGate`. The second word is the claimed gain, which the market enforces.
+    /// @dev Both are zero unless the submission is the best claim's.
+    function dataFor(uint256 projectId, uint32 index) external view returns (bytes32 data, uint32 gain);
 
     function competitionOf(uint256 projectId) external view returns (Competition memory);
 
@@ -116,4 +145,13 @@ interface IHoldout {
 
     /// @notice Return the seconds from the deadline to the earliest release, for claims, and for one turn.
     function periods() external view returns (uint40 releaseDelay, uint40 claimTime, uint40 turnTime);
+
+    /// @notice Return the sum of all bonds that are neither forfeited nor refunded, including those in the market.
+    function escrowOf(address token) external view returns (uint256);
+
+    function market() external view returns (IModelSubmission);
+
+    function administration() external view returns (IAdministration);
+
+    function treasury() external view returns (address);
 }

@@ -26,6 +26,13 @@ interface IModelSubmission {
     /// @dev The terms are fixed for the project's life. Refused during a pause.
     function createProject(ProjectParams calldata params) external payable returns (uint256 projectId);
 
+    /// @notice `createProject` and `setGate` in one transaction, so that the project cannot open without its gate. The
+    ///         gate has until block `openUntil`.
+    function createGatedProject(ProjectParams calldata params, address gate)
+        external
+        payable
+        returns (uint256 projectId);
+
     /// @notice Add to pool and budget of a project that is BASELINE or OPEN. Anyone may call.
     function topUp(uint256 projectId, uint96 pool, uint96 budget) external payable;
 
@@ -35,6 +42,8 @@ interface IModelSubmission {
     /// @notice Name the contract that says when the project's submissions may be shown, and on which data they are evaluated
     ///         (`IGate`). Owner only, once, and before the baseline is settled. What still waits for it after block `until`
     ///         is CANCELLED.
+    /// @dev If the gate is this market's `holdout`, the project is a competition (`IHoldout`). Only then may its reward
+    ///      rule be LINEAR.
     function setGate(uint256 projectId, address gate, uint40 until) external;
 
     /// @notice Let an account pay for up to `places` pending submissions, more than others may. Owner only.
@@ -52,12 +61,13 @@ interface IModelSubmission {
     // ---- contributors
 
     /// @notice Enter a hidden challenger with the bond. Submissions are evaluated in the order of their commits.
-    /// @dev Reverts from block `openUntil` on, and during a pause.
+    /// @dev Reverts from block `openUntil` on, during a pause, and in a competition.
     function commit(uint256 projectId, bytes32 commitment) external payable returns (uint32 index);
 
     /// @notice Enter a hidden challenger of an author who need not have coins. The caller pays the bond and gets back what
     ///         is left of it; reward and name are the author's. The author signed `Entry(commitment, payer)`, once.
     /// @dev The caller may have as many pending submissions as any account, or as many as the owner gave its sponsor.
+    ///      `holdout` needs no signature, because the author itself calls it.
     function commitFor(uint256 projectId, bytes32 commitment, address author, bytes calldata signature)
         external
         payable
@@ -100,7 +110,8 @@ interface IModelSubmission {
 
     /// @notice Make the head final by an approved evaluation and write all credits. Moves no token and opens no task.
     /// @dev UNFINISHED is no evaluation: it ends the head's task like `expire`. The second time, the fee of the submission
-    ///      goes from its bond to the treasury, or that of a baseline from its project's budget.
+    ///      goes from its bond to the treasury, or that of a baseline from its project's budget. A claim in a competition
+    ///      is not charged for it.
     function settle(Verdict calldata verdict) external;
 
     /// @notice After the head's first task expired, put it back to REVEALED; after the second, make it EXPIRED.
@@ -130,6 +141,9 @@ interface IModelSubmission {
     function getProject(uint256 projectId) external view returns (Project memory);
 
     function projectCount() external view returns (uint256);
+
+    /// @notice Return a project's gate, or zero if it has none.
+    function gateOf(uint256 projectId) external view returns (address);
 
     function getSubmission(uint256 projectId, uint32 index) external view returns (Submission memory);
 
@@ -221,6 +235,7 @@ interface IModelSubmission {
     error SignatureUsed();
     error GateFixed();
     error DataKnown(uint256 projectId);
+    error EnterThroughHoldout(uint256 projectId);
     error SubmissionNotNext(uint32 head);
     error RevealTooEarly();
     error TooManyPending(uint256 maximum);

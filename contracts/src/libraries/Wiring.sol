@@ -5,6 +5,7 @@ import {IAdministration} from "../interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../interfaces/IAvsGovernance.sol";
 import {IAvsLogic} from "../interfaces/IAvsLogic.sol";
+import {IHoldout} from "../interfaces/IHoldout.sol";
 import {IModelSubmission} from "../interfaces/IModelSubmission.sol";
 
 /// @title The addresses by which the contracts of one deployment call each other.
@@ -46,6 +47,15 @@ library Wiring {
         if (firstProject != 0) return;
         _compare(where, "avsLogic", address(center.avsLogic()), address(avsLogic));
         _compare(where, "modelSubmission", address(center.modelSubmission()), address(this));
+    }
+
+    /// @dev As `validate`, for the market's own Holdout.
+    function validateHoldout(IHoldout holdout, IAdministration administration, address treasury) internal view {
+        address where = address(holdout);
+        _requireCode("holdout", where);
+        _compare(where, "market", address(holdout.market()), address(this));
+        _compare(where, "administration", address(holdout.administration()), address(administration));
+        _compare(where, "treasury", holdout.treasury(), treasury);
     }
 
     function _requireCode(string memory name, address where) private view {

@@ -86,6 +86,7 @@ struct Sponsor {
 struct Gate {
     address where;
     uint40 until;
+    bool isHoldout; // it is the market's own Holdout, the only gate that the market trusts
 }
 
 /// What a project's head needs before its task can open. NOTHING: the task can open now, or nothing is pending.

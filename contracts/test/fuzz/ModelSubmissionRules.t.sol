@@ -3,27 +3,27 @@ pragma solidity ^0.8.30;
 
 import {Outcomes} from "../../src/libraries/projects/Outcomes.sol";
 import {Rewards} from "../../src/libraries/projects/Rewards.sol";
-import {BondShares, FeeParts, ProjectRecord} from "../../src/types/Market.sol";
+import {BondShares, FeeParts, ProjectEntry} from "../../src/types/Market.sol";
 import {Code, Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../src/types/Types.sol";
 import {Test} from "../support/Test.sol";
 
 /// @dev Makes the libraries' rules callable with calldata, on a stored project.
 contract Rules {
-    ProjectRecord private _project;
+    ProjectEntry private _entry;
 
     function setReward(RewardRule rule, uint96 maximum, uint96 rate, int64 baseline) external {
-        _project.rewardRule = rule;
-        _project.maxReward = maximum;
-        _project.rewardRate = rate;
-        _project.baselineScore = baseline;
+        _entry.project.rewardRule = rule;
+        _entry.project.maxReward = maximum;
+        _entry.project.rewardRate = rate;
+        _entry.project.baselineScore = baseline;
     }
 
     function setPaid(uint96 paid) external {
-        _project.rewardsPaid = paid;
+        _entry.project.rewardsPaid = paid;
     }
 
     function rewardOf(Evaluation calldata evaluation) external view returns (uint96) {
-        return Rewards.rewardOf(_project, evaluation);
+        return Rewards.rewardOf(_entry, evaluation);
     }
 
     function ofChallenger(Evaluation calldata evaluation, int64 minGain, int64 worseTolerance)

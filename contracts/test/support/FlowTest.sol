@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
@@ -20,22 +21,29 @@ abstract contract FlowTest is AttestationFixture {
     uint24 internal constant DISPUTE_BLOCKS = 300;
     uint24 internal constant RESOLVE_BLOCKS = 1_000;
     uint32 internal constant OPEN_TIMEOUT = 1_000;
+    uint32 internal constant RELEASE_DELAY = 1 hours;
+    uint32 internal constant CLAIM_TIME = 3 days;
+    uint32 internal constant TURN_TIME = 1 days;
     uint128 internal constant ALL = 7;
     string internal constant BETTER_CID = "bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e";
     string internal constant BEST_CID = "bafkreihaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaaa";
     bytes32 internal constant SALT = keccak256("salt");
 
     ModelSubmission internal submissions;
+    Holdout internal holdout;
     address internal projectOwner = makeAddress("project owner");
     address internal contributor = makeAddress("contributor");
 
-    /// @dev Five contracts name each other; ModelSubmission is the last of them.
+    /// @dev Six contracts name each other; ModelSubmission is the last of them.
     function deployAll(bool isRegistrationOpen) internal {
         deployGround();
-        address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 4);
+        address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 5);
         wire(expected, COIN, isRegistrationOpen);
-        submissions =
-            new ModelSubmission(administration, governance, center, address(avsLogic), treasury, defaultLimits());
+        holdout =
+            new Holdout(IModelSubmission(expected), administration, treasury, RELEASE_DELAY, CLAIM_TIME, TURN_TIME);
+        submissions = new ModelSubmission(
+            administration, governance, center, address(avsLogic), treasury, holdout, defaultLimits()
+        );
         assertEq(address(submissions), expected);
         vm.deal(projectOwner, 100 ether);
         vm.deal(contributor, 100 ether);

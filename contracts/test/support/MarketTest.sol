@@ -4,6 +4,7 @@ pragma solidity ^0.8.30;
 import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
 
 import {Administration} from "../../src/Administration.sol";
+import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
@@ -42,6 +43,10 @@ abstract contract MarketTest is Test {
     uint96 internal constant TOKEN_MIN_FEE = 250;
     uint64 internal constant UNBONDING_BLOCKS = 9_300; // 8,000 + MAX_DISPUTE_BLOCKS + RESOLVE_BLOCKS, the least allowed
 
+    uint32 internal constant RELEASE_DELAY = 1 hours;
+    uint32 internal constant CLAIM_TIME = 3 days;
+    uint32 internal constant TURN_TIME = 1 days;
+
     uint40 internal constant START = 1_000; // the block in which each test starts
     uint16 internal constant REVEAL_BLOCKS = 20;
     uint256 internal constant UNHURRIED_BLOCKS = 10; // before a head's time to reveal can start
@@ -71,6 +76,7 @@ abstract contract MarketTest is Test {
 
     Administration internal administration;
     ModelSubmission internal market;
+    Holdout internal holdout;
     FakeAttestationCenter internal center;
     PlainToken internal token;
     address internal asset = COIN; // what new projects of the test are paid in
@@ -130,16 +136,23 @@ abstract contract MarketTest is Test {
     function deployMarket(IModelSubmission.Limits memory limits, uint64 unbonding) internal returns (ModelSubmission) {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
-        return new ModelSubmission(administration, governance, wired, address(center), treasury, limits);
+        return new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, limits);
     }
 
-    /// @dev Wire the fakes to the contract that this one deploys next. Return the fake of AvsGovernance.
+    /// @dev Wire the fakes and a new Holdout to the contract that this one deploys next. Return the fake of AvsGovernance.
     function wireMarket(uint64 unbonding) internal returns (IAvsGovernance) {
         FakeGovernance governance = new FakeGovernance(unbonding);
         governance.wire(administration, address(center));
-        address next = vm.computeCreateAddress(address(this), vm.getNonce(address(this)));
-        center.wire(IModelSubmission(next), administration, IAvsGovernance(address(governance)), treasury);
+        center.wire(
+            deployHoldout(administration, treasury), administration, IAvsGovernance(address(governance)), treasury
+        );
         return IAvsGovernance(address(governance));
+    }
+
+    /// @dev Replace `holdout` with one for the contract that this one deploys next. Return that contract's address.
+    function deployHoldout(Administration administration_, address treasury_) internal returns (IModelSubmission next) {
+        next = IModelSubmission(vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 1));
+        holdout = new Holdout(next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME);
     }
 
     /// @dev Enough coin and tokens for every test, with the tokens' allowance.

@@ -15,12 +15,13 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         vm.expectEmit();
         emit IModelSubmission.TokenChanged(COIN, COIN_MIN_FEE);
         ModelSubmission deployed =
-            new ModelSubmission(administration, governance, wired, address(center), treasury, defaultLimits());
+            new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, defaultLimits());
 
         assertEq(address(deployed.administration()), address(administration));
         assertEq(deployed.avsLogic(), address(center));
         assertEq(address(deployed.attestationCenter()), address(center));
         assertEq(deployed.treasury(), treasury);
+        assertEq(deployed.holdout(), address(holdout));
         assertEq(deployed.ESCROW_GRACE(), 7 days);
         assertEq(deployed.projectCount(), 0);
         assertEq(deployed.minFeeOf(COIN), COIN_MIN_FEE);
@@ -31,7 +32,7 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(IModelSubmission.ZeroAddress.selector);
-        new ModelSubmission(administration, governance, wired, address(center), address(0), defaultLimits());
+        new ModelSubmission(administration, governance, wired, address(center), address(0), holdout, defaultLimits());
     }
 
     function test_constructor__zero_limit__reverts() public {
@@ -93,6 +94,6 @@ contract ModelSubmissionDeploymentTest is MarketTest {
         IAvsGovernance governance = wireMarket(unbonding);
         IAttestationCenter wired = IAttestationCenter(address(center));
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, name));
-        new ModelSubmission(administration, governance, wired, address(center), treasury, limits);
+        new ModelSubmission(administration, governance, wired, address(center), treasury, holdout, limits);
     }
 }

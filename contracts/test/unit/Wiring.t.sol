@@ -2,10 +2,12 @@
 pragma solidity ^0.8.30;
 
 import {Administration} from "../../src/Administration.sol";
+import {Holdout} from "../../src/Holdout.sol";
 import {ModelSubmission} from "../../src/ModelSubmission.sol";
 import {IAdministration} from "../../src/interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
+import {IHoldout} from "../../src/interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {FakeAttestationCenter, FakeGovernance} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
@@ -37,7 +39,7 @@ contract WiringTest is MarketTest {
         center.wire(market, administration, _governance(), treasury);
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.firstProject = 2 ** 32;
-        new ModelSubmission(administration, _governance(), _center(), address(avsLogic), treasury, limits);
+        new ModelSubmission(administration, _governance(), _center(), address(avsLogic), treasury, holdout, limits);
     }
 
     // ---- no code
@@ -45,18 +47,24 @@ contract WiringTest is MarketTest {
     function test_constructor__contract_without_code__reverts() public {
         _expectNotDeployed("administration");
         new ModelSubmission(
-            IAdministration(nobody), _governance(), _center(), address(avsLogic), treasury, defaultLimits()
+            IAdministration(nobody), _governance(), _center(), address(avsLogic), treasury, holdout, defaultLimits()
         );
         _expectNotDeployed("governance");
         new ModelSubmission(
-            administration, IAvsGovernance(nobody), _center(), address(avsLogic), treasury, defaultLimits()
+            administration, IAvsGovernance(nobody), _center(), address(avsLogic), treasury, holdout, defaultLimits()
         );
         _expectNotDeployed("attestationCenter");
         new ModelSubmission(
-            administration, _governance(), IAttestationCenter(nobody), address(avsLogic), treasury, defaultLimits()
+            administration,
+            _governance(),
+            IAttestationCenter(nobody),
+            address(avsLogic),
+            treasury,
+            holdout,
+            defaultLimits()
         );
         _expectNotDeployed("avsLogic");
-        new ModelSubmission(administration, _governance(), _center(), nobody, treasury, defaultLimits());
+        new ModelSubmission(administration, _governance(), _center(), nobody, treasury, holdout, defaultLimits());
     }
 
     // ---- Administration
@@ -121,16 +129,45 @@ contract WiringTest is MarketTest {
         _refuse(address(center), "treasury", nobody, treasury);
     }
 
+    // ---- Holdout
+
+    function test_constructor__holdout_without_code__reverts() public {
+        _expectNotDeployed("holdout");
+        new ModelSubmission(
+            administration, _governance(), _center(), address(avsLogic), treasury, IHoldout(nobody), defaultLimits()
+        );
+    }
+
+    function test_constructor__holdout_of_another_market__reverts() public {
+        holdout = Holdout(payable(market.holdout()));
+        _refuse(address(holdout), "market", address(market), next);
+    }
+
+    function test_constructor__holdout_of_another_administration__reverts() public {
+        _moveTo(deployHoldout(Administration(nobody), treasury));
+        _refuse(address(holdout), "administration", nobody, address(administration));
+    }
+
+    function test_constructor__holdout_with_another_treasury__reverts() public {
+        _moveTo(deployHoldout(administration, nobody));
+        _refuse(address(holdout), "treasury", nobody, treasury);
+    }
+
     // ---- arrange
 
     function _deploy() private returns (ModelSubmission) {
-        return
-            new ModelSubmission(administration, _governance(), _center(), address(avsLogic), treasury, defaultLimits());
+        return new ModelSubmission(
+            administration, _governance(), _center(), address(avsLogic), treasury, holdout, defaultLimits()
+        );
     }
 
     /// @dev Wire to the address that comes next after this test deployed another contract.
     function _moveOn() private {
-        next = vm.computeCreateAddress(address(this), vm.getNonce(address(this)));
+        _moveTo(deployHoldout(administration, treasury));
+    }
+
+    function _moveTo(IModelSubmission planned) private {
+        next = address(planned);
         center.wire(IModelSubmission(next), administration, _governance(), treasury);
         avsLogic.wire(IModelSubmission(next), administration, _governance(), treasury);
     }

@@ -2,6 +2,7 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from typing import get_args
 
 import pytest
 import pytest_asyncio
@@ -39,7 +40,14 @@ from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.chain.stored import OperatorStatus
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import ChainEvent, Fact, SubmissionSettled, TaskSubmitted, TaskUnfinished
+from zarathustra.core.facts.events import (
+    ChainEvent,
+    Fact,
+    HoldoutFact,
+    SubmissionSettled,
+    TaskSubmitted,
+    TaskUnfinished,
+)
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
@@ -67,6 +75,8 @@ UNKNOWN_TASK = TaskId(b"\x01" * 32)
 SLOW_EVENTS = {"OperatorExited"}
 # Need a later market, an author's signature, or a head that waits: every log is also decoded in the property tests.
 RARE_EVENTS = {"FeesClaimedIn", "HeadWaits", "SubmissionPaidFor", "TaskUnfinished"}
+# Need a gate or a competition, which have their own tests.
+RARE_EVENTS |= {"GateNamed", *(fact.__name__ for fact in get_args(HoldoutFact))}
 DISPUTE_BLOCKS = 3
 
 

@@ -3,7 +3,6 @@
 import dataclasses
 import re
 from enum import IntEnum
-from itertools import product
 
 import pytest
 
@@ -14,12 +13,13 @@ from zarathustra.chain.contracts import Registration
 from zarathustra.chain.deployments.releases import RELEASES
 from zarathustra.chain.sending import operator_sender
 from zarathustra.chain.sending.operator_sender import EVALUATION_TYPE
+from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import ProjectParams, ProjectStatus, RewardRule, SubmissionStatus
 from zarathustra.core.task import TaskStatus
 from zarathustra.v1 import chain_events_pb2
 
-TYPES_FILE = ROOT / "contracts" / "src" / "types" / "Types.sol"
+ENUM_FILES = [ROOT / "contracts" / "src" / name for name in ("types/Types.sol", "interfaces/IHoldout.sol")]
 # OpenZeppelin's events; no program here reads them.
 FOREIGN_EVENTS = {
     "CallExecuted", "CallSalt", "CallScheduled", "Cancelled", "DefaultAdminDelayChangeCanceled",
@@ -28,7 +28,7 @@ FOREIGN_EVENTS = {
 }  # fmt: skip
 # Events of our contracts that no consumer needs: a setting is read where it is used.
 UNREAD_EVENTS = {
-    "BackingRead", "BackingSlashed", "DataNamed", "GateNamed", "LogicChanged", "LogicFailed", "MarketAdmitted",
+    "BackingRead", "BackingSlashed", "DataNamed", "LogicChanged", "LogicFailed", "MarketAdmitted",
     "OperatorBacked", "OperatorOwnerOffered", "ParametersChanged", "RegistrationOpened", "StakeCredited",
     "SponsorChanged", "StakeSourceChanged", "StakeWithdrawn", "TokenChanged",
 }  # fmt: skip
@@ -53,6 +53,8 @@ STRUCTS: dict[type, Parameter] = {
     stored.StoredSubmission: output_of(abi.MODEL_SUBMISSION, "getSubmission"),
     stored.WithheldReward: output_of(abi.MODEL_SUBMISSION, "withheldReward"),
     stored.MarketLimits: output_of(abi.MODEL_SUBMISSION, "limits"),
+    Competition: output_of(abi.HOLDOUT, "competitionOf"),
+    Claim: output_of(abi.HOLDOUT, "claimsOf"),
     reader.CenterParameters: output_of(abi.ATTESTATION_CENTER, "parameters"),
     operator_sender.TaskInfo: input_of(abi.ATTESTATION_CENTER, "submitTask", 0),
     operator_sender.Certificate: input_of(abi.ATTESTATION_CENTER, "submitTask", 1),
@@ -102,11 +104,14 @@ def test_abi__evaluation__is_what_submit_task_decodes() -> None:
         RewardRule,
         stored.OperatorStatus,
         stored.RewardStatus,
+        Phase,
+        ClaimStatus,
     ],
     ids=lambda enum_class: enum_class.__name__,
 )
 def test_enum__numbers__are_the_contracts(enum_class: type[IntEnum]) -> None:
-    body = re.search(rf"enum {enum_class.__name__} \{{(.*?)\}}", TYPES_FILE.read_text(), re.S)
+    source = re.sub(r"//.*", "", "".join(path.read_text() for path in ENUM_FILES))
+    body = re.search(rf"enum {enum_class.__name__} \{{(.*?)\}}", source, re.S)
     assert body is not None
     assert [member.name for member in enum_class] == [name.strip() for name in body[1].split(",")]
     assert [member.value for member in enum_class] == list(range(len(enum_class)))
@@ -115,8 +120,8 @@ def test_enum__numbers__are_the_contracts(enum_class: type[IntEnum]) -> None:
 def test_abi__two_errors_of_one_selector__have_one_meaning() -> None:
     """`describe_revert` looks a selector up in all contracts at once."""
     meanings: dict[bytes, set[Entry]] = {}
-    for release, name in product(RELEASES, CONTRACTS):
-        for selector, entry in release.load_abi(name).errors.items():
+    for contract in (release.load_abi(name) for release in RELEASES for name in release.contracts):
+        for selector, entry in contract.errors.items():
             meanings.setdefault(selector, set()).add(Entry(entry.name, tuple(_unnamed(p) for p in entry.inputs)))
     assert all(len(entries) == 1 for entries in meanings.values())
 

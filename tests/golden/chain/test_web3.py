@@ -54,7 +54,7 @@ def test_event_topics__every_event__equal_those_of_web3(contract: str) -> None:
 
 
 def test_constructor__market__equals_that_of_web3() -> None:
-    addresses = tuple(Address(bytes([number]) * 20) for number in range(1, 6))
+    addresses = tuple(Address(bytes([number]) * 20) for number in range(1, 7))
     arguments = (*addresses, MarketLimits(16, 2, 7_200, 10, 0, 14_400, 7_200, Wei(10**17), Wei(10**14)))
     ours = load_abi(abi.MODEL_SUBMISSION)
     code = ours.bytecode + encode_arguments(ours.constructor_inputs, arguments)

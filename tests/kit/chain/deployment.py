@@ -6,7 +6,7 @@ from typing import Any, Final
 from tests.kit.derived import derive_bytes
 from zarathustra.chain import abi
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
-from zarathustra.chain.deployments.deployment import REQUIRED_CONTRACTS, DeployedContract, DeploymentRecord
+from zarathustra.chain.deployments.deployment import DeployedContract, DeploymentRecord
 from zarathustra.chain.deployments.releases import NEWEST, Release, compute_codes
 from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import Domain
@@ -42,7 +42,7 @@ def build_record(
     """Build the record of a deployment that exists nowhere; `addresses`: of some contracts, the others are derived."""
     chosen = parameters or build_parameters()
     has_timelock = isinstance(chosen.admin, TimelockParameters)
-    names = abi.CONTRACTS if has_timelock else REQUIRED_CONTRACTS
+    names = [name for name in release.contracts if has_timelock or name != abi.TIMELOCK]
     known = {name: Address(derive_bytes(20, "contract", name)) for name in names} | dict(addresses or {})
     codes = compute_codes(release, DEPLOYMENT.chain_id, known, chosen)
     return DeploymentRecord(

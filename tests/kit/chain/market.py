@@ -317,6 +317,9 @@ def build_parameters(admin: Address, **changes: Any) -> DeploymentParameters:
         epoch_blocks=1,
         activation_delay=0,
         min_dispute_blocks=0,
+        release_delay_s=10,
+        claim_time_s=600,
+        turn_time_s=300,
     )
     return replace(parameters, **changes)
 

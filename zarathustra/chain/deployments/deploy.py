@@ -36,7 +36,8 @@ ORDER: Final = (
     abi.GOVERNANCE,
     abi.AVS_LOGIC,
     abi.ATTESTATION_CENTER,
-    abi.MODEL_SUBMISSION,  # after AvsGovernance: its constructor reads the unbonding time
+    abi.HOLDOUT,
+    abi.MODEL_SUBMISSION,  # last: its constructor checks how the others are wired
 )
 
 T = TypeVar("T")
@@ -116,7 +117,8 @@ async def deploy(
 async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int) -> DeploymentRecord:
     """Deploy another market for the operators of a deployment; return the deployment with it.
 
-    It has the first market's limits. No task opens there before the timelock admits it: `administration.admit_market`.
+    It is of the newest release, so it has a Holdout even if the first market has none, and it has the first market's
+    limits. No task opens there before the timelock admits it: `administration.admit_market`.
     The key must send nothing else meanwhile. Raises as `deploy`, and Invalid(EARLIER_CONTRACTS).
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
@@ -209,12 +211,21 @@ def _build_arguments(
             ),
             build_center_parameters(parameters),
         ),
+        abi.HOLDOUT: (
+            addresses[abi.MODEL_SUBMISSION],
+            addresses[abi.ADMINISTRATION],
+            parameters.treasury,
+            parameters.release_delay_s,
+            parameters.claim_time_s,
+            parameters.turn_time_s,
+        ),
         abi.MODEL_SUBMISSION: (
             addresses[abi.ADMINISTRATION],
             addresses[abi.GOVERNANCE],
             addresses[abi.ATTESTATION_CENTER],
             addresses[abi.AVS_LOGIC],
             parameters.treasury,
+            addresses[abi.HOLDOUT],
             build_market_limits(parameters, market=market),
         ),
     }

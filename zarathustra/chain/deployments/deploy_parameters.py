@@ -59,12 +59,16 @@ class DeploymentParameters:
     resolve_blocks: int = 7_200
     dispute_bond: Wei = Wei(10**17)
     coin_min_fee: Wei = Wei(10**14)
+    release_delay_s: int = 3_600  # from a competition's deadline until its test set can be released
+    claim_time_s: int = 3 * DAY_S  # from the release until claims close
+    turn_time_s: int = DAY_S  # for the best claim to enter the market
 
 
 ACCOUNTS: Final = ("guardian", "resolver", "treasury")
 PLAIN_FIELDS: Final = tuple(
     field.name for field in fields(DeploymentParameters) if field.name not in {"admin", *ACCOUNTS}
 )
+HOLDOUT_FIELDS: Final = ("release_delay_s", "claim_time_s", "turn_time_s")
 _HINTS: Final = get_type_hints(DeploymentParameters)
 
 
@@ -121,6 +125,8 @@ def validate_parameters(parameters: DeploymentParameters) -> None:
         "max_pending_per_account must be 1 or more": parameters.max_pending_per_account >= 1,
         "open_timeout must be 1 or more": parameters.open_timeout >= 1,
         "min_attempt_blocks must be 1 or more": parameters.min_attempt_blocks >= 1,
+        "claim_time_s must be 1 or more": parameters.claim_time_s >= 1,
+        "turn_time_s must be 1 or more": parameters.turn_time_s >= 1,
         "min_dispute_blocks must be at most max_dispute_blocks": (
             parameters.min_dispute_blocks <= parameters.max_dispute_blocks
         ),

@@ -1,7 +1,7 @@
 """The deployment file: one schema for `contracts/deployments`, network files and the setting DEPLOYMENT_FILE.
 
     {
-      "format": "deployment/1",
+      "format": "deployment/3",
       "chain_id": 31337,
       "deployer": "0x…",
       "deployed_at": 12,                                  the block of the first contract
@@ -13,9 +13,12 @@
       "parameters": {"min_stake": "1000000000000000000", …}
     }
 
-A deployment with several markets is "deployment/2", with one more name. Programs of earlier releases refuse it.
+A deployment with several markets has one more name:
 
-      "markets": [{"number": 1, "deployed_at": 90, "contracts": {"AvsLogic": {…}, "ModelSubmission": {…}}}]
+      "markets": [{"number": 1, "deployed_at": 90, "contracts": {"AvsLogic": {…}, "Holdout": {…}, …}}]
+
+A file is written in the oldest format that can hold it, so that earlier releases can still read it. Without any
+Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
 
 `wiring` compares a deployment with the chain. A missing name is refused.
 """
@@ -32,6 +35,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import (
+    HOLDOUT_FIELDS,
     PLAIN_FIELDS,
     DeploymentParameters,
     TimelockParameters,
@@ -53,9 +57,12 @@ from zarathustra.core.types import Address, BlockNumber
 
 FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"
+HOLDOUT_FORMAT: Final = "deployment/3"
+FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT)
 MAX_FILE_LENGTH: Final = 256 * 1024  # a stranger's network file may name one that has no end
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
-REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name != abi.TIMELOCK)
+OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT)
+REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name not in OPTIONAL_CONTRACTS)
 MAX_MARKET: Final = 255
 
 FIELDS: Final = (
@@ -94,13 +101,13 @@ class MarketRecord:
 
     @property
     def addresses(self) -> dict[str, Address]:
-        """Both contracts' addresses by name."""
+        """Its contracts' addresses by name."""
         return {name: contract.address for name, contract in self.contracts.items()}
 
 
 @dataclass(frozen=True)
 class DeploymentRecord:
-    """All that is fixed about a deployment. `contracts` by name; Timelock only if one was deployed."""
+    """All that is fixed about a deployment. `contracts` by name; Timelock and Holdout only if deployed."""
 
     chain_id: int
     deployer: Address
@@ -139,9 +146,11 @@ class DeploymentRecord:
                     model_submission=market.addresses[abi.MODEL_SUBMISSION],
                     deployed_at=market.deployed_at,
                     release=self.find_release_of(market),
+                    holdout=market.addresses.get(abi.HOLDOUT),
                 )
                 for market in self.markets
             ),
+            holdout=addresses.get(abi.HOLDOUT),
         )
 
     def find_release_of(self, market: MarketRecord) -> Release:
@@ -199,8 +208,9 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
         {"number": market.number, "deployed_at": market.deployed_at, "contracts": _dump_contracts(market.contracts)}
         for market in record.markets
     ]
+    version, parameters = _choose_format(record), dump_plain_parameters(record.parameters)
     return {
-        "format": MARKETS_FORMAT if markets else FORMAT,
+        "format": version,
         "chain_id": record.chain_id,
         "deployer": format_address(record.deployer),
         "deployed_at": record.deployed_at,
@@ -209,9 +219,19 @@ def to_document(record: DeploymentRecord) -> dict[str, Any]:
         "timelock_delay_s": admin.delay_s if isinstance(admin, TimelockParameters) else None,
         "resolver": format_address(record.parameters.resolver),
         "treasury": format_address(record.parameters.treasury),
-        "parameters": dump_plain_parameters(record.parameters),
+        "parameters": {name: parameters[name] for name in _list_parameters(version)},
         **({"markets": markets} if markets else {}),
     }
+
+
+def _choose_format(record: DeploymentRecord) -> str:
+    if abi.HOLDOUT in record.contracts or any(abi.HOLDOUT in market.contracts for market in record.markets):
+        return HOLDOUT_FORMAT
+    return MARKETS_FORMAT if record.markets else FORMAT
+
+
+def _list_parameters(version: str) -> list[str]:
+    return [name for name in PLAIN_FIELDS if version == HOLDOUT_FORMAT or name not in HOLDOUT_FIELDS]
 
 
 def _dump_contracts(contracts: Mapping[str, DeployedContract]) -> dict[str, Any]:
@@ -246,11 +266,11 @@ def parse_record(text: str) -> DeploymentRecord:
 def parse_document(document: Any) -> DeploymentRecord:
     """Parse the document from JSON values. Raises ValueError that says what is wrong where."""
     found = document.get("format", FORMAT) if isinstance(document, dict) else FORMAT
-    if found not in (FORMAT, MARKETS_FORMAT):
-        raise ValueError(f"format is {found!r}; this version reads {FORMAT} and {MARKETS_FORMAT}")
-    has_markets = found == MARKETS_FORMAT
-    validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS)
-    contracts = _parse_contracts(document["contracts"])
+    if found not in FORMATS:
+        raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
+    has_markets = found == MARKETS_FORMAT or (found == HOLDOUT_FORMAT and "markets" in document)
+    validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
+    contracts = _parse_named(document["contracts"], abi.CONTRACTS)
     record = DeploymentRecord(
         chain_id=parse_count("chain_id", document["chain_id"]),
         deployer=parse_account("deployer", document["deployer"]),
@@ -279,12 +299,6 @@ def validate_names(what: str, document: Any, names: Sequence[str], *, optional: 
         raise ValueError(f"{what} lacks {', '.join(missing)}")
 
 
-def _parse_contracts(document: Any) -> dict[str, DeployedContract]:
-    has_timelock = isinstance(document, dict) and abi.TIMELOCK in document
-    names = abi.CONTRACTS if has_timelock else REQUIRED_CONTRACTS
-    return _parse_named(document, names)
-
-
 def _parse_markets(document: Any) -> tuple[MarketRecord, ...]:
     """Parse the later markets. Their numbers rise."""
     if not isinstance(document, list) or not document:
@@ -306,8 +320,8 @@ def _parse_market(document: Any) -> MarketRecord:
 
 
 def _parse_named(document: Any, names: Sequence[str]) -> dict[str, DeployedContract]:
-    validate_names("contracts", document, names)
-    contracts = {name: _parse_contract(name, document[name]) for name in names}
+    validate_names("contracts", document, [name for name in names if name not in OPTIONAL_CONTRACTS])
+    contracts = {name: _parse_contract(name, document[name]) for name in names if name in document}
     if len({contract.address for contract in contracts.values()}) != len(contracts):
         raise ValueError("two contracts have one address")
     return contracts
@@ -334,13 +348,14 @@ def _parse_roles(document: Any) -> RoleHolders:
 
 def _parse_parameters(document: Mapping[str, Any], *, has_timelock: bool) -> DeploymentParameters:
     roles = _parse_roles(document["roles"])
-    validate_names("parameters", document["parameters"], PLAIN_FIELDS)
+    names = _list_parameters(document["format"])
+    validate_names("parameters", document["parameters"], names)
     return DeploymentParameters(
         admin=_parse_admin(roles, document["timelock_delay_s"], has_timelock=has_timelock),
         guardian=_get_only(roles, Role.GUARDIAN),
         resolver=parse_account("resolver", document["resolver"]),
         treasury=parse_account("treasury", document["treasury"]),
-        **parse_plain_parameters({name: document["parameters"][name] for name in PLAIN_FIELDS}),
+        **parse_plain_parameters({name: document["parameters"][name] for name in names}),
     )
 
 

@@ -13,7 +13,7 @@ from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.core.digests import DOMAIN_NAME, DOMAIN_VERSION, domain_separator
 from zarathustra.core.keccak import keccak
-from zarathustra.core.types import Address
+from zarathustra.core.types import ZERO_ADDRESS, Address
 
 FIRST_NONCE: Final = 1  # of a contract: it creates its first one with it
 
@@ -27,6 +27,7 @@ def list_immutables(
     """Return the immutables of each contract."""
     administration, governance = addresses[abi.ADMINISTRATION], addresses[abi.GOVERNANCE]
     center, market = addresses[abi.ATTESTATION_CENTER], addresses[abi.MODEL_SUBMISSION]
+    holdout = addresses.get(abi.HOLDOUT, ZERO_ADDRESS)  # the code of earlier releases has no place for it
     return {
         abi.TIMELOCK: {},
         abi.ADMINISTRATION: {"attestationCenter": center},
@@ -50,17 +51,27 @@ def list_immutables(
             "treasury": parameters.treasury,
             **_list_domain(chain_id, center),
         },
+        abi.HOLDOUT: {
+            "market": market,
+            "administration": administration,
+            "treasury": parameters.treasury,
+            "_releaseDelay": parameters.release_delay_s,
+            "_claimTime": parameters.claim_time_s,
+            "_turnTime": parameters.turn_time_s,
+        },
         abi.MODEL_SUBMISSION: {
             "administration": administration,
             "avsLogic": addresses[abi.AVS_LOGIC],
             "attestationCenter": center,
             "treasury": parameters.treasury,
+            "holdout": holdout,
             "_desk": compute_contract_address(market, FIRST_NONCE),
         },
         abi.PROJECT_DESK: {
             "_administration": administration,
             "_attestationCenter": center,
             "_treasury": parameters.treasury,
+            "_holdout": holdout,
         },
     }
 

@@ -27,6 +27,12 @@ class Release:
     has_resolver_role: bool  # the timelock can replace who rules on disputes
     reveals_in_turn: bool  # a model is revealed by the call that opens its task, and not before
     takes_unfinished: bool  # operators can certify that nobody finished a task
+    has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
+
+    @property
+    def contracts(self) -> tuple[str, ...]:
+        """The names of its contracts."""
+        return tuple(name for name in abi.CONTRACTS if self.has_holdout or name != abi.HOLDOUT)
 
     def load_abi(self, contract: str) -> Abi:
         """Load the ABI of one of its contracts; cached."""
@@ -48,10 +54,11 @@ SECOND: Final = Release(
     takes_unfinished=True,
 )
 # What `deploy` deploys.
-NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST)
+NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST, has_holdout=True)
 
 RELEASES: Final = (FIRST, SECOND, NEWEST)
-MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.MODEL_SUBMISSION)  # each market has its own; all else is shared
+# Each market has its own; all else is shared. In the order of deployment.
+MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.MODEL_SUBMISSION)
 
 
 def find_release(
@@ -62,6 +69,8 @@ def find_release(
 ) -> Release:
     """Return the release whose code contracts have: those of `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT)."""
     for release in reversed(RELEASES):
+        if release.has_holdout != (abi.HOLDOUT in code_hashes):
+            continue
         codes = compute_codes(release, chain_id, addresses, parameters)
         if all(keccak(codes[name]) == code_hash for name, code_hash in code_hashes.items()):
             return release
@@ -74,7 +83,8 @@ def compute_codes(
 ) -> dict[str, bytes]:
     """Return the code that each contract has if it is of this release."""
     values = list_immutables(chain_id, addresses, parameters)
-    return {name: fill_template(release.load_abi(name).template, values[name]) for name in addresses}
+    names = [name for name in addresses if name in release.contracts]
+    return {name: fill_template(release.load_abi(name).template, values[name]) for name in names}
 
 
 def find_desk(

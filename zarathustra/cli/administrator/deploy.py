@@ -72,7 +72,7 @@ class Outputs:
 def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_json: bool, **options: Any) -> None:
     """Deploy all contracts with PARAMETERS (TOML), and write the deployment file.
 
-    `contracts/deployments/example.toml` has all parameters. Your account pays for seven or eight transactions and gets
+    `contracts/deployments/example.toml` has all parameters. Your account pays for six or seven transactions and gets
     no role. Send nothing else with it meanwhile. If the command fails, no file is written, and what was deployed until
     then is without use: run it again.
     """

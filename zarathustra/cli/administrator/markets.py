@@ -30,8 +30,9 @@ number_argument = click.argument("number", type=WholeRange(1, MAX_MARKET))
 def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_json: bool) -> None:
     """Deploy market NUMBER, for the operators of the network. The projects of older markets go on where they are.
 
-    Your account pays for two transactions and gets no role. Operators start their services with the new file's
+    Your account pays for three transactions and gets no role. Operators start their services with the new file's
     deployment. Once `zarathustra admin admit-market` has let the market open tasks, everybody else can use the file.
+    The new market supports hidden test sets, even if the older ones do not.
     """
     if number in [market.number for market in network.record.markets]:
         raise Invalid(Reason.BAD_SETTING, "the network file has a market of this number", number=number)

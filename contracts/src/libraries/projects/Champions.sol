@@ -23,7 +23,7 @@ library Champions {
         ProjectRecord storage project = entry.project;
         WithheldReward memory withheld = WithheldReward({
             status: RewardStatus.WITHHELD,
-            reward: Rewards.rewardOf(project, evaluation),
+            reward: Rewards.rewardOf(entry, evaluation),
             until: uint40(block.number + project.disputeBlocks),
             previousChampion: project.championIndex,
             previousScore: project.championScore,

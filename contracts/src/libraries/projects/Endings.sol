@@ -7,6 +7,7 @@ import {BondShares, Ledger, Market, ProjectEntry, ProjectRecord} from "../../typ
 import {Code, Evaluation, Outcome, ProjectStatus, RewardRule, Verdict} from "../../types/Types.sol";
 import {Champions} from "./Champions.sol";
 import {Escrow} from "./Escrow.sol";
+import {Gates} from "./Gates.sol";
 import {Outcomes} from "./Outcomes.sol";
 import {Projects} from "./Projects.sol";
 import {Rewards} from "./Rewards.sol";
@@ -16,6 +17,7 @@ import {Submissions} from "./Submissions.sol";
 library Endings {
     using Champions for Market;
     using Escrow for Ledger;
+    using Gates for ProjectEntry;
     using Projects for Market;
     using Projects for ProjectEntry;
     using Submissions for ProjectEntry;
@@ -43,7 +45,7 @@ library Endings {
         ProjectEntry storage entry = self.entries[projectId];
         ProjectRecord storage project = entry.project;
         entry.requireRunning(projectId, index);
-        Outcome outcome = _outcomeOf(project, index, verdict.evaluation);
+        Outcome outcome = _outcomeOf(entry, projectId, index, verdict.evaluation);
 
         // First of all, so that the rows of the outcome table take what they pay from free pool and budget.
         entry.unreserve(index);
@@ -88,6 +90,8 @@ library Endings {
         if (isSecond && entry.wait.pausedUntil == administration.pausedUntil()) {
             // In a suspended project nobody can win, so nobody loses.
             bool isCharged = isUnfinished && entry.project.status != ProjectStatus.SUSPENDED;
+            // In a competition the owner has chosen both the architecture and the size of the test set.
+            if (index != Submissions.BASELINE && entry.isCompetition()) isCharged = false;
             if (isCharged) return _giveUp(self, projectId, index, treasury);
             return drop(self, projectId, index, Outcome.EXPIRED, treasury);
         }
@@ -126,15 +130,15 @@ library Endings {
         emit IModelSubmission.SubmissionSettled(projectId, index, taskId, outcome, 0, 0, 0);
     }
 
-    function _outcomeOf(ProjectRecord storage project, uint32 index, Evaluation calldata evaluation)
+    function _outcomeOf(ProjectEntry storage entry, uint256 projectId, uint32 index, Evaluation calldata evaluation)
         private
         view
         returns (Outcome)
     {
         if (index == Submissions.BASELINE) return Outcomes.ofBaseline(evaluation.code);
         // Its champion turned out to be a lie meanwhile. Nobody can win or lose against it.
-        if (project.status == ProjectStatus.SUSPENDED) return Outcome.EVALUATOR_FAILED;
-        return Outcomes.ofChallenger(evaluation, project.minGain, project.worseTolerance);
+        if (entry.project.status == ProjectStatus.SUSPENDED) return Outcome.EVALUATOR_FAILED;
+        return Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);
     }
 
     function _emitSettled(uint256 projectId, uint32 index, Outcome outcome, Evaluation calldata evaluation) private {

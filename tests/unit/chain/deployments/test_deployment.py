@@ -23,7 +23,6 @@ from zarathustra.chain.deployments.deploy import (
     plan_deployment,
 )
 from zarathustra.chain.deployments.deployment import (
-    FIELDS,
     DeployedContract,
     DeploymentRecord,
     MarketRecord,
@@ -104,8 +103,8 @@ def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, star
 @pytest.mark.parametrize(
     "path, value, message",
     [
-        (("format",), "deployment/3", "this version reads deployment/1 and deployment/2"),
-        (("format",), ["deployment/1"], "this version reads deployment/1 and deployment/2"),
+        (("format",), "deployment/4", "this version reads deployment/1, deployment/2, deployment/3"),
+        (("format",), ["deployment/1"], "this version reads deployment/1, deployment/2, deployment/3"),
         (("format",), "deployment/2", "deployment lacks markets"),
         (("chain_id",), -1, "chain_id must be a whole number"),
         (("chain_id",), True, "chain_id must be a whole number"),
@@ -126,6 +125,8 @@ def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, star
         (("roles", "GUARDIAN"), ["0x" + "00" * 20], "GUARDIAN must not be the zero address"),
         (("timelock_delay_s",), None, "timelock_delay_s is a number of seconds exactly when"),
         (("timelock_delay_s",), "60", "timelock_delay_s must be a whole number"),
+        (("parameters", "turn_time_s"), "1 day", "turn_time_s must be a whole number"),
+        (("makets",), [], "unknown name 'makets': write 'markets'"),
         (("parameters", "min_stake"), 1.5, "min_stake must be a whole number"),
     ],
 )
@@ -163,8 +164,26 @@ def test_dump_record__later_markets__are_read_again_and_found_by_their_projects(
         deployment.get_market(ProjectId(2 * 2**32 + 1))
 
 
-def test_dump_record__one_market__programs_of_the_first_release_can_read_it() -> None:
-    assert to_document(build_record()).keys() == set(FIELDS)
+def test_find_holdout__each_market__has_its_own() -> None:
+    record = build_with_markets(3)
+    found = [record.deployment.find_holdout(ProjectId(number * 2**32 + 1)) for number in (0, 3, 2)]
+    expected = [record.addresses[abi.HOLDOUT], record.markets[0].addresses[abi.HOLDOUT], None]
+    assert [contract and contract.address for contract in found] == expected
+
+
+@pytest.mark.parametrize("change", [{"release_delay_s": 0}, {"claim_time_s": 1}, {"turn_time_s": 1}])
+def test_deployment__file_states_another_period__wrong_deployment(change: dict[str, int]) -> None:
+    document = to_document(build_record())
+    document["parameters"] |= change
+    with pytest.raises(Invalid, match=r"^wrong_deployment:"):
+        _ = parse_record(json.dumps(document)).deployment
+
+
+def test_deployment__holdout_removed_from_the_file__wrong_deployment() -> None:
+    document = to_document(build_record())
+    del document["contracts"][abi.HOLDOUT]
+    with pytest.raises(Invalid, match=r"^wrong_deployment:"):
+        _ = parse_record(json.dumps(document)).deployment
 
 
 @pytest.mark.parametrize(
@@ -204,7 +223,7 @@ def test_parse_record__name_comes_twice__is_refused() -> None:
 def test_plan_deployment__with_a_timelock__it_is_first_and_administrates() -> None:
     plan = plan_deployment(ACCOUNT, 7, build_parameters())
     assert plan.steps[0].contract == abi.TIMELOCK
-    assert [step.nonce for step in plan.steps] == list(range(7, 13))
+    assert [step.nonce for step in plan.steps] == list(range(7, 14))
     assert [step.address for step in plan.steps] == [
         compute_contract_address(ACCOUNT, step.nonce) for step in plan.steps
     ]

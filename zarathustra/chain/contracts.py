@@ -44,7 +44,13 @@ from zarathustra.core.types import (
 
 COIN: Final = ZERO_ADDRESS  # the token address that stands for the chain's own coin
 # Of calls that open a task if it can be opened in their block; `contracts/snapshots/settlement.json` has what they use.
-OPENING_GAS: Final = {"createProject": 500_000, "reveal": 230_000, "revealFor": 250_000, "advance": 250_000}
+OPENING_GAS: Final = {
+    "createProject": 500_000,
+    "createGatedProject": 550_000,
+    "reveal": 230_000,
+    "revealFor": 250_000,
+    "advance": 250_000,
+}
 
 F = TypeVar("F")
 
@@ -283,11 +289,17 @@ class MarketContract:
         """Return the market of a project. Raises Invalid(NOT_FOUND)."""
         return SendingContract(self._sender, self._deployment.get_market(project_id))
 
-    async def create_project(self, params: ProjectParams, *, journal: Journal | None = None) -> ProjectId:
-        """Publish a project in the newest market, and escrow pool and budget. An ERC-20 must be approved first."""
+    async def create_project(
+        self, params: ProjectParams, *, gate: Address | None = None, journal: Journal | None = None
+    ) -> ProjectId:
+        """Publish a project in the newest market, and escrow pool and budget. An ERC-20 must be approved first.
+
+        A `gate` is named in the same transaction, until the project closes; that needs contracts 0.3.0.
+        """
         newest = SendingContract(self._sender, self._deployment.markets[self._deployment.newest_market])
         value = Wei(params.pool + params.budget) if params.token == COIN else NO_VALUE
-        mined = await newest.send("createProject", params, value=value, may_restart=False, journal=journal)
+        function, arguments = ("createProject", (params,)) if gate is None else ("createGatedProject", (params, gate))
+        mined = await newest.send(function, *arguments, value=value, may_restart=False, journal=journal)
         return find_fact(mined, ProjectCreated).project_id
 
     async def top_up(

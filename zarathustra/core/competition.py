@@ -2,8 +2,9 @@
 
 from dataclasses import dataclass
 from enum import IntEnum
+from typing import Final, NamedTuple
 
-from zarathustra.core.types import Address, Micro, SubmissionIndex, Wei
+from zarathustra.core.types import ZERO32, Address, Micro, SubmissionIndex, Wei
 
 
 class Phase(IntEnum):
@@ -51,6 +52,24 @@ class Competition:
     def is_released(self) -> bool:
         """Whether the test set has been named on chain."""
         return self.claims_until != 0
+
+
+NO_COMPETITION: Final = Competition(Phase.NONE, ZERO32, ZERO32, 0, 0, 0, 0, 0, 0, SubmissionIndex(0))
+
+
+class Periods(NamedTuple):
+    """Seconds from the deadline to the earliest release, for making claims, and for one claimant's turn."""
+
+    release_delay: int
+    claim_time: int
+    turn_time: int
+
+
+class Registration(NamedTuple):
+    """When a commitment was registered, and the number of its claim. Each is zero if there is none."""
+
+    registered_at: int
+    number: int
 
 
 @dataclass(frozen=True)

@@ -20,6 +20,7 @@ from zarathustra.core.types import (
 )
 
 MAX_TASK_BLOCKS = 8_000  # seed delay and all attempts together; no project may have longer tasks
+MAX_OPEN_BLOCKS = 15_768_000  # how long a project may take submissions
 
 # Several markets can have the same operators. A project's number says which one it is in.
 FIRST_MARKET = 0

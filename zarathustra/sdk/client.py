@@ -5,6 +5,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 
 from zarathustra.chain.contracts import CenterContract, GovernanceContract, MarketContract
+from zarathustra.chain.holdout import HoldoutContract, HoldoutReader
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.chain.port import Deployment
@@ -36,6 +37,11 @@ class Reader:
     def deployment(self) -> Deployment:
         return self.network.deployment
 
+    @property
+    def holdout(self) -> HoldoutReader:
+        """Reads competitions on a hidden test set."""
+        return HoldoutReader(self.rpc, self.deployment)
+
 
 @dataclass(frozen=True)
 class Client:
@@ -56,6 +62,11 @@ class Client:
     def address(self) -> Address:
         """The account's address."""
         return self.sender.address
+
+    @property
+    def holdout(self) -> HoldoutContract:
+        """Sends the transactions of competitions on a hidden test set."""
+        return HoldoutContract(self.sender, self.reader.deployment)
 
 
 @asynccontextmanager

@@ -8,6 +8,8 @@
     submission = project.submit(model, wait=True)
     print(submission.status, submission.timeline)
 
+In a competition on a hidden test set, `submit` only registers the model; call `project.resume()` after the release.
+
 A model is a `torch.nn.Module`, the tensors by name, or the path of a file as `models` reads it. Every call
 raises `ZarathustraError` with a reason. A call that is interrupted stops; what it sent may still be mined.
 """
@@ -17,6 +19,7 @@ from collections.abc import Callable, Coroutine, Mapping
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import dataclass
 from getpass import getpass
+from math import inf
 from operator import index
 from os import PathLike
 from pathlib import Path
@@ -24,6 +27,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import structlog
 
+from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.timeline import Step
 from zarathustra.core.outcomes import Outcome
@@ -31,12 +35,16 @@ from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.client import Client, Reader, open_client, open_reader
+from zarathustra.sdk.contributing.competing import Entrant, Position, register
 from zarathustra.sdk.contributing.entering import enter
 from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.files import read_data_set
 from zarathustra.sdk.models import Model, Module, encode_model
 from zarathustra.sdk.network import Network, load_network
+from zarathustra.sdk.owning.competition import release_test_set
 from zarathustra.sdk.owning.folder import fetch_files
 from zarathustra.sdk.profiles import Profile, find_folder, load_profile, read_password
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import Progress, fetch_progress
 from zarathustra.sdk.reading.watch import wait_for_outcome
 from zarathustra.sdk.trying.trials import Trial, try_model
@@ -46,6 +54,7 @@ from zarathustra.telemetry.log import configure_logging
 
 if TYPE_CHECKING:
     from zarathustra.chain.sending.transactions import Signer
+    from zarathustra.sdk.inference.predictor import Predictor
     from zarathustra.sdk.web3 import Web3Door
 
 __all__ = ["Model", "Module", "ProjectHandle", "SubmissionHandle", "Zarathustra", "encode_model"]
@@ -164,7 +173,7 @@ def _run_to_end(loop: asyncio.AbstractEventLoop, task: asyncio.Task[T]) -> T:
 
 @dataclass(frozen=True)
 class ProjectHandle:
-    """One project, as a contributor uses it."""
+    """One project, for its owner and for contributors."""
 
     network: Zarathustra
     project_id: ProjectId
@@ -178,21 +187,51 @@ class ProjectHandle:
         content = encode_model(model)
         return self.network.read(lambda reader: try_model(reader, self.project_id, content))
 
-    def submit(self, model: Model, *, wait: bool = False) -> "SubmissionHandle":
+    @property
+    def competition(self) -> Competition:
+        """The present state of the project's competition. Its phase is NONE without a hidden test set."""
+        return self.network.read(lambda reader: reader.holdout.fetch_competition(self.project_id))
+
+    def submit(self, model: Model, *, wait: bool = False) -> "SubmissionHandle | Position":
         """Commit to a model with the bond, and reveal it; with `wait` return once it is final.
 
+        In a competition on a hidden test set, register the model for gas only, and continue as `resume` does.
         A ticket is kept first. After an interruption, `zarathustra submission resume` goes on without paying twice.
         """
         content = encode_model(model)
 
-        async def work(client: Client, tickets: TicketFolder) -> SubmissionIndex:
+        async def work(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
+            if await is_in_competition(client.reader, self.project_id):
+                await register(client, tickets, self.project_id, content)
+                return await Entrant(client, tickets, self.project_id).resume(until_final=wait)
             entered = await enter(client, tickets, self.project_id, content)
             if wait:
                 await wait_for_outcome(client.reader, self.project_id, entered.index)
             entered.end(tickets, is_final=wait)
-            return entered.index
+            return SubmissionHandle(self.network, self.project_id, entered.index)
 
-        return SubmissionHandle(self.network, self.project_id, self.network.act(work))
+        return self.network.act(work)
+
+    def resume(self, *, wait: bool = False, seconds: float = inf) -> Position:
+        """Continue in a competition: score your models on the released test set, claim, reveal, or take the refund.
+
+        It blocks while your bond is at risk, or with `wait` until the end; but for `seconds` at most. It is safe to
+        call this more than once.
+        """
+        return self.network.act(
+            lambda client, tickets: Entrant(client, tickets, self.project_id).resume(until_final=wait, seconds=seconds)
+        )
+
+    def release_test_set(self, path: str | PathLike[str] | None = None) -> Competition:
+        """Publish the hidden test set after the deadline; by default the copy that was saved when publishing."""
+        test_set = None if path is None else read_data_set(Path(path))
+        return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set))
+
+    def load_champion(self) -> "Predictor":
+        """Download the champion with its preprocessing. Call `predict(rows)` or `to_onnx()` on the result."""
+        from zarathustra.sdk.inference.loading import fetch_predictor
+
+        return self.network.read(lambda reader: fetch_predictor(reader, self.project_id))
 
 
 @dataclass(frozen=True)

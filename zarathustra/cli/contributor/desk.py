@@ -18,10 +18,12 @@ from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.sdk.client import Client, open_client, open_reader
+from zarathustra.sdk.contributing.competing import Position, fetch_position
 from zarathustra.sdk.contributing.entering import Standing, fetch_standing
 from zarathustra.sdk.contributing.tickets import OpenTickets, Ticket, TicketFolder
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.profiles import find_folder
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
@@ -107,13 +109,20 @@ def is_interruption(error: ZarathustraError) -> bool:
     return is_paid or (isinstance(error, Retry) and error.reason is not Reason.STILL_RUNNING)
 
 
-async def _fetch_all(network: Network, tickets: list[Ticket]) -> list[Standing | None]:
+async def _fetch_all(network: Network, tickets: list[Ticket]) -> list[Standing | Position | None]:
     async with asyncio.timeout(EXPLAIN_SECONDS), open_reader(network) as reader:
-        return [await fetch_standing(reader, ticket) for ticket in tickets]
+        return [
+            await fetch_position(reader, [ticket])
+            if await is_in_competition(reader, ticket.project_id)
+            else await fetch_standing(reader, ticket)
+            for ticket in tickets
+        ]
 
 
-def describe_standing(standing: Standing) -> str:
+def describe_standing(standing: Standing | Position) -> str:
     """Say in words how far a ticket's submission is."""
+    if isinstance(standing, Position):
+        return standing.status.rstrip(".")
     index, last = standing.index, standing.reveal_until
     if index is None:
         return "no bond is paid, unless the transaction is still on its way"
@@ -126,8 +135,10 @@ def describe_standing(standing: Standing) -> str:
     return f"submission {index} is committed; reveal it until block {last}, now {standing.head}, or the bond is lost"
 
 
-def to_facts(path: Path, ticket: Ticket, standing: Standing | None) -> dict[str, object]:
+def to_facts(path: Path, ticket: Ticket, standing: Standing | Position | None) -> dict[str, object]:
     """Say the same in fields; without a `standing`, what the chain knows is null."""
+    if isinstance(standing, Position):
+        return {**to_facts(path, ticket, None), "stage": standing.stage.value}
     return {
         "project_id": ticket.project_id,
         "ticket": str(path),

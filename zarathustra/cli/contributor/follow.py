@@ -29,17 +29,21 @@ from zarathustra.cli.contributor.desk import GO_ON, tickets_option
 from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
+from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.timeline import Step
 from zarathustra.core.outcomes import SCORED, Outcome
-from zarathustra.core.project import Project, SubmissionStatus
+from zarathustra.core.project import Project, ProjectParams, SubmissionStatus
 from zarathustra.core.texts.amounts import format_ether, format_payment, format_score
+from zarathustra.core.texts.competitions import describe_phase
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.client import Reader
+from zarathustra.sdk.contributing.competing import Position, fetch_position
 from zarathustra.sdk.contributing.contributor import is_unfinished
-from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.quotes import EntryQuote, quote_submission
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.projects import Entry
 from zarathustra.sdk.reading.submissions import Progress, fetch_progress, list_submissions
 
@@ -58,6 +62,11 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
         project = await reader.market.fetch_project(ProjectId(project_id))
         return await quote_submission(reader, address, ProjectId(project_id)), project
 
+    competition = read(network, lambda reader: reader.holdout.fetch_competition(ProjectId(project_id)))
+    if competition.deadline:
+        project = read(network, lambda reader: reader.market.fetch_project(ProjectId(project_id)))
+        _echo_competition_quote(project_id, project.params, competition, as_json=as_json)
+        return
     found, project = read(network, fetch)
     params = project.params
     ahead = project.submission_count - project.head
@@ -78,6 +87,18 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
     echo_answer(document, rows, as_json=as_json)
 
 
+def _echo_competition_quote(project_id: int, params: ProjectParams, competition: Competition, *, as_json: bool) -> None:
+    rows = {
+        "competition": describe_phase(competition),
+        "registering": "gas only",
+        "bond": f"{format_payment(params.token, params.bond)} if you claim a win; lost only by a false or silent claim",
+        "reward": f"up to {format_payment(params.token, params.max_reward)}, for one winner",
+        "for a gain of": f"{format_score(params.min_gain)} at least",
+    }
+    terms = {"bond": params.bond, "max_reward": params.max_reward, "min_gain": params.min_gain}
+    echo_answer({"project_id": project_id, **terms, "competition": competition}, rows, as_json=as_json)
+
+
 @click.command("list")
 @click.option("--project", "project_id", type=ID, help="Only those of one project.")
 @json_option
@@ -92,19 +113,25 @@ def list_command(
     chosen = None if project_id is None else ProjectId(project_id)
     found = tickets.list_open(network.deployment, address)
 
-    async def fetch(reader: Reader) -> tuple[Sequence[Entry], list[dict[str, object]]]:
-        left = [
-            {"project_id": ticket.project_id, "interrupted": {"ticket": str(path), "then_run": GO_ON}}
-            for path, ticket in found.tickets
-            if await is_unfinished(reader, ticket)
-        ]
-        return await list_submissions(reader, address, project_id=chosen), left
+    async def fetch(reader: Reader) -> tuple[Sequence[Entry], list[dict[str, object]], list[Position]]:
+        competing: dict[ProjectId, list[Ticket]] = {}
+        left: list[dict[str, object]] = []
+        for path, ticket in found.tickets:
+            if await is_in_competition(reader, ticket.project_id):
+                competing.setdefault(ticket.project_id, []).append(ticket)
+            elif await is_unfinished(reader, ticket):
+                left.append({"project_id": ticket.project_id, "interrupted": {"ticket": str(path), "then_run": GO_ON}})
+        positions = [await fetch_position(reader, own) for one, own in competing.items() if chosen in (None, one)]
+        return await list_submissions(reader, address, project_id=chosen), left, positions
 
-    entries, unfinished = read(network, fetch)
+    entries, unfinished, positions = read(network, fetch)
     if as_json:
-        echo_json([*entries, *unfinished, *({"error": to_document(failure)} for failure in found.failures)])
+        stages = [{"project_id": one.project_id, "stage": one.stage.value} for one in positions]
+        echo_json([*entries, *unfinished, *stages, *({"error": to_document(failure)} for failure in found.failures)])
         return
     echo_table(("project", "#", "status", "outcome", "gain at least"), [_describe_entry(one) for one in entries])
+    for one in positions:
+        click.echo("\n" + wrap(one.status, indent=0))
     for failure in found.failures:
         click.echo(describe_error(failure), err=True)
     if unfinished:

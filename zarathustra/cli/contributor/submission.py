@@ -22,6 +22,7 @@ from zarathustra.cli.context import (
     json_option,
     network_option,
 )
+from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.desk import GO_ON, Desk, describe_standing, is_interruption, tickets_option
 from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
@@ -33,10 +34,12 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.client import Client
+from zarathustra.sdk.contributing.contributor import is_revealed
 from zarathustra.sdk.contributing.entering import Entered, Standing, enter, fetch_standing, go_on
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
 from zarathustra.sdk.files import read_parameters
 from zarathustra.sdk.network import Network
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import fetch_progress
 
 
@@ -79,11 +82,14 @@ def submit(
     wait: float | None,
     as_json: bool,
 ) -> None:
-    """Check PARAMETERS (safetensors), commit to them with the bond, and reveal them when it is their turn.
+    """Submit the model in PARAMETERS (safetensors) to a project.
 
-    A ticket with the salt is kept before anything is paid: without it you cannot reveal, and you lose the bond. If the
-    command ends before the reveal, `zarathustra submission resume` finishes it, and so does the same command again.
-    Neither pays twice.
+    If the project has a hidden test set, this registers the model for gas only, and the model stays on your machine.
+    Run `zarathustra submission resume` once the test set is released. In other projects it pays the bond, waits for the
+    submission's turn, and reveals the model.
+
+    A ticket file is saved first. Keep it: the model cannot be revealed without it. If the command is interrupted, run
+    it again or run `submission resume`. Neither pays twice.
     """
     steps = Steps(as_json=as_json)
     with _nothing_paid_before_the_ticket(steps):
@@ -91,6 +97,11 @@ def submit(
         desk = Desk(network, account.unlock(), tickets, as_json)
 
         async def work(client: Client) -> None:
+            if await is_in_competition(client.reader, ProjectId(project_id)):
+                await register_model(client, tickets, ProjectId(project_id), content, steps)
+                await compete(client, tickets, ProjectId(project_id), steps, wait)
+                steps.finish()
+                return
             entered = await enter(client, tickets, ProjectId(project_id), content, partial(_tell, steps))
             is_final = await _follow(client, entered, steps, wait)
             steps.finish()
@@ -106,10 +117,14 @@ def submit(
 @account_options
 @network_option
 def resume(network: Network, account: Account, tickets: TicketFolder, wait: float | None, as_json: bool) -> None:
-    """Finish every submission of this account whose ticket is open: commit if that is not done, and reveal.
+    """Continue all of this account's unfinished submissions. It is safe to run this more than once.
 
-    What is paid and runs out of time comes first. What is done is read from the chain, so nothing is paid twice, and
-    nothing that another account was asked to pay (`sign-entry`). Tickets of final submissions are put away.
+    In a competition whose test set is released, it scores your models locally and claims with the bond if the best one
+    wins. It then keeps running until your turn, reveals the model, or collects the refund. Use `--wait 0` to do only
+    what is due now, as from cron.
+
+    In other projects it commits if that is not done yet, and reveals; the most urgent first. It never pays a bond that
+    another account was asked to pay (`sign-entry`).
     """
     desk = Desk(network, account.unlock(), tickets, as_json)
     found = desk.list_open()
@@ -126,20 +141,27 @@ def resume(network: Network, account: Account, tickets: TicketFolder, wait: floa
                 run.is_entered.set()
             entered.end(tickets, is_final=await _follow(client, entered, run.steps, wait))
 
+    async def finish_competition(client: Client, run: Run) -> None:
+        with failures.tell(run.steps):
+            await compete(client, tickets, run.ticket.project_id, run.steps, wait)
+
     async def work(client: Client) -> None:
-        standings = [await fetch_standing(client.reader, run.ticket) for run in runs]
-        ours = [one for one in zip(standings, runs, strict=True) if not _waits_for_payer(tickets, *one)]
+        competing = [run for run in runs if await is_in_competition(client.reader, run.ticket.project_id)]
+        competitions = {run.ticket.project_id: run for run in competing}.values()  # one run serves all its tickets
+        standings = [(await fetch_standing(client.reader, run.ticket), run) for run in runs if run not in competing]
+        ours = [one for one in standings if not _waits_for_payer(tickets, *one)]
         order = sorted(ours, key=lambda one: one[0].urgency)
         urgent = [run for standing, run in order if standing.reveal_until is not None]
         # What is paid goes on at once: while one waits for its turn or its outcome, the time of another would run out.
         await asyncio.gather(
-            *(finish(client, run, urgent if standing.index is None else ()) for standing, run in order)
+            *(finish(client, run, urgent if standing.index is None else ()) for standing, run in order),
+            *(finish_competition(client, run) for run in competitions),
         )
 
     if not runs:
         click.echo(f"this account has no open ticket for this network in {tickets.path}", err=True)
     desk.run(work)
-    told = [run.steps for run in runs]
+    told = [run.steps for run in runs if run.steps.document]
     for error in found.failures:
         told.append(Steps(as_json=as_json))
         failures.add(told[-1], error)
@@ -220,7 +242,10 @@ def _tell(steps: Steps, path: Path, standing: Standing) -> None:
 async def _follow(client: Client, entered: Entered, steps: Steps, wait: float | None) -> bool:
     """Tell how far a revealed submission is, after at most `wait` seconds; return whether it is final."""
     project_id, index = entered.ticket.project_id, entered.index
-    steps.add("revealed", f"submission {index} of project {project_id}")
+    if await is_revealed(client.reader, project_id, index):
+        steps.add("revealed", f"submission {index} of project {project_id}")
+    else:
+        steps.add("not revealed", f"submission {index} of project {project_id} ended first; the model stays private")
     if wait is None:
         progress = await fetch_progress(client.reader, project_id, index)
     else:

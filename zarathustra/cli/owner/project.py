@@ -20,15 +20,20 @@ from zarathustra.cli.context import (
 from zarathustra.cli.lazy import LazyCommands
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
+from zarathustra.core.competition import Claim, Competition
 from zarathustra.core.outcomes import SCORED
 from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.texts.amounts import format_score
+from zarathustra.core.texts.competitions import OWNER_CAVEAT, describe_phase
 from zarathustra.core.types import ProjectId
+from zarathustra.kit.measures import Measure
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import Network
-from zarathustra.sdk.reading.projects import Entry, Listing, fetch_listing, list_projects
+from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure
+from zarathustra.sdk.reading.projects import MAX_SHOWN, Entry, Listing, fetch_listing, list_projects
 
 NO_VALUE: Final = "-"
+INDENT: Final = 20  # of the values that `show` prints
 MAX_TITLE: Final = 28  # characters; the table must fit 80 columns
 
 
@@ -38,6 +43,9 @@ MAX_TITLE: Final = 28  # characters; the table must fit 80 columns
             "init": "zarathustra.cli.owner.init:init",
             "check": "zarathustra.cli.owner.publish:check",
             "publish": "zarathustra.cli.owner.publish:publish",
+            "release-test-set": "zarathustra.cli.owner.release:release",
+            "predict": "zarathustra.cli.owner.predict:predict",
+            "export": "zarathustra.cli.owner.predict:export",
             "gate": "zarathustra.cli.owner.entries:gate",
             "sponsor": "zarathustra.cli.owner.entries:sponsor",
             "set-metadata": "zarathustra.cli.owner.about:set_metadata",
@@ -58,12 +66,25 @@ def project() -> None:
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project: what it is about, its terms, its champion and its latest submissions."""
-    found = read(network, lambda reader: fetch_listing(reader, ProjectId(project_id)))
+
+    async def fetch(reader: Reader) -> tuple[Listing, Measure, list[Claim]]:
+        project = ProjectId(project_id)
+        listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
+        return listing, UNKNOWN_MEASURE if as_json else await fetch_measure(reader, project), claims
+
+    found, measure, claims = read(network, fetch)
     if as_json:
-        echo_json(found)
+        echo_json({**vars(found), "claims": claims})
         return
-    echo_rows(_describe(found))
+    echo_rows(_describe(found, measure))
     click.echo()
+    if claims:
+        best = sorted(enumerate(claims, start=1), key=lambda pair: -pair[1].gain)[:MAX_SHOWN]
+        rows = [
+            (number, format_address(one.author), measure.format_gain(one.gain), one.status.name) for number, one in best
+        ]
+        echo_table(("claim", "author", "claimed gain", "status"), rows)
+        click.echo()
     names = ("#", "status", "outcome", "champion", "challenger", "gain at least")
     echo_table(names, [_describe_submission(one) for one in found.submissions])
 
@@ -89,51 +110,78 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
 @json_option
 @network_option
 def watch(network: Network, project_id: int, until_open: bool, timeout: float | None, as_json: bool) -> None:
-    """Print each change of a project until it is closed."""
+    """Print each change of a project until it is closed, or its competition is over."""
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
     ends |= {ProjectStatus.OPEN} if until_open else set()
 
-    async def run(reader: Reader) -> Project:
+    async def run(reader: Reader) -> tuple[Project, Competition]:
+        async def fetch() -> tuple[Project, Competition]:
+            project = ProjectId(project_id)
+            return await reader.market.fetch_project(project), await reader.holdout.fetch_competition(project)
+
         return await follow(
-            lambda: reader.market.fetch_project(ProjectId(project_id)),
-            describe=_describe_change,
-            is_done=lambda found: found.status in ends,
+            fetch,
+            describe=lambda found: _describe_change(*found),
+            is_done=lambda found: found[0].status in ends or found[1].phase.is_over,
             seconds=timeout,
             as_json=as_json,
         )
 
-    found = read(network, run)
+    found, _competition = read(network, run)
     if as_json:
         echo_json({"project_id": project_id, "status": found.status, "champion_index": found.champion_index})
 
 
-def _describe_change(found: Project) -> str:
+def _describe_change(found: Project, competition: Competition) -> str:
+    if competition.deadline:
+        return f"{found.status.name}, {describe_phase(competition)}, {competition.claims} claims"
     champion = f"champion {found.champion_index} at {format_score(found.champion_score)}"
     return f"{found.status.name}, {champion}, {found.submission_count - 1} submissions"
 
 
-def _describe(found: Listing) -> dict[str, Any]:
+def _describe(found: Listing, measure: Measure) -> dict[str, Any]:
     project, params = found.project, found.project.params
+    gate = None if found.competition else found.gate
     about = {}
     if found.metadata:
-        about = {"title": found.metadata.title, "about": wrap(found.metadata.description, indent=20)}
+        about = {"title": found.metadata.title, "about": wrap(found.metadata.description, indent=INDENT)}
     return {
         "project": found.project_id,
         **about,
         "status": project.status.name,
-        "champion": f"submission {project.champion_index}, score {format_score(project.champion_score)}",
+        **_describe_test_data(found, measure),
         "reward": f"up to {found.format_amount(params.max_reward)} ({params.reward_rule.name})",
         "pool left": found.format_amount(project.pool_free),
         "budget left": found.format_amount(project.budget_free),
-        **({} if found.covered is None else {"both pay for": f"{found.covered} more submissions"}),
+        **({} if found.covered is None or found.competition else {"both pay for": f"{found.covered} more submissions"}),
         "bond / fee": f"{found.format_amount(params.bond)} / {found.format_amount(params.fee)}",
-        "gain needed": format_score(params.min_gain),
+        "gain needed": (measure.format_gain if found.competition else format_score)(params.min_gain),
         "rounds": params.rounds,
         "open until block": project.open_until,
-        **({"gate": f"{format_address(found.gate.gate)}, until block {found.gate.until}"} if found.gate else {}),
+        **({"gate": f"{format_address(gate.gate)}, until block {gate.until}"} if gate else {}),
         "architecture": params.architecture_cid,
         "evaluator": params.evaluator_cid,
         "initial parameters": params.parameters_cid,
+    }
+
+
+def _describe_test_data(found: Listing, measure: Measure) -> dict[str, str]:
+    """Say what models are scored on, and what the champion scored there."""
+    project, index = found.project, found.project.champion_index
+    if found.competition is None:
+        champion = {"champion": f"submission {index}, score {format_score(project.champion_score)}"}
+        if measure.data_cid is None or found.gate is not None:
+            return champion
+        return {"test data": "public rows: contributors can download them, and may overfit", **champion}
+    score = measure.format_score(project.champion_score)
+    rows = "a test set" if measure.test_rows is None else f"{measure.test_rows:,} rows"
+    return {
+        "competition": wrap(describe_phase(found.competition), indent=INDENT),
+        "test data": f"{rows}, hidden until after the deadline",
+        "champion": f"submission {index}, {score} on the test set"
+        if index
+        else f"the baseline, {score} on training rows",
+        "note": wrap(OWNER_CAVEAT, indent=INDENT),
     }
 
 
@@ -143,7 +191,8 @@ def _describe_row(found: Listing) -> tuple[Any, ...]:
     shown = title if len(title) <= MAX_TITLE else title[: MAX_TITLE - 1] + "…"
     reward = found.format_amount(project.params.max_reward)
     score = format_score(project.champion_score)
-    return found.project_id, shown, project.status.name, score, reward, project.submission_count - 1
+    status = found.competition.phase if found.competition else project.status
+    return found.project_id, shown, status.name, score, reward, project.submission_count - 1
 
 
 def _describe_submission(entry: Entry) -> tuple[object, ...]:

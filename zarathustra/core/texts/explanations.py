@@ -46,7 +46,30 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     }
 )
 
+_FALSE_CLAIM: Final = "The claim loses its bond, and the next best claim gets its turn."
+_NO_VERDICT: Final = "The claim keeps its bond and its place; `zarathustra submission resume` enters it again."
+CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
+    {
+        **MEANINGS,
+        Outcome.IMPROVED: (
+            "Operators confirmed the claim on the hidden test set. Once the verdict can no longer be disputed, it wins "
+            "the competition: the reward is credited and the bond refunded."
+        ),
+        Outcome.NOT_IMPROVED: f"The model's proven gain is smaller than its author claimed. {_FALSE_CLAIM}",
+        Outcome.WORSE: f"The model is worse than the baseline on the hidden test set. {_FALSE_CLAIM}",
+        Outcome.INVALID: f"Operators could not score the model. {_FALSE_CLAIM}",
+        Outcome.UNAVAILABLE: f"No operator could fetch the model. {_FALSE_CLAIM}",
+        Outcome.UNREVEALED: f"The model was not revealed in time. {_FALSE_CLAIM}",
+        Outcome.EXPIRED: f"The operators did not finish in time. {_NO_VERDICT}",
+        Outcome.CANCELLED: f"No evaluation could start. {_NO_VERDICT}",
+    }
+)
 
-def explain_outcome(outcome: Outcome, reason: Reason | None = None) -> str:
-    """Return what an outcome means and what to do next. `reason`: the one in the report, if there is one."""
-    return MEANINGS[outcome] if reason is None else f"{reason.code}: {reason.long} {MEANINGS[outcome]}"
+
+def explain_outcome(outcome: Outcome, reason: Reason | None = None, *, is_claim: bool = False) -> str:
+    """Return what an outcome means and what to do next.
+
+    `reason` is the one in the report, if there is one. `is_claim` is for a submission in a competition.
+    """
+    meaning = (CLAIM_MEANINGS if is_claim else MEANINGS)[outcome]
+    return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"

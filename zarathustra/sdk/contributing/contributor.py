@@ -21,7 +21,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.drop_box import find_drop_box, validate_upload
+from zarathustra.sdk.contributing.drop_box import find_drop_box, find_upload_service, validate_upload
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder, draw_salt
 from zarathustra.sdk.files import read_file
 from zarathustra.sdk.models import fit_parameters
@@ -29,6 +29,7 @@ from zarathustra.sdk.owning.folder import fetch_named
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment
 from zarathustra.sdk.quotes import quote_submission, validate_funds
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.credits import withdraw_credit
 from zarathustra.sdk.reading.watch import POLL_SECONDS, wait_for_turn
 from zarathustra.store.unixfs import compute_cid
@@ -46,15 +47,22 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
     Without an IPFS node, also ask whether the project's drop box would take them. Raises Invalid with the reason for
     which operators would refuse them, before anything is paid, and as `find_drop_box`.
     """
-    project = await client.reader.market.fetch_project(project_id)
-    architecture = await client.reader.artefacts.fetch(
-        project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES
-    )
+    if await is_in_competition(client.reader, project_id):
+        message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
+        raise Invalid(Reason.WRONG_PHASE, message, project_id=project_id)
+    parameters = await fit_to_project(client.reader, project_id, parameters)
+    if client.writer is None:
+        await (await find_drop_box(client.reader, project_id)).probe(len(parameters))
+    return parameters
+
+
+async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: bytes) -> bytes:
+    """Return the parameters under the architecture's tensor names. Raises Invalid if operators would refuse them."""
+    project = await reader.market.fetch_project(project_id)
+    architecture = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     parsed = parse_architecture(architecture)
     parameters = fit_parameters(parameters, parsed)
     parse_parameters(parameters, parsed.tensors)
-    if client.writer is None:
-        await (await find_drop_box(client.reader, project_id)).probe(len(parameters))
     return parameters
 
 
@@ -215,8 +223,9 @@ async def show(client: Client, ticket: Ticket, index: SubmissionIndex, parameter
     _require_own(client, ticket)
     await wait_for_turn(client.reader, ticket.project_id, index)
     if not await _is_committed(client, ticket, index):
-        if parameters is not None:  # a reveal went ahead of them
-            await hand_in(client, ticket, parameters)
+        # Not committed does not mean revealed: a cancelled or timed-out submission was never paid for.
+        if parameters is not None and await is_revealed(client.reader, ticket.project_id, index):
+            await hand_in(client, ticket, parameters)  # the reveal went ahead of the upload
         return
     await _require_data(client.reader, ticket.project_id, index)
     shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
@@ -277,21 +286,34 @@ async def _is_urgent(reader: Reader, project_id: ProjectId, index: SubmissionInd
 async def hand_in(client: Client, ticket: Ticket, parameters: Path | None) -> None:
     """Put the parameters on the account's node, else into the project's drop box; have the pinning service copy them.
 
+    In a competition, the operators' upload service takes the place of the owner's drop box, and always gets a copy.
     Without `parameters` only those count that `prepare_parameters` was given; a node has all others.
     """
-    content = (
-        read_file(parameters, max_bytes=MAX_PARAMETERS_BYTES) if parameters else _PREPARED.get(ticket.parameters_cid)
-    )
+    content = read_kept_parameters(ticket, parameters) if parameters else _PREPARED.get(ticket.parameters_cid)
     if content is not None:
-        if compute_cid(content) != ticket.parameters_cid:
-            raise Invalid(Reason.BAD_TICKET, "the parameters that are kept with the ticket have changed")
         if client.writer is not None:
             await client.writer.add(content)
-        else:
+        if await is_in_competition(client.reader, ticket.project_id):
+            uploads = find_upload_service(client.reader, ticket.project_id)
+            await uploads.put(content, ticket.parameters_cid, salt=ticket.salt)
+        elif client.writer is None:
             await (await find_drop_box(client.reader, ticket.project_id)).put(content, ticket.parameters_cid)
     if client.pinning is not None:
         await client.pinning.pin(ticket.parameters_cid)
     _PREPARED.pop(ticket.parameters_cid, None)
+
+
+def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
+    """Read the model that was saved with a ticket. Raises Invalid(BAD_TICKET) if it is not the committed one."""
+    content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    if compute_cid(content) != ticket.parameters_cid:
+        raise Invalid(Reason.BAD_TICKET, "the parameters that are kept with the ticket have changed")
+    return content
+
+
+async def is_revealed(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bool:
+    """Return whether the chain shows a submission's CID."""
+    return bool((await reader.market.fetch_submission(project_id, index)).parameters_cid)
 
 
 async def _is_committed(client: Client, ticket: Ticket, index: SubmissionIndex) -> bool:

@@ -1,8 +1,8 @@
-"""A project's drop box: where contributors who have no IPFS node of their own put their parameters.
+"""Client of the upload service (drop box), which takes models and released test sets.
 
-The project's owner chooses its address, and the request leaves from the contributor's machine. So it may lead to public
-addresses only. The one exception is a network whose nodes are all on this machine: then the drop box may be here too.
-Each connection is checked, whatever name led to it. Redirects are not followed, and every request has a deadline.
+Somebody else chooses its address, and the request leaves from the user's machine, so only public addresses are allowed
+(an SSRF guard). The exception is a network whose nodes are all on this machine. Every connection is checked after name
+resolution, redirects are not followed, and every request has a deadline.
 """
 
 from collections.abc import AsyncIterator
@@ -69,11 +69,19 @@ class DropBox:
                     reason = "a proxy before the drop box lets no file of this length pass: tell the project's owner"
                     raise Retry(Reason.DROP_BOX_FAILED, reason, address=self.address, length=length)
 
-    async def put(self, parameters: bytes, cid: Cid) -> None:
-        """Send parameters, whose CID was computed here. Idempotent."""
-        answer = await self._ask("POST", "submissions", body=parameters)
+    async def put(self, parameters: bytes, cid: Cid, *, salt: bytes = b"") -> None:
+        """Send parameters, whose CID was computed here. Idempotent.
+
+        With the `salt`, the claimant whose turn it is in a competition is exempt from quotas that others can use up.
+        """
+        proof = f"cid={cid}&salt=0x{salt.hex()}" if salt else ""
+        answer = await self._ask("POST", "submissions", body=parameters, query=proof)
         if answer.get("cid") != cid:
             raise Retry(Reason.DROP_BOX_FAILED, "drop box gave the parameters another CID", expected=cid)
+
+    async def put_test_set(self, test_set: bytes) -> None:
+        """Upload a competition's released test set, which the service then pins. Idempotent."""
+        await self._ask("POST", "test-set", body=test_set)
 
     def _locate(self, *path: str) -> URL:
         return URL(self.address).joinpath("v1", "projects", str(self.project_id), *path).with_query("")
@@ -95,6 +103,16 @@ class DropBox:
             facts = {"address": self.address, "status": response.status, "answer": _find_known_reason(answer)}
             raise Retry(Reason.DROP_BOX_FAILED, "drop box refuses", **facts)
         return answer
+
+
+def find_upload_service(reader: Reader, project_id: ProjectId) -> DropBox:
+    """Return the operators' upload service, from the network file. Raises Invalid(NO_DROP_BOX) if that names none.
+
+    Competitions use this one instead of the owner's, who could read the winning model and keep it from the operators.
+    """
+    if not reader.network.upload_url:
+        raise Invalid(Reason.NO_DROP_BOX, "the network file has no upload_url, which competitions need")
+    return DropBox(reader.network.upload_url, project_id, may_be_local=reader.network.is_local)
 
 
 async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:

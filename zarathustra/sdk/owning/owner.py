@@ -1,6 +1,6 @@
 """What project owners do: check the artefacts, publish the project and put the reward into escrow."""
 
-from dataclasses import dataclass, fields
+from dataclasses import dataclass, fields, replace
 from math import prod
 
 import numpy as np
@@ -21,9 +21,18 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.network import Network
+from zarathustra.sdk.owning.competition import (
+    count_open_blocks,
+    get_newest_holdout,
+    is_competition,
+    open_competition,
+    try_test_set,
+    validate_competition,
+)
 from zarathustra.sdk.owning.gates import name_gate, validate_gate
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment, validate_token
+from zarathustra.sdk.reading.preprocessing import keep_preprocessing_link
 from zarathustra.sdk.trying.rare_data import validate_integers
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
@@ -97,7 +106,9 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
             classes = max(2, prod(shapes[goal.output or architecture.outputs[0]]))
             _validate_rows(evaluator.data, goal, classes=classes)
     parse_model(architecture, artefacts.base, artefacts.parameters)
-    parse_metadata(artefacts.metadata)
+    linked = parse_metadata(artefacts.metadata).preprocessing_cid
+    if artefacts.preprocessing and linked != compute_cid(artefacts.preprocessing):
+        raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
 
 
 def _validate_named_cid(artefact: bytes, file: bytes, message: str) -> None:
@@ -132,23 +143,46 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
 
 
 async def publish_project(
-    client: Client, artefacts: Artefacts, terms: Terms, *, payment: Payment | None = None
+    client: Client, artefacts: Artefacts, terms: Terms, *, payment: Payment | None = None, test_set: bytes = b""
 ) -> ProjectId:
-    """Check and add the artefacts, then create and fund the project, which opens the baseline's task if possible.
+    """Check and upload the artefacts, then create and fund the project, which opens the baseline's task if possible.
 
-    In a token, the market is first allowed to take pool and budget. A gate is named last. With a `payment`, whoever
-    repeats the call gets the project that an interrupted one has paid, and its gate is named if it was not. Raises as
-    `prepare_payment` and `validate_gate`, and Invalid(REVERTED) when the market does not accept the token,
-    Invalid(BAD_SETTING) without an IPFS node, and Retry as `MarketContract`.
+    A competition needs its `test_set`, which is scored locally and sealed, but not uploaded. With a `payment`, a
+    repeated call finds the project that an interrupted one paid for, and finishes setting it up. Raises as
+    `prepare_payment`, `validate_gate` and `validate_competition`, Invalid(REVERTED) when the market does not accept the
+    token, Invalid(BAD_SETTING) without an IPFS node, and Retry as `MarketContract`.
     """
     check_artefacts(artefacts, rounds=terms.rounds)
     validate_engine(artefacts, terms, client.reader.network)
     await client.reader.market.validate_newest_market()
     await validate_token(client, terms.token)
+    if test_set or is_competition(artefacts, terms):
+        return await _publish_competition(client, artefacts, terms, payment, test_set)
     if terms.gate != ZERO_ADDRESS:
         await validate_gate(client.reader, terms.gate)
+    project_id = await _create(client, artefacts, terms, payment)
+    if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
+        await name_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
+    return project_id
+
+
+async def _publish_competition(
+    client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, test_set: bytes
+) -> ProjectId:
+    if not await _is_paid(client, payment):
+        await validate_competition(client.reader, artefacts, terms)
+        terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
+    await try_test_set(artefacts, test_set)
+    project_id = await _create(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
+    await open_competition(client, project_id, test_set, terms.deadline)
+    return project_id
+
+
+async def _create(
+    client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
+) -> ProjectId:
     add = _require_writer(client).add
-    for file in filter(None, (artefacts.base, artefacts.data)):
+    for file in filter(None, (artefacts.base, artefacts.data, artefacts.preprocessing)):
         await add(file)
     params = build_params(
         terms,
@@ -158,12 +192,13 @@ async def publish_project(
         metadata=await add(artefacts.metadata),
         head=await client.reader.tasks.fetch_block_number(),
     )
-    if payment is None or await client.sender.find_mined(payment) is None:
+    if not await _is_paid(client, payment):
         await prepare_payment(client, terms.token, Wei(terms.pool + terms.budget))
-    project_id = await client.market.create_project(params, journal=payment)
-    if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
-        await name_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
-    return project_id
+    return await client.market.create_project(params, gate=gate, journal=payment)
+
+
+async def _is_paid(client: Client, payment: Payment | None) -> bool:
+    return payment is not None and await client.sender.find_mined(payment) is not None
 
 
 def build_params(
@@ -188,6 +223,7 @@ async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes
     Raises Invalid with the reason against the metadata, and Invalid(BAD_SETTING) without an IPFS node.
     """
     parse_metadata(metadata)
+    metadata = await keep_preprocessing_link(client.reader, project_id, metadata)
     return await client.market.set_metadata(project_id, await _require_writer(client).add(metadata))
 
 

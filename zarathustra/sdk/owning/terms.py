@@ -6,6 +6,7 @@ left out has the default of `owner.Terms`, except `dispute_blocks`: the least th
 
 from collections.abc import Callable, Mapping
 from dataclasses import fields
+from datetime import UTC, datetime
 from decimal import Decimal, InvalidOperation
 from types import MappingProxyType
 from typing import Any, Final
@@ -13,7 +14,7 @@ from typing import Any, Final
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import MAX_TASK_BLOCKS, RewardRule
+from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRule
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import MAX_AMOUNT, parse_amount
@@ -26,7 +27,6 @@ MAX_ALPHA_PPM: Final = 499_999
 MIN_QUORUM_BPS: Final = 6_600
 MAX_QUORUM_BPS: Final = 9_000
 MAX_REVEAL_BLOCKS: Final = 7_200
-MAX_OPEN_BLOCKS: Final = 15_768_000
 MIN_GAIN_TOLERANCES: Final = 10
 MAX_GAIN: Final = 2 * MAX_SCORE_MICRO  # from the lowest score to the highest
 MAX_COUNT: Final = 2**32 - 1
@@ -161,6 +161,17 @@ def _parse_contract(name: str, value: object) -> Address:
         raise _refuse(name, value, "the address of a contract") from error
 
 
+def _parse_deadline(name: str, value: object) -> int:
+    """Parse a TOML date or date-time, quoted or not, into Unix seconds. Without an offset it is in UTC."""
+    try:
+        moment = datetime.fromisoformat(str(value).strip())
+    except ValueError:
+        moment = None
+    if moment is None or isinstance(value, int) or moment.year <= 1970:
+        raise _refuse(name, value, "a date such as 2027-02-01, or a time such as 2027-02-01T18:00:00Z")
+    return int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
+
+
 def _refuse(name: str, value: object, wanted: str) -> Invalid:
     return Invalid(Reason.BAD_TERMS, f"{name}: found {str(value)[:40]!r}, wanted {wanted}")
 
@@ -170,6 +181,7 @@ _PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(
         **dict.fromkeys(PAYMENTS, _parse_payment),
         **dict.fromkeys(("min_gain", "worse_tolerance", "tolerance"), _parse_score),
         "reward_rule": _parse_rule,
+        "deadline": _parse_deadline,
         "owner_pays_misses": _parse_flag,
         **dict.fromkeys(("token", "gate"), _parse_contract),
     }

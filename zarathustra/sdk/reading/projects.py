@@ -6,6 +6,7 @@ from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.gates import GateNamed
+from zarathustra.core.competition import Competition
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.project import Project, Submission
 from zarathustra.core.texts.amounts import format_payment
@@ -31,7 +32,7 @@ class Listing:
     """One project. `metadata` is None when no node serves it or it is malformed.
 
     `gate`: the contract for whose data its submissions wait. `covered`: how many more of them pool and budget can pay.
-    Both are None in a list.
+    Both are None in a list. `competition` is None unless the project has a hidden test set.
     """
 
     project_id: ProjectId
@@ -40,6 +41,7 @@ class Listing:
     submissions: tuple[Entry, ...] = ()
     gate: GateNamed | None = None
     covered: int | None = None
+    competition: Competition | None = None
 
     def format_amount(self, amount: Wei) -> str:
         """Format an amount of the project's token."""
@@ -58,7 +60,13 @@ async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
         tuple(entries),
         gate=await reader.market.find_gate(project_id),
         covered=await reader.market.fetch_covered_entries(project_id),
+        competition=await _find_competition(reader, project_id),
     )
+
+
+async def _find_competition(reader: Reader, project_id: ProjectId) -> Competition | None:
+    competition = await reader.holdout.fetch_competition(project_id)
+    return competition if competition.deadline else None
 
 
 async def fetch_entry(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Entry:
@@ -78,7 +86,8 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
 
     async def fetch(project_id: ProjectId) -> Listing:
         project = await reader.market.fetch_project(project_id)
-        return Listing(project_id, project, await fetch_metadata(reader, project_id, project))
+        metadata = await fetch_metadata(reader, project_id, project)
+        return Listing(project_id, project, metadata, competition=await _find_competition(reader, project_id))
 
     return list(await asyncio.gather(*map(fetch, reversed(latest))))
 

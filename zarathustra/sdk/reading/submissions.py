@@ -17,6 +17,7 @@ from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, Projec
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.client import Reader
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.projects import Entry, fetch_entry
 
 F = TypeVar("F")
@@ -32,6 +33,7 @@ class Progress:
     steps: tuple[Step, ...]
     reason: Reason | None
     report_cid: Cid | None
+    is_claim: bool = False  # it is a claim in a competition on a hidden test set
 
     @property
     def status(self) -> str:
@@ -41,7 +43,7 @@ class Progress:
     @property
     def explanation(self) -> str:
         """What the outcome means and what to do next."""
-        return explain_outcome(self.submission.outcome, self.reason)
+        return explain_outcome(self.submission.outcome, self.reason, is_claim=self.is_claim)
 
 
 async def fetch_progress(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Progress:
@@ -64,6 +66,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
         steps=build_timeline(seen, situation),
         reason=None if report_cid is None else await _fetch_reason(reader, report_cid),
         report_cid=report_cid,
+        is_claim=index != BASELINE_INDEX and await is_in_competition(reader, project_id),
     )
 
 

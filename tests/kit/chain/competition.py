@@ -1,0 +1,144 @@
+"""A competition on the real contracts and a real upload service. The test plays operators, keepers and the clock."""
+
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+from tests.kit.chain.accounts import TERMS as ORDINARY_TERMS
+from tests.kit.chain.accounts import open_account
+from tests.kit.chain.market import ACCOUNTS, ETHER, OWNER, TestMarket, Verdict
+from tests.kit.drop_box import serve_drop_box
+from tests.kit.scoring.artefacts import SQUARE, square_parameters
+from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE, holdout_evaluator
+from tests.kit.simnet.projects import METADATA
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.holdout import require_holdout
+from zarathustra.core.competition import Competition
+from zarathustra.core.project import RewardRule
+from zarathustra.core.promotion import Scores
+from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.contributing.competing import Entrant, Position, register
+from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
+from zarathustra.sdk.owning.competition import release_test_set
+from zarathustra.sdk.owning.owner import Artefacts, Terms, publish_project
+from zarathustra.sdk.payments import prepare_payment
+from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.keys import EcdsaSecretKey
+
+BEST, GOOD, BASELINE, BAD = (square_parameters(noise=noise) for noise in (0.0, 0.4, 1.0, 2.0))
+ARTEFACTS = Artefacts(SQUARE, BASELINE, holdout_evaluator(), METADATA, TRAINING_FILE)
+TERMS = replace(
+    ORDINARY_TERMS,
+    pool=Wei(2 * ETHER),
+    reward_rule=RewardRule.LINEAR,
+    reward_rate=Wei(ETHER // 1_000_000),  # a gain of 1 earns 1 ETH
+    rounds=32,
+    tolerance=Micro(0),
+)
+ENTRANTS = tuple(EcdsaSecretKey.from_int(0xE000 + number) for number in range(4))
+REGISTRATION_SECONDS = 86_400
+
+
+@dataclass(frozen=True)
+class Contest:
+    """One competition. Entrants are numbered by their position in ENTRANTS."""
+
+    market: TestMarket
+    upload_url: str
+    folder: Path
+    artefacts: Artefacts = ARTEFACTS
+    test_set: bytes = TEST_SET
+    project_id: int = 0
+
+    def open_client(self, key: EcdsaSecretKey) -> Client:
+        client = open_account(self.market, key)
+        network = replace(client.reader.network, formats=(FORMAT,), upload_url=self.upload_url)
+        return replace(client, reader=replace(client.reader, network=network))
+
+    @property
+    def owner(self) -> Client:
+        return self.open_client(ACCOUNTS[OWNER])
+
+    @property
+    def reader(self) -> Reader:
+        return self.owner.reader
+
+    def entrant(self, number: int) -> Client:
+        """Open an entrant's client. It has no IPFS node, so its model can only go through the upload service."""
+        return replace(self.open_client(ENTRANTS[number]), writer=None)
+
+    def tickets(self, number: int) -> TicketFolder:
+        return TicketFolder(self.folder / f"tickets of entrant {number}")
+
+    async def fetch(self) -> Competition:
+        return await self.reader.holdout.fetch_competition(self.project_id)
+
+    async def add_deadline(self, terms: Terms) -> Terms:
+        return replace(terms, deadline=(await fetch_head(self.market.rpc)).timestamp_s + REGISTRATION_SECONDS)
+
+    async def publish(self, terms: Terms = TERMS) -> "Contest":
+        """Publish a project and let its baseline pass."""
+        terms = await self.add_deadline(terms)
+        project_id = await publish_project(self.owner, self.artefacts, terms, test_set=self.test_set)
+        await self.market.certify(Verdict())
+        return replace(self, project_id=project_id)
+
+    async def warp(self, seconds: int) -> None:
+        """Mine a block at this Unix time, unless the chain is already there."""
+        if seconds > (await fetch_head(self.market.rpc)).timestamp_s:
+            await self.market.rpc.call("evm_mine", seconds)
+
+    async def register(self, number: int, model: bytes) -> Ticket:
+        return await register(self.entrant(number), self.tickets(number), self.project_id, model)
+
+    async def release(self) -> None:
+        await self.warp((await self.fetch()).release_from)
+        await release_test_set(self.owner, self.project_id, self.test_set)
+
+    async def resume(self, number: int) -> Position:
+        """Let an honest entrant do whatever is due, as `submission resume --wait 0` does."""
+        return await Entrant(self.entrant(number), self.tickets(number), self.project_id).resume(seconds=0)
+
+    async def claim(self, number: int, ticket: Ticket, gain: int) -> int:
+        """Claim any gain, true or not."""
+        client, project = self.entrant(number), await self.reader.market.fetch_stored_project(self.project_id)
+        holdout = require_holdout(self.market.deployment, self.project_id).address
+        value = await prepare_payment(client, project.token, project.bond, to=holdout)
+        return await client.holdout.claim(self.project_id, ticket.commitment, Micro(gain), value=value)
+
+    async def end_claims(self) -> None:
+        await self.warp((await self.fetch()).claims_until)
+
+    async def verify(self) -> Scores:
+        """Score the revealed model and post the operators' certificate."""
+        cid = await self.reader.market.fetch_parameters_cid(self.project_id, (await self.fetch()).index)
+        model = await self.market.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
+        [scores] = await score_test_set(self.artefacts, self.test_set, [model])
+        numbers = scores.champion_score, scores.challenger_score, scores.gain_lower_bound
+        await self.market.certify(Verdict(scores.code, *numbers))
+        return scores
+
+    async def keep(self, function: str, *arguments: object) -> None:
+        """Make a keeper's call about this project: `settle`, `skip`, or `refund` with a claim's number."""
+        holdout = SendingContract(self.market.owner, require_holdout(self.market.deployment, self.project_id))
+        await holdout.send(function, self.project_id, *arguments)
+
+    async def skip(self) -> None:
+        """Let the present turn run out, and end it."""
+        await self.warp((await self.fetch()).turn_until)
+        await self.keep("skip")
+
+
+@asynccontextmanager
+async def prepare_contest(market: TestMarket, folder: Path) -> AsyncIterator[Contest]:
+    """Fund the entrants and serve the upload service. Call `publish` on the result."""
+    for key in ENTRANTS:
+        await market.rpc.call("anvil_setBalance", "0x" + compute_address(key).hex(), hex(10 * ETHER))
+    async with serve_drop_box(market.rpc, market.deployment, market.artefacts, market.artefacts) as (url, _runtime):
+        yield Contest(market, url, folder)

@@ -1,0 +1,114 @@
+"""Typed views and transactions of the `Holdout` contract, which runs competitions on a hidden test set."""
+
+from typing import Final
+
+from zarathustra.chain.abi import Contract
+from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.contracts import SendingContract, find_fact
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment, Receipt
+from zarathustra.chain.sending.transactions import Sender
+from zarathustra.core.competition import NO_COMPETITION, Claim, Competition, Periods, Registration
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.facts.events import ClaimEntered, ClaimMade
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Micro, ProjectId, SubmissionIndex, Wei
+
+CLAIMS_PER_CALL: Final = 500  # stays far below the gas that nodes allow a view
+
+
+def require_holdout(deployment: Deployment, project_id: ProjectId) -> Contract:
+    """Return the Holdout of a project's market. Raises Invalid(EARLIER_CONTRACTS) if that market has none."""
+    contract = deployment.find_holdout(project_id)
+    if contract is None:
+        raise Invalid(Reason.EARLIER_CONTRACTS, "this network's contracts do not support hidden test sets")
+    return contract
+
+
+class HoldoutReader:
+    """Reads competitions at the head of the chain. All methods raise Retry when no node answers."""
+
+    def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
+        self._rpc = rpc
+        self._deployment = deployment
+
+    async def fetch_competition(self, project_id: ProjectId) -> Competition:
+        """Return a project's competition. Its phase is NONE if the project, or its market, has none."""
+        if self._deployment.find_holdout(project_id) is None:
+            return NO_COMPETITION
+        view = self._build_view(project_id, "competitionOf", project_id)
+        return view.parse_struct(await fetch_view(self._rpc, view), Competition)
+
+    async def fetch_claim(self, project_id: ProjectId, number: int) -> Claim:
+        """Return one claim. Raises Retry if this node has not seen it yet."""
+        page = await self.fetch_claim_page(project_id, number, 1)
+        if not page:
+            raise Retry(Reason.RPC_ERROR, "the node does not know the claim yet", number=number)
+        return page[0]
+
+    async def fetch_claims(self, project_id: ProjectId) -> list[Claim]:
+        """Return all claims of a competition; claim n is at position n − 1."""
+        count = (await self.fetch_competition(project_id)).claims
+        firsts = range(1, count + 1, CLAIMS_PER_CALL)
+        return [claim for first in firsts for claim in await self.fetch_claim_page(project_id, first, CLAIMS_PER_CALL)]
+
+    async def fetch_claim_page(self, project_id: ProjectId, first: int, count: int) -> tuple[Claim, ...]:
+        """Return up to `count` claims, starting with number `first`."""
+        view = self._build_view(project_id, "claimsOf", project_id, first, count)
+        return view.parse_structs(await fetch_view(self._rpc, view), Claim)
+
+    async def fetch_entry(self, project_id: ProjectId, author: Address, commitment: bytes) -> Registration:
+        """Return when a commitment was registered, and the number of its claim."""
+        view = self._build_view(project_id, "entryOf", project_id, author, commitment)
+        return Registration(*view.parse(await fetch_view(self._rpc, view)))
+
+    async def fetch_periods(self, project_id: ProjectId) -> Periods:
+        """Return the waiting times in the market that a project id belongs to."""
+        view = self._build_view(project_id, "periods")
+        return Periods(*view.parse(await fetch_view(self._rpc, view)))
+
+    def _build_view(self, project_id: ProjectId, function: str, *arguments: object) -> ViewCall:
+        return ViewCall(require_holdout(self._deployment, project_id), function, arguments)
+
+
+class HoldoutContract:
+    """The calls of owners and entrants. Errors are as in `chain.contracts`.
+
+    The contract refuses each of these calls the second time, so repeating one never pays twice.
+    """
+
+    def __init__(self, sender: Sender, deployment: Deployment) -> None:
+        self._sender = sender
+        self._deployment = deployment
+
+    async def open(self, project_id: ProjectId, seal: bytes, deadline: int) -> Receipt:
+        """Fix the test set's seal and the deadline. Only the project's owner may call."""
+        return (await self._of(project_id).send("open", project_id, seal, deadline)).receipt
+
+    async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
+        """Name the test set by the digest in its CID, which starts the claim period."""
+        return (await self._of(project_id).send("release", project_id, data)).receipt
+
+    async def validate_release(self, project_id: ProjectId, data: bytes) -> None:
+        """Raise as `release` would, without sending a transaction."""
+        await self._of(project_id).simulate("release", project_id, data)
+
+    async def register(self, project_id: ProjectId, author: Address, commitment: bytes) -> Receipt:
+        """Register an author's commitment to a model."""
+        return (await self._of(project_id).send("register", project_id, author, commitment)).receipt
+
+    async def claim(self, project_id: ProjectId, commitment: bytes, gain: Micro, *, value: Wei) -> int:
+        """Claim a gain and return the claim's number. `value` is the bond if the project pays in ETH, else 0."""
+        mined = await self._of(project_id).send("claim", project_id, commitment, gain, value=value)
+        return find_fact(mined, ClaimMade).number
+
+    async def enter(self, project_id: ProjectId) -> SubmissionIndex:
+        """Commit the sender's claim, which must be the best one, to the market."""
+        return find_fact(await self._of(project_id).send("enter", project_id), ClaimEntered).index
+
+    async def refund(self, project_id: ProjectId, number: int) -> Receipt:
+        """Pay what is left of a claim's bond to its author."""
+        return (await self._of(project_id).send("refund", project_id, number)).receipt
+
+    def _of(self, project_id: ProjectId) -> SendingContract:
+        return SendingContract(self._sender, require_holdout(self._deployment, project_id))

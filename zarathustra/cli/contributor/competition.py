@@ -1,0 +1,84 @@
+"""What `submission submit` and `submission resume` do and print in a competition on a hidden test set."""
+
+from typing import Final
+
+import click
+
+from zarathustra.chain.stored import StoredProject
+from zarathustra.cli.context import Steps, wrap
+from zarathustra.cli.contributor.desk import GO_ON
+from zarathustra.core.entrant import Stage
+from zarathustra.core.errors import Retry
+from zarathustra.core.outcomes import Code
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_payment
+from zarathustra.core.types import ProjectId
+from zarathustra.kit.measures import Measure
+from zarathustra.sdk.client import Client
+from zarathustra.sdk.contributing.competing import Entrant, Position, register
+from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.reading.competitions import fetch_measure
+
+INDENT: Final = 16  # of the values that `Steps` prints
+
+
+async def register_model(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, steps: Steps
+) -> None:
+    """Register a model and say what it takes to win."""
+    ticket = await register(client, tickets, project_id, parameters)
+    path = tickets.path / ticket.name
+    steps.add("parameters", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
+    steps.add("ticket", path, ticket=str(path))
+    project = await client.reader.market.fetch_stored_project(project_id)
+    bond = format_payment(project.token, project.bond)
+    steps.add("bond", f"none now; {bond} if you claim a win later", bond=project.bond)
+
+
+async def compete(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, steps: Steps, wait: float | None
+) -> None:
+    """Take the account's entries in one competition as far as they can go, and print each stage once.
+
+    It waits while a bond is at risk; with `wait` until the end, but for that many seconds at most.
+    """
+    project = await client.reader.market.fetch_stored_project(project_id)
+    printer = _Printer(steps, project, await fetch_measure(client.reader, project_id))
+    entrant = Entrant(client, tickets, project_id, printer.tell)
+    position = await entrant.resume(until_final=wait is not None, seconds=float("inf") if wait is None else wait)
+    if wait is not None and not position.stage.is_final:
+        message = f"the competition is not over; continue with `{GO_ON}`"
+        raise Retry(Reason.STILL_RUNNING, message, project_id=project_id, stage=position.stage.value)
+
+
+class _Printer:
+    """Prints a position when its stage changes, and an outage when it begins."""
+
+    def __init__(self, steps: Steps, project: StoredProject, measure: Measure) -> None:
+        self._steps = steps
+        self._project = project
+        self._measure = measure
+        self._stage: Stage | None = None
+        self._outage: Reason | None = None
+
+    def tell(self, news: Position | Retry) -> None:
+        if isinstance(news, Retry):
+            if news.reason is not self._outage:
+                click.echo(f"{'retrying':<{INDENT}}{news}", err=True)
+            self._outage = news.reason
+        elif news.stage is not self._stage:
+            self._stage, self._outage = news.stage, None
+            self._print(news)
+
+    def _print(self, position: Position) -> None:
+        steps, scores, measure = self._steps, position.scores, self._measure
+        if scores is not None and scores.code is Code.VALID and "gain_lower_bound" not in steps.document:
+            steps.add("baseline", measure.format_score(scores.champion_score), champion_score=scores.champion_score)
+            steps.add(
+                "your model", measure.format_score(scores.challenger_score), challenger_score=scores.challenger_score
+            )
+            proven, needed = map(measure.format_gain, (scores.gain_lower_bound, self._project.min_gain))
+            steps.add("proven gain", f"{proven}; a win needs {needed}", gain_lower_bound=scores.gain_lower_bound)
+        steps.note(project_id=position.project_id, claim=position.number or None, competition=position.competition)
+        name = position.stage.value.replace("_", " ")
+        steps.add(name, wrap(position.status, indent=INDENT), stage=position.stage.value, explanation=position.status)

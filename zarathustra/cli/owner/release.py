@@ -1,0 +1,36 @@
+"""`zarathustra project release-test-set`: publishes a competition's hidden test set after the deadline."""
+
+from pathlib import Path
+
+import click
+
+from zarathustra.cli.context import FILE, ID, Account, echo_answer, signing_options
+from zarathustra.cli.running import act
+from zarathustra.core.texts.dates import format_date
+from zarathustra.core.types import ProjectId
+from zarathustra.sdk.files import read_data_set
+from zarathustra.sdk.network import Network
+from zarathustra.sdk.owning.competition import release_test_set
+
+
+@click.command("release-test-set")
+@click.argument("project_id", type=ID)
+@click.argument("file", type=FILE, required=False)
+@signing_options
+def release(network: Network, account: Account, project_id: int, file: Path | None, as_json: bool) -> None:
+    """Publish the hidden test set after the deadline, so that entrants can score their models and claim.
+
+    FILE is the .test-set.safetensors file that `project init` wrote. By default, the copy that `project publish` saved
+    on this machine is used. Anyone who has the file can release it, and it is safe to run this more than once.
+    """
+    test_set = None if file is None else read_data_set(file)
+    competition = act(
+        network, account.unlock(), lambda client: release_test_set(client, ProjectId(project_id), test_set)
+    )
+    rows = {
+        "released": f"the test set of project {project_id}; it is public now",
+        "claims until": format_date(competition.claims_until),
+        "then run": f"zarathustra project watch {project_id}",
+    }
+    document = {"project_id": project_id, "data": competition.data, "claims_until": competition.claims_until}
+    echo_answer(document, rows, as_json=as_json)

@@ -1,0 +1,54 @@
+"""Private copies of test sets, named by their seal.
+
+An owner needs its copy to release the test set weeks after publishing. A claimant needs one to hand it to the operators
+even if the owner has stopped serving it.
+"""
+
+from contextlib import suppress
+from pathlib import Path
+
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
+from zarathustra.core.reasons import Reason
+from zarathustra.durable import PRIVATE, replace_file
+from zarathustra.sdk.files import read_file
+from zarathustra.sdk.owning.gates import name_data
+
+
+def compute_seal(test_set: bytes) -> bytes:
+    """Return the hash that binds an owner to a test set without revealing its CID."""
+    return keccak(name_data(test_set))
+
+
+class KeptTestSets:
+    """A folder of test sets that only the user can read."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = folder
+
+    def keep(self, test_set: bytes) -> Path:
+        """Store a test set durably and return its file. Raises Invalid(UNREADABLE)."""
+        path = self._locate(compute_seal(test_set))
+        try:
+            self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
+            replace_file(path, test_set, mode=PRIVATE)
+        except OSError as error:
+            raise Invalid(Reason.UNREADABLE, "save a copy of the test set", path=path, cause=error.strerror) from error
+        return path
+
+    def find(self, seal: bytes) -> bytes | None:
+        """Return the test set with this seal, or None if the copy is missing or damaged."""
+        with suppress(Invalid):
+            content = read_file(self._locate(seal), max_bytes=MAX_DATA_BYTES)
+            if compute_seal(content) == seal:
+                return content
+        return None
+
+    def forget(self, seal: bytes) -> None:
+        """Delete a copy, if there is one."""
+        with suppress(OSError):  # it only takes up space
+            self._locate(seal).unlink()
+
+    def _locate(self, seal: bytes) -> Path:
+        return self._folder / f"{seal.hex()}.safetensors"

@@ -1,0 +1,46 @@
+"""Reads competitions on a hidden test set."""
+
+import asyncio
+from typing import Final
+
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.holdout import find_test_set_cid
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.kit.measures import Measure, describe_evaluator
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
+from zarathustra.sdk.reading.projects import METADATA_SECONDS
+
+UNKNOWN_MEASURE: Final = Measure(kind="", metric="", words="", best=None, samples=0)
+
+
+async def is_in_competition(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether a project's models are registered with Holdout instead of being committed to the market."""
+    return (await reader.holdout.fetch_competition(project_id)).deadline != 0
+
+
+async def fetch_measure(reader: Reader, project_id: ProjectId) -> Measure:
+    """Return a project's metric, for showing scores. If its files are not served soon, scores stay as on chain."""
+    try:
+        async with asyncio.timeout(METADATA_SECONDS):
+            project = await reader.market.fetch_project(project_id)
+            evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+            return describe_evaluator(evaluator, await fetch_preprocessing(reader, project_id))
+    except (ZarathustraError, TimeoutError):
+        return UNKNOWN_MEASURE
+
+
+async def fetch_test_set(reader: Reader, project_id: ProjectId) -> bytes:
+    """Download a competition's test set.
+
+    Raises Invalid(WRONG_PHASE) before the release, and Retry(UNAVAILABLE) when no node serves the file.
+    """
+    competition = await reader.holdout.fetch_competition(project_id)
+    if not competition.is_released:
+        raise Invalid(Reason.WRONG_PHASE, "the project has no released test set", project_id=project_id)
+    project = await reader.market.fetch_project(project_id)
+    evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+    return await reader.artefacts.fetch(find_test_set_cid(evaluator, competition.data), max_bytes=MAX_DATA_BYTES)

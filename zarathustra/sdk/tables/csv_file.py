@@ -1,32 +1,43 @@
-"""CSV files as spreadsheets of any country write them, and as people change them."""
+"""Splits CSV files into cells, whatever their encoding and delimiter.
 
+`pyarrow.csv` splits regular files. Python's `csv` takes over for the few that have rows of different lengths. Both let
+an unclosed quote swallow the rows below it, so quotes are checked first.
+"""
+
+import codecs
 import csv
+import io
+import json
 import re
-from collections import Counter
-from collections.abc import Mapping, Sequence
+from collections import deque
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import suppress
 from dataclasses import dataclass, replace
+from itertools import islice
 from typing import Any, Final
 
 import numpy as np
+import pyarrow as pa
+import pyarrow.compute as pc
 from numpy.typing import NDArray
+from pyarrow import csv as arrow_csv
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_text
-from zarathustra.sdk.tables.cells import POINT, Cell, find_decimal_mark, is_missing, parse_dates, parse_numbers
+from zarathustra.sdk.tables.cells import POINT
+from zarathustra.sdk.tables.columns import build_table
+from zarathustra.sdk.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, remove_non_data
+from zarathustra.sdk.tables.table import Cell, RawTable, Request, clean_text, refuse
+from zarathustra.sdk.tables.table import find_column as find_column  # noqa: PLC0414  (it was defined here)
 
-DELIMITERS: Final = (",", ";", "\t", "|")
-LOOKED_AT: Final = 200  # rows, to find the delimiter
-TOTALS: Final = frozenset({"total", "totals", "grand total", "sum", "average", "summe", "gesamt", "somme", "suma"})
-_INVISIBLE: Final = re.compile("[\0\u200b\u200e\u200f\u2060\ufeff]")
-_FULL_WIDTH: Final = {0xFF01 + place: 0x21 + place for place in range(94)}  # as Japanese keyboards write ASCII
-
-Row = tuple[int, list[str]]  # its line, and its cells
+DELIMITERS: Final = (",", ";", "\t", "|", " ")
+BLOCK_BYTES: Final = 1 << 20
+BATCH_ROWS: Final = 1 << 14
+MAX_CELL_BYTES: Final = 1 << 30
+_LINE_END: Final = re.compile(rb"\r\n|\r|\n")
 
 
 @dataclass(frozen=True)
 class Sheet:
-    """The rows below the names of their columns."""
+    """The beginning of a CSV file: its column names, and the header's row followed by the first rows of data."""
 
     names: Sequence[str]
     rows: Sequence[Row]
@@ -34,107 +45,181 @@ class Sheet:
     notes: Mapping[str, str]
 
     def list_cells(self, name: str) -> list[Cell]:
-        """Return a column's cells with their lines."""
-        place = self.names.index(name)
-        return [(line, cells[place]) for line, cells in self.rows]
+        """Return a column's cells with their line numbers."""
+        position = self.names.index(name)
+        return [(line, cells[position]) for line, cells in self.rows]
 
 
 def parse_csv(raw: bytes, target: str, *, decimal: str | None) -> tuple[dict[str, NDArray[Any]], Mapping[str, str]]:
-    """Return the columns by name, and what was done to get them.
-
-    Numbers and dates are floats, NaN where one is missing; texts are objects, None where one is missing. Rows without
-    the target are left out. Raises Invalid(BAD_DATA) with the line of what has two meanings.
-    """
-    text, notes = _decode(raw)
-    sheet = _find_sheet(text)
-    place = sheet.names.index(find_column(target, sheet.names))
-    rows = [row for row in sheet.rows if not is_missing(row[1][place])]
-    if left := len(sheet.rows) - len(rows):
-        notes["without target"] = f"{left} rows left out"
-    sheet = replace(sheet, rows=rows)
-    # Who separates cells by commas writes numbers with a point.
-    default = POINT if sheet.delimiter == "," else None
-    mark = decimal or find_decimal_mark(((line, cell) for line, cells in rows for cell in cells), default)
-    return {name: _parse_column(sheet, name, mark) for name in sheet.names}, {**notes, **sheet.notes}
+    """Return the columns and notes of a CSV file, as `sources.load_table` does for a path."""
+    table = build_table(split_csv(raw, Request([target])), target, decimal=decimal)
+    return dict(table.columns), table.notes
 
 
-def find_column(name: str, names: Sequence[str]) -> str:
-    """Return a column as the table spells it. Raises Invalid(BAD_DATA) with the names that there are."""
-    found = [name] if name in names else [one for one in names if one.strip().lower() == name.strip().lower()]
-    if len(found) != 1:
-        known = ", ".join(map(repr, names[:20]))
-        raise Invalid(Reason.BAD_DATA, f"there is no column {name!r}: name one of {known}")
-    return found[0]
+def split_csv(content: bytes, request: Request) -> RawTable:
+    """Return the requested columns as strings. Raises Invalid(BAD_DATA) with the line that cannot be split."""
+    csv.field_size_limit(max(csv.field_size_limit(), MAX_CELL_BYTES))
+    content, notes = convert_to_utf8(content)
+    sheet = _find_sheet(content, request.needed)
+    content = _check_quotes(content, sheet)
+    raw = _split_with_arrow(content, sheet, request) or _split_with_python(content, sheet, request)
+    if not len(raw.lines):
+        raise refuse("the table has no rows below the names of its columns")
+    # A file with commas between its cells rarely has them in its numbers too.
+    raw = replace(raw, notes={**notes, **sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
+    raw = remove_non_data(raw) if request.is_training else raw
+    return replace(raw, cells=raw.cells.select(request.select(sheet.names)))
 
 
-def _decode(raw: bytes) -> tuple[str, dict[str, str]]:
+def convert_to_utf8(content: bytes) -> tuple[bytes, dict[str, str]]:
+    """Return a text in UTF-8 without a byte order mark, and a note if its encoding had to be guessed."""
+    encoding = json.detect_encoding(content)
     try:
-        return decode_text(raw), {}
-    except ValueError:  # Excel's "CSV" on Windows; only names of classes could be misspelt
-        return raw.decode("cp1252", errors="replace"), {"text": "read as Windows-1252, as it is no UTF-8"}
+        if encoding.startswith("utf-8"):
+            blocks = (content[start : start + BLOCK_BYTES] for start in range(0, len(content), BLOCK_BYTES))
+            deque(codecs.iterdecode(blocks, "utf-8"), maxlen=0)  # validates without a copy of the whole text
+            return content.removeprefix(codecs.BOM_UTF8), {}
+        return content.decode(encoding).encode(), {}
+    except UnicodeDecodeError as error:
+        if encoding != "utf-8":
+            raise refuse(f"the file begins as {encoding.upper()} but is damaged: save it again as UTF-8") from error
+    note = "read as Windows-1252, because it is not UTF-8. If letters look wrong, save it as UTF-8"
+    return content.decode("cp1252", errors="replace").encode(), {"encoding": note}
 
 
-def _parse_column(sheet: Sheet, name: str, mark: str) -> NDArray[Any]:
-    cells = sheet.list_cells(name)
-    numbers = parse_dates(name, cells)
-    if numbers is None:
-        numbers = parse_numbers(name, cells, mark)
-    return np.array([None if is_missing(text) else text for _, text in cells], object) if numbers is None else numbers
-
-
-def _find_sheet(text: str) -> Sheet:
-    """Find the names of the columns: the first row that is more than half full. Titles may stand above it."""
-    lines = text.splitlines(keepends=True)
-    first = lines[0].strip().lower() if lines else ""
-    is_named = first.startswith("sep=")  # Excel's own way
-    delimiter = (first[4:] or "\t") if is_named else max(DELIMITERS, key=lambda one: _rate(lines, one))
-    rows = _read_rows(lines[is_named:], delimiter, skipped=int(is_named))
-    length = _find_length(rows)
-    start = next((place for place, (_, cells) in enumerate(rows) if 2 * sum(map(bool, cells)) > length), 0)
-    if len(rows) < start + 2:
-        raise Invalid(Reason.BAD_DATA, "the table has no rows below the names of its columns")
-    line, names = rows[start]
-    if all(name[0].isdigit() for name in names if name):
-        raise Invalid(Reason.BAD_DATA, f"line {line} holds numbers: write the columns' names above them")
-    names = [name or f"column {place}" for place, name in enumerate(names, start=1)]
-    if repeated := [name for name, count in Counter(names).items() if count > 1]:
-        raise Invalid(Reason.BAD_DATA, f"line {line}: the column {repeated[0]!r} comes twice: rename one")
+def _find_sheet(content: bytes, needed: Sequence[str]) -> Sheet:
+    declared = re.match(rb'(?i)"?sep=([ -~\t])"?[,;\t]*[\r\n]', content)  # Excel's way to name the delimiter
+    skipped = 1 if declared else 0
+    heads = {one: _read_head(content, one, skipped) for one in ([declared[1].decode()] if declared else DELIMITERS)}
+    delimiter = max(heads, key=lambda one: _rate(heads[one], needed, is_last_resort=one == " "))
+    rows = heads[delimiter]
+    if not rows:
+        raise refuse("the file is empty")
+    start = find_header(rows, needed)
     notes = {"above the names": f"{start} rows left out"} if start else {}
-    below = [_fit(row, len(names)) for row in rows[start + 1 :]]
-    if next(filter(None, below[-1][1])).lower().rstrip(":") in TOTALS:
-        notes["below the rows"] = f"line {below.pop()[0]} left out: it adds the others up"
-    return Sheet(names, below, delimiter, notes)
+    return Sheet(parse_header(rows[start], needed), rows[start:], delimiter, notes)
 
 
-def _read_rows(lines: Sequence[str], delimiter: str, *, skipped: int = 0) -> list[Row]:
-    """Return the rows that are not empty, without blanks around their cells."""
+def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:
+    rows = (row for row in _read_rows(content, delimiter, skipped) if any(map(clean_text, row[1])))
+    return [(line, [clean_text(cell) for cell in cells]) for line, cells in islice(rows, HEAD_ROWS)]
+
+
+def _rate(rows: Sequence[Row], needed: Sequence[str], *, is_last_resort: bool) -> tuple[int, bool, float, int]:
+    """Rate a delimiter by the needed names in the header, then by the share of rows that are as long as the header."""
+    if not rows:
+        return 0, False, 0, 0
+    start = find_header(rows, needed)
+    header = rows[start][1]
+    named = count_named(header, needed)
+    share = sum(len(cells) == len(header) for _, cells in rows[start:]) / len(rows)
+    return named, not is_last_resort and (len(header) > 1 or named > 0), share, len(header)
+
+
+def _read_rows(content: bytes, delimiter: str, skipped: int) -> Iterator[Row]:
+    """Yield the rows below the first `skipped` lines, each with the line where it ends."""
+    lines: Iterator[str] = islice(io.TextIOWrapper(io.BytesIO(content), "utf-8", newline=""), skipped, None)
+    if delimiter == " ":  # columns aligned with spaces
+        lines = (line.strip() + "\n" for line in lines)
     reader = csv.reader(lines, delimiter=delimiter, skipinitialspace=True)
-    rows: list[Row] = []
-    try:
-        for row in reader:
-            cells = [" ".join(_INVISIBLE.sub("", cell.translate(_FULL_WIDTH)).split()) for cell in row]
-            if any(cells):
-                rows.append((reader.line_num + skipped, cells))
-    except csv.Error as error:
-        line = reader.line_num + skipped
-        raise Invalid(Reason.BAD_DATA, f"line {line} cannot be read: is a quote not closed?", cause=error) from error
-    return rows
+    for cells in reader:
+        yield reader.line_num + skipped, cells
 
 
-def _rate(lines: Sequence[str], delimiter: str) -> tuple[int, int]:
-    """Return how many rows a delimiter cuts into the same number of cells, if more than one, and that number."""
-    rows = _read_rows(lines[:LOOKED_AT], delimiter)
-    length = _find_length(rows)
-    return (sum(len(cells) == length for _, cells in rows), length) if length > 1 else (0, 0)
+def _check_quotes(content: bytes, sheet: Sheet) -> bytes:
+    """Return the content without spaces before opening quotes. Raises Invalid(BAD_DATA) if a quote is not closed."""
+    if b'"' not in content:
+        return content
+    delimiter = re.escape(sheet.delimiter.encode())
+    if sheet.delimiter != " " and b' "' in content:
+        content = re.sub(rb'%b +"(?!"[^%b\r\n])' % (delimiter, delimiter), sheet.delimiter.encode() + b'"', content)
+    inside_cell = rb'(?<=[^%b\r\n])"' % delimiter  # as in: 5" disk
+    whole_cell = rb'"[^"]*+(?:""[^"]*+)*+"(?= *(?:[%b\r\n]|\Z))' % delimiter
+    first_words = rb'"[^"\r\n]*+"'  # as in: "Jaws" review
+    valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b))*+[^"]*+' % (inside_cell, whole_cell, first_words), content)
+    if valid is not None and valid.end() < len(content):
+        raise _refuse_quote(len(_LINE_END.findall(content, 0, valid.end())) + 1)
+    return content
 
 
-def _find_length(rows: Sequence[Row]) -> int:
-    """Return how many cells most rows have."""
-    return Counter(len(cells) for _, cells in rows).most_common(1)[0][0] if rows else 0
+def _refuse_quote(line: int) -> Exception:
+    return refuse(f'line {line}: a quote is not closed. Remove it, or write the cell as "a ""quoted"" word"')
 
 
-def _fit(row: Row, length: int) -> Row:
+def _split_with_arrow(content: bytes, sheet: Sheet, request: Request) -> RawTable | None:
+    """Split a file whose rows are all as long as the header; return None for any other."""
+    header_line = sheet.rows[0][0]
+    header_end = next(islice(_LINE_END.finditer(content), header_line - 1, None), None)
+    if header_end is None or sheet.delimiter == " ":
+        return None
+    end = len(content)
+    while end > header_end.end() and content[end - 1] in b"\r\n\x1a":
+        end -= 1
+    body, is_quoted = pa.py_buffer(content)[header_end.end() : end], b'"' in content
+    keys = [str(position) for position in range(len(sheet.names))]
+    with suppress(pa.ArrowInvalid):
+        cells = arrow_csv.read_csv(
+            pa.BufferReader(body),
+            arrow_csv.ReadOptions(column_names=keys, use_threads=False, block_size=4 * BLOCK_BYTES),
+            arrow_csv.ParseOptions(delimiter=sheet.delimiter, newlines_in_values=is_quoted, ignore_empty_lines=False),
+            arrow_csv.ConvertOptions(
+                column_types=dict.fromkeys(keys, pa.string()), null_values=[""], strings_can_be_null=True
+            ),
+        ).rename_columns(list(sheet.names))
+        lines = header_line + np.arange(1, len(cells) + 1)
+        if is_quoted and content.count(b"\n", header_end.end(), end) >= len(cells):
+            lines += np.cumsum(_count_inner_lines(cells, lines, sheet.delimiter))
+        is_blank = _find_blank_rows(cells)
+        if request.is_training or not is_blank.any():  # Arrow cannot tell a blank line from a row of missing values
+            return RawTable(cells, lines).keep(~is_blank, {})
+    return None
+
+
+def _split_with_python(content: bytes, sheet: Sheet, request: Request) -> RawTable:
+    width = len(sheet.names)
+    rows = _read_rows(content.rstrip(b"\r\n\x1a"), sheet.delimiter, sheet.rows[0][0])
+    if width > 1:  # in a single column, a blank line is a missing value
+        rows = (row for row in rows if len(row[1]) > 1 or any(map(clean_text, row[1])))
+    lines, short, chunks = list[int](), list[int](), []
+    while batch := list(islice(rows, BATCH_ROWS)):
+        lines += [line for line, _ in batch]
+        short += [line for line, cells in batch if len(cells) < width]
+        columns = zip(*(_fit(row, width) for row in batch), strict=True)
+        chunks.append([pa.array([cell or None for cell in column], pa.string()) for column in columns])
+    arrays = [pa.chunked_array([chunk[position] for chunk in chunks], pa.string()) for position in range(width)]
+    notes = {"short rows": f"{len(short)} filled with missing values, first on line {short[0]}"} if short else {}
+    raw = RawTable(pa.table(arrays, names=list(sheet.names)), np.array(lines, np.int64), notes)
+    _count_inner_lines(raw.cells, sheet.rows[0][0] + np.arange(1, len(lines) + 1), sheet.delimiter)
+    return raw.keep(~_find_blank_rows(raw.cells), {}) if request.is_training else raw
+
+
+def _fit(row: Row, width: int) -> list[str]:
     line, cells = row
-    if any(cells[length:]):
-        raise Invalid(Reason.BAD_DATA, f"line {line} has {len(cells)} cells, and there are {length} names of columns")
-    return line, [*cells[:length], *[""] * (length - len(cells))]
+    if any(map(clean_text, cells[width:])):
+        raise refuse(f"line {line} has {len(cells)} cells, but the header has {width}: is a delimiter not quoted?")
+    return [*cells[:width], *[""] * (width - len(cells))]
+
+
+def _find_blank_rows(cells: pa.Table) -> NDArray[np.bool_]:
+    is_blank = np.ones(len(cells), bool)
+    for column in cells.columns:
+        if is_blank.any():
+            is_blank &= column.is_null().to_numpy()
+    return is_blank
+
+
+def _count_inner_lines(cells: pa.Table, lines: NDArray[np.int64], delimiter: str) -> NDArray[np.int64]:
+    """Return the line breaks inside each row's cells.
+
+    Two stray quotes make a valid cell of the rows between them. Raises Invalid(BAD_DATA) if every multi-line cell of a
+    column has exactly the delimiters of so many rows.
+    """
+    total = np.zeros(len(cells), np.int64)
+    for column in cells.columns:
+        breaks = pc.count_substring(column, "\n").fill_null(0).to_numpy()
+        if breaks.any():
+            found = pc.count_substring(column.filter(breaks > 0), delimiter).to_numpy()
+            if found.sum() > 1 and (found == breaks[breaks > 0] * (cells.num_columns - 1)).all():
+                raise _refuse_quote(int(lines[np.argmax(breaks > 0)]))
+            total += breaks
+    return total

@@ -1,128 +1,130 @@
-"""Where data comes from: a CSV file, a Parquet file, numpy's archive, or a folder of images with a folder a class."""
+"""Loads data for training or prediction. A file's format is recognized by its content, not by its name."""
 
-import zipfile
-from collections.abc import Mapping, Sequence
-from dataclasses import dataclass, field
-from importlib import import_module
-from io import BytesIO
+import re
+from collections.abc import Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from pathlib import Path
 from typing import Any, Final
 
-import numpy as np
+import pyarrow as pa
 from numpy.typing import NDArray
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
-from zarathustra.sdk.files import describe_content, read_file
-from zarathustra.sdk.tables.csv_file import find_column, parse_csv
+from zarathustra.sdk.files import describe_content
+from zarathustra.sdk.tables import arrow_files
+from zarathustra.sdk.tables.cells import POINT
+from zarathustra.sdk.tables.columns import build_table, parse_columns
+from zarathustra.sdk.tables.containers import DAMAGE, identify_zip, read_unpacked
+from zarathustra.sdk.tables.csv_file import split_csv
+from zarathustra.sdk.tables.images import load_image_table
+from zarathustra.sdk.tables.json_file import read_json
+from zarathustra.sdk.tables.table import Kind, RawTable, Request, Table, find_column, refuse
+from zarathustra.sdk.tables.workbooks import read_workbook
 
-MAX_TABLE_BYTES: Final = 1 << 28  # a text takes some ten times as much memory while it is read
-MAX_LINE: Final = 4_096  # bytes, to see what a file is
-MAX_IMAGES: Final = 20_000  # as many as a data set holds in colour, or more
-IMAGE_ENDINGS: Final = frozenset({".png", ".jpg", ".jpeg", ".gif", ".bmp", ".webp", ".tif", ".tiff"})
-PLACES: Final = 32  # of an image's longer side
+__all__ = ["Kind", "Table", "is_image_folder", "load_rows", "load_table"]
+
+MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
+HEAD_BYTES: Final = 4_096  # from which the format is recognized
+_JSON: Final = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{\]]|[-0-9"][^\]\n]*,))')
+_NOT_A_TABLE: Final = re.compile(rb"(?i)version https://git-lfs|%PDF|\s*<(!doctype|!--|\?xml|html|head|body|table\b)")
+_BINARY: Final = re.compile(rb"[\x01-\x06\x0e-\x19]")
 
 
-@dataclass(frozen=True)
-class Table:
-    """Columns by name: floats with NaN where a value is missing, texts with None, or arrays with more dimensions.
+def load_table(
+    path: Path,
+    target: str | None,
+    *,
+    decimal: str | None = None,
+    dropped: Sequence[str] = (),
+    texts: Sequence[str] = (),
+    kept: Sequence[str] = (),
+) -> Table:
+    """Read a table or a folder of images for training. Rows without a target are left out.
 
-    `notes` say what was done to the data on the way.
+    `dropped` columns are left out before they are parsed. `texts` are read as text whatever they hold. `kept` columns
+    are read even if they are the index of pandas. Raises Invalid(BAD_DATA) with the cause, and as `files.read_file`.
     """
-
-    columns: Mapping[str, NDArray[Any]]
-    target: str
-    notes: Mapping[str, str] = field(default_factory=dict)
-
-
-def load_table(path: Path, target: str | None, *, decimal: str | None = None) -> Table:
-    """Read the data. Raises Invalid(BAD_DATA) for what has two meanings, and as `files.read_file`."""
-    if path.is_dir():
-        return _load_images(path)
+    if is_image_folder(path):
+        if dropped:
+            raise refuse("a folder of images has no columns to drop", path=path)
+        return load_image_table(path)
     if target is None:
-        raise Invalid(Reason.BAD_DATA, "name the column that models have to find: --target")
-    content = read_file(path, max_bytes=MAX_TABLE_BYTES)
-    if content.startswith(b"PAR1"):
-        return _parse_parquet(content, target)
-    if zipfile.is_zipfile(BytesIO(content)):
-        return _parse_archive(content, target)
-    found = describe_content(content[:MAX_LINE].replace(b"\0", b""))  # UTF-16 is a text too
-    if not found.startswith("a text"):
-        raise Invalid(Reason.BAD_DATA, f"found {found}, wanted a table as CSV, Parquet or npz", path=path)
-    columns, notes = parse_csv(content, target, decimal=decimal)
-    return Table(columns, find_column(target, list(columns)), notes)
+        raise refuse("name the column to predict with --target")
+    with _explain_damage(path):
+        raw = _read(path, Request([target, *texts, *kept], dropped))
+        return build_table(raw, target, decimal=decimal, texts=texts)
 
 
-def _parse_parquet(content: bytes, target: str) -> Table:
-    table = _import("pyarrow.parquet", "Parquet files").read_table(BytesIO(content))
-    columns = {name: _convert(table.column(name).to_numpy()) for name in table.column_names}
-    return Table(columns, find_column(target, table.column_names))
+def load_rows(
+    source: Any, kinds: Mapping[str, Kind], *, decimal: str = POINT, dates: Mapping[str, str] | None = None
+) -> dict[str, NDArray[Any]]:
+    """Read the columns named in `kinds` for prediction, in the form of `Table.columns`. Every row is kept, in order.
+
+    `source` is a path, a mapping of columns, a pandas DataFrame or an Arrow table. `decimal` and `dates` are those of
+    the training `Table`; they apply where the source is ambiguous. Raises as `load_table`.
+    """
+    with _explain_damage(source):
+        raw = _read(source, Request(list(kinds), is_training=False))
+        names = {name: find_column(name, raw.cells.column_names) for name in kinds}
+        table = parse_columns(
+            raw,
+            {names[name]: kind for name, kind in kinds.items()},
+            default=decimal if raw.decimal in (None, decimal) else None,
+            orders={names[name]: order for name, order in (dates or {}).items() if name in names},
+        )
+    return {name: table.columns[found] for name, found in names.items()}
 
 
-def _convert(values: NDArray[Any]) -> NDArray[Any]:
-    """Return floats for numbers and dates, else texts."""
-    if values.dtype.kind == "M":
-        days = (values - np.datetime64("2000-01-01")) / np.timedelta64(1, "D")
-        return np.asarray(days, np.float64)
-    if values.dtype.kind in "fiub":
-        return values.astype(np.float64)
-    texts = [None if one is None or one != one else one for one in values.tolist()]  # noqa: PLR0124  (NaN)
-    if all(one is None or isinstance(one, bool | int | float) for one in texts):
-        return np.array([np.nan if one is None else one for one in texts], np.float64)
-    return np.array([None if one is None else str(one) for one in texts], object)
+def is_image_folder(path: Path) -> bool:
+    """Return whether a path is read as images: any folder is, unless it holds Parquet files."""
+    return path.is_dir() and not arrow_files.list_parquet_parts(path)
 
 
-def _parse_archive(content: bytes, target: str) -> Table:
+def _read(source: Any, request: Request) -> RawTable:
+    if isinstance(source, pa.Table):
+        return arrow_files.read_arrow(source, request)
+    if hasattr(source, "items"):
+        return arrow_files.read_mapping(source, request)
+    if not isinstance(source, Path | str):
+        raise refuse(f"expected a path, a mapping of columns or a DataFrame, but got {type(source).__name__}")
+    path = Path(source)
+    if is_image_folder(path):
+        raise refuse("the folder holds no Parquet files: name a table's file", path=path)
+    if path.is_dir() or _is_parquet(path):
+        return arrow_files.read_parquet(path, request)
+    return _parse(read_unpacked(path, max_bytes=MAX_TABLE_BYTES), request, path)
+
+
+def _is_parquet(path: Path) -> bool:
+    if not path.is_file():
+        return False
+    with path.open("rb") as file:
+        return re.match(rb"PAR[1E][^ -~]", file.read(5)) is not None
+
+
+def _parse(content: bytes, request: Request, path: Path) -> RawTable:
+    if re.match(rb"PAR1[^ -~]", content):
+        return arrow_files.read_parquet(content, request)
+    if content.startswith((b"ARROW1\0", b"FEA1\0", b"\xff\xff\xff\xff")):
+        return arrow_files.read_feather(content, request)
+    if content.startswith(b"PK\x03\x04") and identify_zip(content) == "npz":
+        return arrow_files.read_npz(content, request)
+    if content.startswith((b"PK\x03\x04", b"\xd0\xcf\x11\xe0")):
+        return read_workbook(content, request)
+    is_wide = content.startswith((b"\xff\xfe", b"\xfe\xff", b"\0\0\xfe\xff"))  # UTF-16 or UTF-32
+    head = content[:HEAD_BYTES].replace(b"\0", b"").lstrip(b"\xef\xbb\xbf\xfe\xff")
+    if _JSON.match(head):
+        return read_json(content, request)
+    if _NOT_A_TABLE.match(head) or (not is_wide and len(_BINARY.findall(head)) * 100 > len(head)):
+        found = describe_content(content[:HEAD_BYTES])
+        found = "a binary file" if found.startswith("a text") else found
+        raise refuse(f"found {found}; expected a table: CSV, Parquet, Feather, JSON, Excel or npz", path=path)
+    return split_csv(content, request)
+
+
+@contextmanager
+def _explain_damage(source: Any) -> Iterator[None]:
     try:
-        with np.load(BytesIO(content), allow_pickle=False) as archive:
-            arrays = {name: archive[name] for name in archive.files}
-    except ValueError as error:
-        why = "found a zip archive, wanted numpy arrays; save an Excel workbook as CSV (UTF-8)"
-        raise Invalid(Reason.BAD_DATA, why) from error
-    lengths = {name: len(values) if values.ndim else 0 for name, values in arrays.items()}
-    if len(set(lengths.values())) > 1:
-        raise Invalid(Reason.BAD_DATA, "the arrays have not the same number of rows", **lengths)
-    columns = {name: _convert(values) if values.ndim == 1 else values for name, values in arrays.items()}
-    return Table(columns, find_column(target, list(arrays)))
-
-
-def _load_images(folder: Path) -> Table:
-    """Read images whose folder is their class, all at the size of the first, or smaller."""
-    files = sorted(path for path in folder.glob("*/*") if path.suffix.lower() in IMAGE_ENDINGS and path.name[0] != ".")
-    if not files:
-        raise Invalid(Reason.BAD_DATA, "the folder holds no folders with images, one for each class", path=folder)
-    notes = {}
-    if len(files) > MAX_IMAGES:
-        notes["too many"] = f"{MAX_IMAGES} of {len(files)} images taken, drawn at random"
-        files = [files[place] for place in np.random.default_rng(0).permutation(len(files))[:MAX_IMAGES]]
-    pillow = _import("PIL.Image", "images")
-    with _open(pillow, files[0]) as first:
-        scale = min(1, PLACES / max(first.size))
-        size = tuple(max(1, round(scale * one)) for one in first.size)
-        mode = "L" if first.mode in ("1", "L", "I;16") else "RGB"
-    images = np.stack([_read_image(pillow, path, size, mode) for path in files])
-    classes = np.array([path.parent.name for path in files], object)
-    notes["images"] = f"{size[0]} × {size[1]} pixels, {'grey' if mode == 'L' else 'in colour'}"
-    return Table({"image": images, "class": classes}, "class", notes)
-
-
-def _open(pillow: Any, path: Path) -> Any:
-    try:
-        return pillow.open(path)
-    except (OSError, pillow.DecompressionBombError) as error:
-        raise Invalid(Reason.BAD_DATA, "read the image", path=path, cause=error) from error
-
-
-def _read_image(pillow: Any, path: Path, size: Sequence[int], mode: str) -> NDArray[np.uint8]:
-    with _open(pillow, path) as image:
-        try:
-            return np.asarray(image.convert(mode).resize(size, pillow.Resampling.BOX), np.uint8)
-        except (OSError, SyntaxError) as error:  # a file that ends too early
-            raise Invalid(Reason.BAD_DATA, "read the image", path=path, cause=error) from error
-
-
-def _import(module: str, what: str) -> Any:
-    try:
-        return import_module(module)
-    except ImportError as error:
-        raise Invalid(Reason.BAD_SETTING, f'{what} need more packages: pip install "zarathustra-avs[data]"') from error
+        yield
+    except (*DAMAGE, UnicodeError) as error:
+        details = {"path": source} if isinstance(source, Path | str) else {}
+        raise refuse(f"cannot read the table: {str(error)[:200]}", **details) from error

@@ -1,0 +1,129 @@
+"""Types that all table readers share: the request, the table as a file stores it, and the parsed table."""
+
+import re
+from collections import Counter
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from importlib import import_module
+from typing import Any, Final, Literal, Self
+from unicodedata import normalize
+
+import numpy as np
+import pyarrow as pa
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+
+MAX_CELLS: Final = 24_000_000  # more than a training set and a test set can hold; larger tables are sampled
+MAX_NAMES_SHOWN: Final = 20
+_INVISIBLE: Final = re.compile("[\0-\x08\x0e-\x1b\x7f-\x84\x86-\x9f\u00ad\u200b\u200e\u200f\u202a-\u202e\u2060\ufeff]")
+_FULL_WIDTH: Final = {0xFF01 + offset: 0x21 + offset for offset in range(94)}  # ASCII as Japanese keyboards type it
+
+Kind = Literal["number", "date", "text"]
+Cell = tuple[int, str]  # line number and text
+
+
+@dataclass(frozen=True)
+class Table:
+    """Parsed columns by name, and `notes` for the user on what was changed or left out.
+
+    Numbers and dates (days since 2000-01-01 UTC) are float64 with NaN for missing values. Texts are object arrays with
+    None for missing values. Images and vectors are arrays with more dimensions. `decimal` is the file's decimal mark,
+    and `dates` maps each date column to the order of its fields: "ymd", "dmy" or "mdy".
+    """
+
+    columns: Mapping[str, NDArray[Any]]
+    target: str
+    notes: Mapping[str, str] = field(default_factory=dict)
+    decimal: str = "."
+    dates: Mapping[str, str] = field(default_factory=dict)
+
+
+@dataclass(frozen=True)
+class Request:
+    """The columns to read: all but `dropped` for training; for prediction only `needed`, and no row is left out."""
+
+    needed: Sequence[str]
+    dropped: Sequence[str] = ()
+    is_training: bool = True
+
+    def select(self, names: Sequence[str]) -> list[int]:
+        """Return the positions of the requested columns. Raises Invalid(BAD_DATA) if one is absent or ambiguous."""
+        unique = list(dict.fromkeys(names))
+        needed = {find_column(name, unique) for name in self.needed}
+        dropped = {found for name in self.dropped for found in _find_with_fields(name, unique)}
+        if both := needed & dropped:
+            raise refuse(f"the column {min(both)!r} is needed, so it cannot be dropped")
+        chosen = set(unique) - dropped if self.is_training else needed
+        if repeated := [name for name, count in Counter(names).items() if count > 1 and name in chosen]:
+            raise refuse(f"the column {repeated[0]!r} comes twice: rename one, or leave both out with --drop")
+        return [position for position, name in enumerate(names) if name in chosen]
+
+
+@dataclass(frozen=True)
+class RawTable:
+    """The requested columns as the file stores them. `lines` has each row's line number, or its number from 1.
+
+    `is_typed`: the format declares column types, so strings of digits stay text. `decimal`: the decimal mark that the
+    format suggests, if any.
+    """
+
+    cells: pa.Table
+    lines: NDArray[np.int64]
+    notes: Mapping[str, str] = field(default_factory=dict)
+    is_typed: bool = False
+    decimal: str | None = None
+
+    def keep(self, mask: NDArray[np.bool_], notes: Mapping[str, str]) -> Self:
+        """Return the rows where `mask` is true. `notes` are added if any row is left out."""
+        if mask.all():
+            return self
+        return replace(self, cells=self.cells.filter(mask), lines=self.lines[mask], notes={**self.notes, **notes})
+
+
+def find_column(name: str, names: Sequence[str]) -> str:
+    """Return a column's name as the table spells it. Raises Invalid(BAD_DATA), listing the table's columns."""
+    found = [name] if name in names else [one for one in names if fold_name(one) == fold_name(name)]
+    if len(found) != 1:
+        shown = ", ".join(repr(one[:60]) for one in names[:MAX_NAMES_SHOWN])
+        more = f" and {len(names) - MAX_NAMES_SHOWN} more" if len(names) > MAX_NAMES_SHOWN else ""
+        raise refuse(f"there is no column {name!r}: name one of {shown}{more}")
+    return found[0]
+
+
+def _find_with_fields(name: str, names: Sequence[str]) -> list[str]:
+    """Return a column, or the columns `name.field` that a nested column was flattened to."""
+    fields = [one for one in names if one.startswith(f"{name}.")]
+    return fields if fields and name not in names else [find_column(name, names)]
+
+
+def fold_name(name: str) -> str:
+    """Return the form in which column names are compared."""
+    return clean_text(name).casefold()
+
+
+def clean_names(names: Sequence[str]) -> list[str]:
+    """Return cleaned column names. An unnamed column is named after its position."""
+    return [clean_text(name) or f"column {number}" for number, name in enumerate(names, start=1)]
+
+
+def clean_text(text: str) -> str:
+    """Normalize Unicode and whitespace, and remove invisible characters."""
+    if not (text.isascii() and text.isprintable()):
+        text = normalize("NFC", _INVISIBLE.sub("", text).translate(_FULL_WIDTH))
+    return " ".join(text.split())
+
+
+def refuse(why: str, **details: object) -> Invalid:
+    """Return the error for data that cannot be read."""
+    return Invalid(Reason.BAD_DATA, why, **details)
+
+
+def import_optional(module: str, purpose: str) -> Any:
+    """Import a module of the extra `data`. Raises Invalid(BAD_SETTING) with the command that installs it."""
+    try:
+        return import_module(module)
+    except ImportError as error:
+        message = f'{purpose} need more packages: pip install "zarathustra-avs[data]"'
+        raise Invalid(Reason.BAD_SETTING, message) from error

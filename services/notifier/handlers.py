@@ -43,6 +43,10 @@ TOLD_FACTS = frozenset(
         events.RewardPaid,
         events.RewardReturned,
         events.BondSlashed,
+        events.HoldoutReleased,
+        events.ClaimRequeued,
+        events.ClaimEnded,
+        events.ClaimRefunded,
         messages.TaskStalled,
     }
 )

@@ -10,7 +10,7 @@
     channel = "team"
     facts = ["SubmissionSettled"]        all that follows can be left out; which facts …
     projects = [1, 2]                    … of which projects,
-    contributors = ["0x…"]               … about whose submissions,
+    contributors = ["0x…"]               … about whose submissions and claims,
     operators = ["0x…"]                  … about which operators
     quiet_hours = "22:00-07:00"          UTC; what happens in them is told after them
     digest_minutes = 60                  what happens in so many minutes is told as one message
@@ -59,6 +59,8 @@ class Subject:
     index: int | None = None  # of a submission
     contributor: Address | None = None
     operators: frozenset[Address] = frozenset()
+    people: frozenset[Address] = frozenset()  # in a competition: those who must act, or whose claim it is
+    is_competition: bool = False
 
 
 @dataclass(frozen=True)
@@ -79,7 +81,7 @@ class Rule:
         return (
             fact in self.facts
             and (self.projects is None or subject.project_id in self.projects)
-            and (self.contributors is None or subject.contributor in self.contributors)
+            and (self.contributors is None or bool(self.contributors & {subject.contributor, *subject.people}))
             and (self.operators is None or bool(subject.operators & self.operators))
         )
 
@@ -102,6 +104,15 @@ class Rules:
     channels: Mapping[str, Channel]
     rules: Mapping[str, Rule]
 
+    def compute_due_times(self, fact: str, subject: Subject, now_ms: int) -> dict[str, int]:
+        """Return when a fact is due on each channel that gets it. Of several rules for a channel, the earliest wins."""
+        times: dict[str, int] = {}
+        for rule in self.rules.values():
+            if rule.covers(fact, subject):
+                due_ms = rule.compute_due_ms(now_ms)
+                times[rule.channel] = min(due_ms, times.get(rule.channel, due_ms))
+        return times
+
 
 def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) -> Rules:
     """Read the file. `known`: the names of all facts; `default`: what rules without `facts` tell.
@@ -121,7 +132,8 @@ def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) ->
         if rule.channel not in channels:
             raise _refuse(f"rules.{rule.name}.channel", "the name of a channel")
         if unknown := sorted(rule.facts - known):
-            raise _refuse(f"rules.{rule.name}.facts", f"names from `docs/reference/topics.md`, not {unknown[0][:40]!r}")
+            wanted = f"names of reminders or names from `docs/reference/topics.md`, not {unknown[0][:40]!r}"
+            raise _refuse(f"rules.{rule.name}.facts", wanted)
     return Rules(channels, rules)
 
 

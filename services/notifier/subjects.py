@@ -3,6 +3,7 @@
 import sqlite3
 from typing import Any, Final
 
+from services.notifier.competitions import Competitions
 from services.notifier.rules import Subject
 from zarathustra.core.facts import events
 from zarathustra.core.facts.events import Fact
@@ -32,6 +33,7 @@ class Subjects:
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         connection.executescript(SCHEMA)
+        self.competitions = Competitions(connection)
 
     def learn(self, fact: Fact | Message) -> None:
         """Keep what later facts leave out. A reorganised branch is overwritten by the one that took its place."""
@@ -50,19 +52,35 @@ class Subjects:
         if project_id is None and hasattr(fact, "task_id"):
             task = self._find("SELECT project_id, number FROM tasks WHERE id = ?", fact.task_id)
             project_id, index = task or (None, None)
-        found = self._find("SELECT contributor FROM submissions WHERE (project_id, number) = (?, ?)", project_id, index)
         operators = (getattr(fact, name, None) for name in ("operator", "performer"))
         return Subject(
             project_id=None if project_id is None else ProjectId(project_id),
             index=index,
-            contributor=Address(found[0]) if found else None,
+            contributor=self.find_contributor(project_id, index),
             operators=frozenset(Address(one) for one in operators if one is not None),
+            people=self._find_people(fact),
+            is_competition=self.competitions.has(project_id),
         )
+
+    def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:
+        """Return who made a submission; for the baseline, that is the project's owner."""
+        found = self._find("SELECT contributor FROM submissions WHERE (project_id, number) = (?, ?)", project_id, index)
+        return Address(found[0]) if found else None
 
     def find_token(self, project_id: ProjectId | None) -> Address | None:
         """Return the token that a project pays in; None if its creation was not seen."""
         found = self._find("SELECT token FROM projects WHERE id = ?", project_id)
         return Address(found[0]) if found else None
+
+    def _find_people(self, fact: Fact | Message) -> frozenset[Address]:
+        match fact:
+            case events.HoldoutReleased():
+                return self.competitions.list_entrants(fact.project_id)
+            case events.ModelRegistered() | events.ClaimMade() | events.ClaimEnded() | events.ClaimRefunded():
+                return frozenset([fact.author])
+            case events.ClaimRequeued():
+                return self.competitions.list_claimants(fact.project_id, fact.number)
+        return frozenset()
 
     def _keep(self, table: str, **values: object) -> None:
         """Store a row by its columns' names: a later release may have added columns."""

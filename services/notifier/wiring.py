@@ -13,9 +13,9 @@ from services.notifier.people import PeopleChannel
 from services.notifier.rules import Channel, load_rules
 from services.notifier.settings import Settings
 from services.notifier.subjects import Subjects
-from services.notifier.telling import Courier, Send, Teller
+from services.notifier.telling import Courier, Send, Teller, keep_reminding
 from services.notifier.webhook import Webhook
-from services.notifier.words import NAMES
+from services.notifier.words import NAMES, REMINDER_NAMES
 from zarathustra.chain.deployments.deployment import load_deployment
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
@@ -30,7 +30,8 @@ from zarathustra.runtime.settings import Secret
 from zarathustra.runtime.web.connector import build_guarded_connector
 
 TOPICS = (Topic.CHAIN_EVENTS, Topic.CERTIFICATES)
-TOLD_NAMES = frozenset(kind.__name__ for kind in TOLD_FACTS)
+KNOWN_NAMES = NAMES | REMINDER_NAMES
+TOLD_NAMES = frozenset(kind.__name__ for kind in TOLD_FACTS) | REMINDER_NAMES
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
@@ -80,15 +81,17 @@ async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tupl
     if settings.rules_file is None:
         yield None, {}
         return
-    rules = load_rules(settings.rules_file, known=NAMES, default=TOLD_NAMES)
+    rules = load_rules(settings.rules_file, known=KNOWN_NAMES, default=TOLD_NAMES)
     async with open_session(settings) as session:
         channels = {name: await open_channel(settings, session, one) for name, one in rules.channels.items()}
         with closing(open_file(settings.outbox_file)) as connection:
             outbox, subjects = Outbox(connection), Subjects(connection)
             teller = Teller(rules, outbox, subjects, portal_url=settings.portal_url, now_ms=runtime.now_ms)
             probes = {"outbox": probe_file(connection)}
-            couriers = Courier(channels, outbox, runtime).build_jobs()
-            yield teller.hear, {**couriers, "outbox": lambda: keep_probing(probes, runtime)}
+            jobs = Courier(channels, outbox, runtime).build_jobs()
+            jobs["outbox"] = lambda: keep_probing(probes, runtime)
+            jobs["reminders"] = lambda: keep_reminding(teller, runtime)
+            yield teller.hear, jobs
 
 
 def probe_file(file: File) -> Probe:
@@ -134,7 +137,7 @@ async def test_rule(settings: Settings, name: str) -> None:
     """Send an example on the channel of a rule. Raises Invalid(BAD_SETTING), and Retry(WEBHOOK_FAILED)."""
     if settings.rules_file is None:
         raise Invalid(Reason.BAD_SETTING, "RULES_FILE is missing")
-    rules = load_rules(settings.rules_file, known=NAMES, default=TOLD_NAMES)
+    rules = load_rules(settings.rules_file, known=KNOWN_NAMES, default=TOLD_NAMES)
     if name not in rules.rules:
         raise Invalid(Reason.BAD_SETTING, f"there is no rule {name!r}", rules=" ".join(rules.rules))
     channel = rules.channels[rules.rules[name].channel]

@@ -1,10 +1,10 @@
 """What a message says: a sentence or two for each fact that rules can name, and the page that shows more."""
 
 from collections.abc import Mapping
-from datetime import UTC, datetime
 from types import MappingProxyType
 from typing import Any, Final
 
+from services.notifier.reminders import ClaimDue, ReleaseDue, Reminder, TurnStarted
 from services.notifier.rules import Subject
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.facts import events, messages
@@ -13,8 +13,11 @@ from zarathustra.core.facts.messages import Message
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_payment, format_score
+from zarathustra.core.texts.dates import format_date
 from zarathustra.core.texts.explanations import explain_outcome
 from zarathustra.core.types import Address, Micro, Wei
+
+RESUME: Final = "`zarathustra submission resume`"
 
 # {place} is the submission or project; the other names are the fact's fields.
 WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
@@ -48,17 +51,54 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.RewardPaid: "{place}: the reward of {amount} was paid.",
         events.RewardReturned: "{place}: the reward of {amount} went back to the project.",
         events.BondSlashed: "{place}: the bond of {amount} is lost.",
+        events.CompetitionOpened: "{place} is a competition on a hidden test set. Register your model by {deadline}.",
+        events.ModelRegistered: "{place}: a model was registered for {author}.",
+        events.HoldoutReleased: (
+            f"{{place}}: the test set is released. Entrants: run {RESUME} by {{claims_until}} to score your model, and"
+            " to claim the reward if it beats the baseline."
+        ),
+        events.ClaimMade: "{place}: {author} claims a gain of at least {gain} (claim {number}).",
+        events.ClaimEntered: "{place} was entered for claim {number}.",
+        events.ClaimRequeued: "{place}: claim {number} got no verdict. It keeps its rank and gets a new turn.",
+        events.ClaimEnded: "{place}: claim {number} of {author} {meaning}",
+        events.ClaimRefunded: "{place}: {amount} of the bond for claim {number} was refunded to {author}.",
         messages.TaskStalled: "{place}: an attempt failed. {reason}",
     }
 )
+REMINDERS: Final[Mapping[type[Reminder], str]] = MappingProxyType(
+    {
+        ReleaseDue: (
+            "{place}: entrants have been waiting for the test set since {release_from}. Owner: run"
+            " `zarathustra project release-test-set {project_id}`."
+        ),
+        ClaimDue: (
+            f"{{place}}: the claim period ends at {{claims_until}}. If you registered a model and have not scored it"
+            f" yet, run {RESUME} before then."
+        ),
+        TurnStarted: (
+            f"{{place}}: claim {{number}} is now the best, so it is the turn of {{author}}. Run {RESUME} by"
+            " {turn_until} to enter and reveal your model, or your claim fails and you can lose your bond."
+        ),
+    }
+)
+# In a competition the baseline's first score is not the one to beat, and `ClaimEnded` says what becomes of the bond.
+IN_COMPETITION: Final[Mapping[type, str]] = MappingProxyType(
+    {
+        events.ProjectOpened: "{place} is open. Its baseline scores {champion_score} on the training data.",
+        events.SubmissionSettled: "{place} is settled: {outcome}.",
+    }
+)
 NAMES: Final = frozenset(kind.__name__ for kind in WORDS)
+REMINDER_NAMES: Final = frozenset(kind.__name__ for kind in REMINDERS)
+_TEMPLATES: Final[Mapping[type, str]] = dict([*WORDS.items(), *REMINDERS.items()])
+_TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_until"})
 
 
-def describe(fact: Fact | Message, subject: Subject, token: Address | None, *, is_retracted: bool) -> str:
-    """Return what a message says of a fact in `WORDS`. `token`: the project's; None if it is not known."""
+def describe(fact: Fact | Message | Reminder, subject: Subject, token: Address | None, *, is_retracted: bool) -> str:
+    """Return what a message says of a fact or reminder. `token`: the project's; None if it is not known."""
     values = {name: _show(name, value, fact, token) for name, value in vars(fact).items()}
-    meaning = explain_outcome(fact.outcome) if isinstance(fact, events.SubmissionSettled) else ""
-    text = WORDS[type(fact)].format(place=_name_place(subject), meaning=meaning, **values).strip()
+    template = (subject.is_competition and IN_COMPETITION.get(type(fact))) or _TEMPLATES[type(fact)]
+    text = template.format(place=_name_place(subject), meaning=_explain(fact, token), **values).strip()
     return f"No longer true, because the chain was reorganised: {text}" if is_retracted else text
 
 
@@ -79,15 +119,38 @@ def _name_place(subject: Subject) -> str:
     return f"Submission {subject.index} of project {subject.project_id}"
 
 
-def _show(name: str, value: Any, fact: Fact | Message, token: Address | None) -> str:
+def _explain(fact: Fact | Message | Reminder, token: Address | None) -> str:
+    if isinstance(fact, events.SubmissionSettled):
+        return explain_outcome(fact.outcome)
+    if not isinstance(fact, events.ClaimEnded):
+        return ""
+    if fact.is_winner:
+        return "has won. `zarathustra account withdraw` pays out the reward."
+    causes = {
+        Outcome.IMPROVED: "its verdict was overturned in a dispute",
+        Outcome.NOT_IMPROVED: "the operators did not confirm the claimed gain",
+        Outcome.UNREVEALED: "its model was not entered and revealed in time",
+    }
+    cause = causes.get(fact.outcome, f"its outcome is {fact.outcome.name}")
+    bond = f"{_format_amount(fact.lost, token)} of its bond is lost" if fact.lost else "Its bond is not lost"
+    return f"has ended: {cause}. {bond}."
+
+
+def _format_amount(amount: Wei, token: Address | None) -> str:
+    return f"{amount} (smallest unit)" if token is None else format_payment(token, amount)
+
+
+def _show(name: str, value: Any, fact: Fact | Message | Reminder, token: Address | None) -> str:
     if name == "amount":
-        return f"{value} (smallest unit)" if token is None else format_payment(token, Wei(value))
-    if name in ("champion_score", "gain_lower_bound"):
+        return _format_amount(Wei(value), token)
+    if name in ("champion_score", "gain_lower_bound", "gain"):
         return format_score(Micro(value))
     if isinstance(value, Outcome):
         return value.name
+    if name in _TIMES:
+        return format_date(value)
     if isinstance(fact, events.Paused) and name == "until":
-        return f"{datetime.fromtimestamp(value, UTC):%Y-%m-%d %H:%M} UTC"
+        return format_date(value - value % 60)
     if name == "reason":
         return _explain_reason(value)
     return format_data(value) if isinstance(value, bytes) else str(value)

@@ -5,6 +5,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import closing, contextmanager
 from dataclasses import dataclass, field
 from pathlib import Path
+from typing import Any
 
 import pytest
 
@@ -265,3 +266,27 @@ async def test_send_due__disk_is_full__tells_nothing_rather_than_the_same_again_
         assert desk.told == []
         await courier.send_due("team")
     assert len(desk.told) == 1
+
+
+@pytest.mark.parametrize("step", [1, -1], ids=["slow rule first", "slow rule last"])
+@pytest.mark.parametrize(
+    ("slow", "other", "minutes"),
+    [
+        ({"quiet_hours": (22 * 60, 7 * 60)}, {}, 0),
+        ({"digest_minutes": 60}, {}, 0),
+        ({"quiet_hours": (22 * 60, 7 * 60)}, {"digest_minutes": 60}, 47),
+        ({"digest_minutes": 24 * 60}, {"quiet_hours": (22 * 60, 23 * 60)}, 47),
+    ],
+)
+def test_hear__two_rules_for_one_channel__the_earlier_time_counts(
+    tmp_path: Path, step: int, slow: dict[str, Any], other: dict[str, Any], minutes: int
+) -> None:
+    """NOW_MS is 22:13 UTC."""
+    both = [Rule("slow", "team", NAMES, **slow), Rule("other", "team", NAMES, **other)][::step]
+    rules = Rules({"team": Channel("team", Secret("json://team"))}, {rule.name: rule for rule in both})
+    with closing(open_file(tmp_path / "outbox.sqlite")) as connection:
+        outbox = Outbox(connection)
+        hear(Teller(rules, outbox, Subjects(connection), portal_url="", now_ms=lambda: NOW_MS), SETTLED)
+        assert not outbox.list_due("team", NOW_MS + (minutes - 1) * 60_000)
+        assert len(outbox.list_due("team", NOW_MS + minutes * 60_000)) == 1
+        assert len(outbox.list_due("team", NOW_MS + PATIENCE_MS)) == 1

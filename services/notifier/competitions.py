@@ -1,0 +1,86 @@
+"""The events of each competition, stored in the notifier's file. Reminders are derived from them."""
+
+import sqlite3
+from typing import Final, NamedTuple, get_args
+
+from zarathustra.core.facts import events
+from zarathustra.core.facts.events import Fact
+from zarathustra.core.facts.messages import Message
+from zarathustra.core.types import Address, ProjectId
+from zarathustra.wire.codec import decode_as, encode
+
+# `wakeups` says when a competition's reminders must next be derived, so that idle competitions cost nothing.
+SCHEMA: Final = """
+CREATE TABLE IF NOT EXISTS competition_events (
+    project_id INTEGER NOT NULL,
+    type       TEXT    NOT NULL,
+    fact       BLOB    NOT NULL,
+    time_s     INTEGER NOT NULL,
+    PRIMARY KEY (project_id, type, fact, time_s)
+) STRICT, WITHOUT ROWID;
+CREATE TABLE IF NOT EXISTS wakeups (project_id INTEGER PRIMARY KEY, due_ms INTEGER NOT NULL) STRICT;
+"""
+ENDINGS: Final = (events.ProjectClosed, events.ProjectSuspended, events.ProjectCancelled)
+STORED: Final = {kind.__name__: kind for kind in (*get_args(events.HoldoutFact), *ENDINGS)}
+
+
+class TimedFact(NamedTuple):
+    """An event and the time of its block, in Unix seconds."""
+
+    fact: Fact
+    time_s: int
+
+
+class Competitions:
+    """Stores events as a set, so a redelivered record changes nothing and a retraction undoes its event."""
+
+    def __init__(self, connection: sqlite3.Connection) -> None:
+        self._connection = connection
+        connection.executescript(SCHEMA)
+
+    def record(self, fact: Fact | Message, time_s: int, *, is_retracted: bool) -> None:
+        """Add or remove an event that concerns a competition; ignore all others."""
+        if not isinstance(fact, events.HoldoutFact) and not (isinstance(fact, ENDINGS) and self.has(fact.project_id)):
+            return
+        query = (
+            "DELETE FROM competition_events WHERE (project_id, type, fact, time_s) = (?, ?, ?, ?)"
+            if is_retracted
+            else "INSERT OR IGNORE INTO competition_events (project_id, type, fact, time_s) VALUES (?, ?, ?, ?)"
+        )
+        self._connection.execute(query, (fact.project_id, type(fact).__name__, encode(fact), time_s))
+        if not isinstance(fact, events.ModelRegistered):  # it costs only gas, and no reminder is due before the release
+            self.set_wakeup(fact.project_id, 0)
+
+    def has(self, project_id: ProjectId | None) -> bool:
+        """Return whether a project is a competition."""
+        query = "SELECT 1 FROM competition_events WHERE project_id = ? AND type = 'CompetitionOpened'"
+        return self._connection.execute(query, (project_id,)).fetchone() is not None
+
+    def list_events(self, project_id: ProjectId) -> list[TimedFact]:
+        """Return a competition's events, oldest first. Types that only a later release knows are left out."""
+        query = "SELECT type, fact, time_s FROM competition_events WHERE project_id = ? ORDER BY time_s"
+        rows = self._connection.execute(query, (project_id,))
+        return [TimedFact(decode_as(STORED[name], data), time_s) for name, data, time_s in rows if name in STORED]
+
+    def list_entrants(self, project_id: ProjectId) -> frozenset[Address]:
+        """Return the authors of all registered models."""
+        facts = (one.fact for one in self.list_events(project_id))
+        return frozenset(fact.author for fact in facts if isinstance(fact, events.ModelRegistered))
+
+    def list_claimants(self, project_id: ProjectId, number: int) -> frozenset[Address]:
+        """Return the author of a claim; empty if the claim was not seen."""
+        facts = (one.fact for one in self.list_events(project_id))
+        return frozenset(fact.author for fact in facts if isinstance(fact, events.ClaimMade) and fact.number == number)
+
+    def list_due(self, now_ms: int) -> list[ProjectId]:
+        """Return the competitions that may need a reminder now."""
+        rows = self._connection.execute("SELECT project_id FROM wakeups WHERE due_ms <= ?", (now_ms,))
+        return [ProjectId(project_id) for (project_id,) in rows]
+
+    def set_wakeup(self, project_id: ProjectId, due_ms: int | None) -> None:
+        """Set when a competition is next due. With None, only another event makes it due."""
+        if due_ms is None:
+            self._connection.execute("DELETE FROM wakeups WHERE project_id = ?", (project_id,))
+        else:
+            query = "INSERT OR REPLACE INTO wakeups (project_id, due_ms) VALUES (?, ?)"
+            self._connection.execute(query, (project_id, due_ms))

@@ -1,0 +1,112 @@
+"""Reminders: who must act in a competition, and between which times. A pure function of its events."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from typing import Final, NamedTuple, TypeAlias, TypeVar
+
+from services.notifier.competitions import ENDINGS, TimedFact
+from zarathustra.core.facts import events
+from zarathustra.core.types import Address, ProjectId
+
+DAY_S: Final = 86_400
+# The owner is reminded on each of these days after the earliest release, except the last, which ends the series.
+RELEASE_DAYS: Final = (0, 1, 2, 4, 8, 16, 32)
+INDEXING_S: Final = 60  # a better claim from the last block of the claim period needs time to arrive
+
+F = TypeVar("F")
+
+
+@dataclass(frozen=True)
+class ReleaseDue:
+    """The owner may release the test set, and has not."""
+
+    project_id: ProjectId
+    release_from: int
+
+
+@dataclass(frozen=True)
+class ClaimDue:
+    """The last third of the claim period has begun, and some entrants have not claimed."""
+
+    project_id: ProjectId
+    claims_until: int
+
+
+@dataclass(frozen=True)
+class TurnStarted:
+    """The author of the best claim must enter and reveal its model. A pause of the network extends `turn_until`."""
+
+    project_id: ProjectId
+    number: int
+    author: Address
+    turn_until: int
+
+
+Reminder: TypeAlias = ReleaseDue | ClaimDue | TurnStarted
+
+
+class Planned(NamedTuple):
+    """A reminder that applies from `start_s` until `end_s`, and the people that it addresses."""
+
+    reminder: Reminder
+    start_s: int
+    end_s: int
+    people: frozenset[Address]
+
+
+def plan_reminders(history: Sequence[TimedFact], owner: Address | None) -> list[Planned]:
+    """Return the reminders that apply unless another event happens. `history` is one competition's, oldest first."""
+    opened, released = _select(history, events.CompetitionOpened), _select(history, events.HoldoutReleased)
+    is_won = any(ended.is_winner for ended, _ in _select(history, events.ClaimEnded))
+    if not opened or is_won or any(isinstance(one.fact, ENDINGS) for one in history):
+        return []
+    if not released:
+        return _plan_release(opened[0][0], owner)
+    return [*_plan_claims(history, *released[0]), *_plan_turn(history, released[0][0])]
+
+
+def _plan_release(opened: events.CompetitionOpened, owner: Address | None) -> list[Planned]:
+    reminder = ReleaseDue(opened.project_id, opened.release_from)
+    times = [opened.release_from + day * DAY_S for day in RELEASE_DAYS]
+    return [Planned(reminder, start, end, frozenset([owner] if owner else [])) for start, end in pairwise(times)]
+
+
+def _plan_claims(history: Sequence[TimedFact], released: events.HoldoutReleased, released_at: int) -> list[Planned]:
+    registered = {fact.author for fact, _ in _select(history, events.ModelRegistered)}
+    waiting = frozenset(registered - {fact.author for fact, _ in _select(history, events.ClaimMade)})
+    end = released.claims_until
+    start = end - (end - released_at) // 3
+    return [Planned(ClaimDue(released.project_id, end), start, end, waiting)] if waiting else []
+
+
+def _plan_turn(history: Sequence[TimedFact], released: events.HoldoutReleased) -> list[Planned]:
+    """A turn starts when the claim period ends, and again whenever the best claim ends or is requeued."""
+    best = _find_best(history)
+    if best is None:
+        return []
+    requeued = _select(history, events.ClaimRequeued)
+    entries = sum(fact.number == best.number for fact, _ in _select(history, events.ClaimEntered))
+    if entries > sum(fact.number == best.number for fact, _ in requeued):
+        return []  # it is being verified
+    start = max([released.claims_until, *(time_s for _, time_s in [*requeued, *_select(history, events.ClaimEnded)])])
+    end = start + released.turn_time
+    reminder = TurnStarted(best.project_id, best.number, best.author, end)
+    ranked_at = released.claims_until + min(INDEXING_S, released.turn_time // 10)
+    return [Planned(reminder, max(start, ranked_at), end, frozenset([best.author]))]
+
+
+def _find_best(history: Sequence[TimedFact]) -> events.ClaimMade | None:
+    """Return the best standing claim, ranked as the contract does: by gain, then registration time, then number."""
+    registered = {(fact.author, fact.commitment): time_s for fact, time_s in _select(history, events.ModelRegistered)}
+    ended = {fact.number for fact, _ in _select(history, events.ClaimEnded)}
+    standing = [fact for fact, _ in _select(history, events.ClaimMade) if fact.number not in ended]
+    return min(
+        standing,
+        key=lambda claim: (-claim.gain, registered.get((claim.author, claim.commitment), 0), claim.number),
+        default=None,
+    )
+
+
+def _select(history: Sequence[TimedFact], kind: type[F]) -> list[tuple[F, int]]:
+    return [(fact, time_s) for fact, time_s in history if isinstance(fact, kind)]

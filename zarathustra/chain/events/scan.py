@@ -221,7 +221,7 @@ def _build_block_call(block_hash: BlockHash) -> Call:
 def _build_decoders(deployment: Deployment) -> Mapping[Address, Mapping[bytes, DecodeFact]]:
     """Return the decoders of facts, by contract and first topic. Other events (roles, tokens) are not asked for."""
     names = (abi.ADMINISTRATION, abi.GOVERNANCE, abi.ATTESTATION_CENTER)
-    contracts = (*map(deployment.get_contract, names), *deployment.markets.values())
+    contracts = (*map(deployment.get_contract, names), *deployment.markets.values(), *deployment.holdouts.values())
     return {
         contract.address: {
             topic: build_fact_decoder(entry)

@@ -1,14 +1,19 @@
-"""What contributors can ask: whether a project's parameters are taken, and to take them.
+"""The upload service's routes.
 
     GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that length would be taken now
     POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
+    POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's released test set
+
+In a competition, the claimant whose turn it is may add `?cid=…&salt=0x…` to any of them. If the two open its
+commitment, limits that other people can exhaust do not apply to it.
 
 A body waits in a temporary file, so a slow client holds no memory. One file at a time is then read and checked as
 operators check it. Of what is refused, nothing stays.
 """
 
 import asyncio
-from collections.abc import Awaitable, Callable, Collection, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
+from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass
 from functools import partial
 from tempfile import TemporaryFile
@@ -17,6 +22,8 @@ from typing import IO, Final
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
+from services.dropbox.competitions import Competitions
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import MAX_PROJECT, Project
 from zarathustra.core.reasons import Reason
@@ -35,11 +42,14 @@ from zarathustra.runtime.web.problems import (
 )
 from zarathustra.runtime.web.shares import Places, Shares, name_client
 from zarathustra.store.blocks import noticing_no_room
+from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
+from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.metrics import Metrics
 
 MAX_ARRIVING: Final = 32  # bodies at one time; stops slow clients from filling the disk with temporary files
 MAX_OF_CLIENT: Final = 8  # of these; stops one slow client from keeping everybody else's out
+MAX_RESERVED: Final = 16  # further bodies of claimants in turn; slow clients must not cost them their bonds
 BYTES_PER_SECOND: Final = 1 << 18  # 2 Mbit/s: contributors send from their homes
 PIECE_BYTES: Final = 1 << 18
 API: Final = "/v1/"
@@ -59,8 +69,18 @@ class Quotas:
     address_header: str | None = None
 
 
+@dataclass(frozen=True)
+class Caller:
+    """Who sent a request, and for which project. `model_in_turn` is set if it proved that it is its turn."""
+
+    client: str
+    project_id: ProjectId
+    project: Project
+    model_in_turn: Cid | None
+
+
 class DropBox:
-    """Takes parameters for the projects of `owners`, or for all projects if that is empty."""
+    """Takes models and test sets for the projects of `owners`, or for all projects if that is empty."""
 
     def __init__(
         self,
@@ -70,66 +90,104 @@ class DropBox:
         quotas: Quotas,
         *,
         owners: Collection[Address] = (),
+        competitions: Competitions | None = None,
     ) -> None:
         self._fetch_project = fetch_project
         self._artefacts = artefacts
         self._writer = writer
         self._quotas = quotas
+        self._competitions = competitions
         self._owners = owners
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
+        self._reserved = asyncio.Semaphore(MAX_RESERVED)
         self._places = Places(MAX_OF_CLIENT)
         self._checking = asyncio.Lock()  # a file can have 256 MiB, and only one is in memory
 
     def build_routes(self) -> list[web.RouteDef]:
-        """Build the two routes."""
+        """Build the three routes."""
         project = "/v1/projects/{project}"
-        return [web.get(project, self.on_project), web.post(f"{project}/submissions", self.on_submission)]
+        return [
+            web.get(project, self.on_project),
+            web.post(f"{project}/submissions", self.on_submission),
+            web.post(f"{project}/test-set", self.on_test_set),
+        ]
 
     async def on_project(self, request: web.Request) -> web.Response:
         """Say how large a file may be: who asks before paying learns whether the project is served and has room."""
-        client = name_client(request, self._quotas.address_header)
-        self._quotas.requests.take(client)
-        project_id = parse_project_id(request)
-        max_bytes = compute_max_bytes(await self._fetch_tensors(project_id))
+        caller = await self._admit(request)
+        max_bytes = compute_max_bytes(await self._fetch_tensors(caller.project))
         length = validate_length(parse_length(request), max_bytes)
-        self._quotas.address_bytes.validate(client, length)
-        self._quotas.project_bytes.validate(str(project_id), length)
+        self._quotas.address_bytes.validate(caller.client, length)
+        if caller.model_in_turn is None:
+            self._quotas.project_bytes.validate(str(caller.project_id), length)
         await self._writer.validate_room(length)
         return web.json_response({"max_bytes": max_bytes})
 
     async def on_submission(self, request: web.Request) -> web.Response:
-        """Take one file."""
+        """Take one model. It is not pinned: the store forgets it unless it is revealed (`pinning`)."""
+        caller = await self._admit(request)
+        tensors = await self._fetch_tensors(caller.project)
+        length = validate_length(request.content_length, compute_max_bytes(tensors))
+        async with self._receive(request, caller, length) as content:
+            await asyncio.to_thread(parse_parameters, content, tensors)
+            if caller.model_in_turn is None or caller.model_in_turn != await asyncio.to_thread(compute_cid, content):
+                self._quotas.project_bytes.take(str(caller.project_id), len(content))
+            cid = await self._writer.add(content, is_pinned=False)
+        return web.json_response({"cid": cid}, status=201)
+
+    async def on_test_set(self, request: web.Request) -> web.Response:
+        """Take and pin a released test set. A project has only one, so the project's quota does not apply."""
+        caller = await self._admit(request)
+        if self._competitions is None:
+            raise Invalid(Reason.NOT_FOUND, "this service does not take test sets")
+        cid = await self._competitions.fetch_test_set_cid(caller.project_id, caller.project)
+        length = validate_length(request.content_length, MAX_DATA_BYTES, name="test sets")
+        async with self._receive(request, caller, length) as content:
+            if await asyncio.to_thread(compute_cid, content) != cid:
+                raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {cid}")
+            await self._pin_test_set(cid, content, self._competitions.name_pin_end(caller.project))
+        return web.json_response({"cid": cid}, status=201)
+
+    async def _admit(self, request: web.Request) -> Caller:
+        """Count a request, and find what it is about. Raises Invalid(NOT_FOUND) unless the project is served."""
         client = name_client(request, self._quotas.address_header)
         self._quotas.requests.take(client)
         project_id = parse_project_id(request)
-        tensors = await self._fetch_tensors(project_id)
-        length = validate_length(request.content_length, compute_max_bytes(tensors))
-        with self._places.hold(client), noticing_no_room(), TemporaryFile() as file:
-            self._quotas.address_bytes.validate(client, length)
-            if self._arriving.locked():
-                raise Retry(Reason.TOO_MANY_REQUESTS, "too many files arrive now")
-            async with self._arriving:
-                await receive(request, file, length, partial(self._quotas.address_bytes.take, client))
-                async with self._checking:
-                    cid = await self._keep(project_id, file, tensors)
-        return web.json_response({"cid": cid}, status=201)
-
-    async def _fetch_tensors(self, project_id: ProjectId) -> Mapping[str, TensorSpec]:
-        """Return what a project's parameters consist of. Raises Invalid(NOT_FOUND) unless the project is served."""
         try:
             project = await self._fetch_project(project_id)
         except Invalid as error:
             raise Invalid(Reason.NOT_FOUND, "there is no such project", project_id=project_id) from error
         if self._owners and project.owner not in self._owners:
             raise Invalid(Reason.NOT_FOUND, "this drop box does not serve the project", project_id=project_id)
+        model = await self._competitions.find_model_in_turn(project_id, request.query) if self._competitions else None
+        return Caller(client, project_id, project, model)
+
+    async def _fetch_tensors(self, project: Project) -> Mapping[str, TensorSpec]:
         raw = await self._artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
         return parse_architecture(raw).tensors
 
-    async def _keep(self, project_id: ProjectId, file: IO[bytes], tensors: Mapping[str, TensorSpec]) -> Cid:
-        """Check a file and add it. It is not pinned: the store forgets it unless it is revealed (`pinning`)."""
-        content = await asyncio.to_thread(_read_checked, file, tensors)
-        self._quotas.project_bytes.take(str(project_id), len(content))
-        return await self._writer.add(content, is_pinned=False)
+    @asynccontextmanager
+    async def _receive(self, request: web.Request, caller: Caller, length: int) -> AsyncIterator[bytes]:
+        """Buffer a body on disk, then give it to the block. Only one such block runs at a time."""
+        is_reserved = caller.model_in_turn is not None and self._arriving.locked()
+        slots = self._reserved if is_reserved else self._arriving
+        with self._places.hold(caller.client), noticing_no_room(), TemporaryFile() as file:
+            self._quotas.address_bytes.validate(caller.client, length)
+            if slots.locked():
+                raise Retry(Reason.TOO_MANY_REQUESTS, "too many files arrive now")
+            async with slots:
+                await receive(request, file, length, partial(self._quotas.address_bytes.take, caller.client))
+                async with self._checking:
+                    file.seek(0)
+                    yield await asyncio.to_thread(file.read)
+
+    async def _pin_test_set(self, cid: Cid, content: bytes, end: PinEnd) -> None:
+        try:
+            await self._writer.pin(cid, end=end)  # succeeds if the store has the file, even when it is full
+        except Retry:
+            await self._writer.validate_room(len(content), is_pinned=True)
+            await self._writer.add(content, is_pinned=False)  # a pin made here would have no end
+            await self._writer.pin(cid, end=end)
 
 
 def parse_project_id(request: web.Request) -> ProjectId:
@@ -153,12 +211,12 @@ def parse_length(request: web.Request) -> int:
     return int(text)
 
 
-def validate_length(length: int | None, limit: int) -> int:
+def validate_length(length: int | None, limit: int, *, name: str = "the architecture's parameters") -> int:
     """Return a body's length before a byte of it is read. Raises Invalid(INCOMPLETE_REQUEST | OVERSIZE)."""
     if length is None:
         raise Invalid(Reason.INCOMPLETE_REQUEST, "the request does not say its Content-Length")
     if length > limit:
-        raise Invalid(Reason.OVERSIZE, f"the architecture's parameters have at most {limit} bytes", length=length)
+        raise Invalid(Reason.OVERSIZE, f"{name} have at most {limit} bytes", length=length)
     return length
 
 
@@ -174,13 +232,6 @@ async def receive(request: web.Request, file: IO[bytes], length: int, take: Call
         if received > length:
             raise Invalid(Reason.OVERSIZE, "the body is longer than its Content-Length", length=length)
         await asyncio.to_thread(file.write, piece)
-
-
-def _read_checked(file: IO[bytes], tensors: Mapping[str, TensorSpec]) -> bytes:
-    file.seek(0)
-    content = file.read()
-    parse_parameters(content, tensors)
-    return content
 
 
 def build_middleware(metrics: Metrics) -> Middleware:

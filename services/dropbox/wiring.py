@@ -2,6 +2,7 @@
 
 from typing import Final
 
+from services.dropbox.competitions import Competitions
 from services.dropbox.handlers import DropBox, Quotas, build_middleware
 from services.dropbox.pinning import NoSource, Pinner
 from services.dropbox.settings import Settings
@@ -31,7 +32,10 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         deployment = record.deployment
         writer = Writer(settings.ipfs_api_url, source=NoSource())
         market = MarketReader(rpc, deployment)
-        box = DropBox(market.fetch_project, artefacts, writer, build_quotas(settings), owners=settings.owners)
+        quotas, competitions = build_quotas(settings), Competitions(rpc, deployment, artefacts)
+        box = DropBox(
+            market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=settings.owners
+        )
         tasks = ChainTaskReader(rpc, deployment)
         pinner = Pinner(
             EventSearch(rpc, deployment).find_reveals,

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
 from typing import Final
 
+from services.dropbox.competitions import Competitions
 from services.dropbox.handlers import DropBox, Quotas, build_middleware
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
@@ -29,7 +30,8 @@ async def serve_drop_box(
 ) -> AsyncIterator[tuple[str, Runtime]]:
     """Serve the production handlers; gives the address, and the runtime with the metrics."""
     runtime = Runtime("dropbox")
-    box = DropBox(MarketReader(rpc, deployment).fetch_project, artefacts, writer, quotas, owners=owners)
+    market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
+    box = DropBox(market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=owners)
     middlewares = [build_middleware(runtime.metrics)]
     app = build_app(runtime.health, runtime.metrics, box.build_routes(), middlewares=middlewares)
     async with serve_http(app, "127.0.0.1:0") as port:

@@ -1,0 +1,148 @@
+"""The upload service in a competition on the real contracts, in front of the embedded store."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from contextlib import AsyncExitStack, asynccontextmanager
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Any
+
+import aiohttp
+import pytest
+
+from services.dropbox.handlers import MAX_ARRIVING, Quotas
+from services.dropbox.pinning import KEPT_BLOCKS, NoSource
+from tests.kit.chain.holdout import BareCompetition, open_competition
+from tests.kit.chain.market import SALT, TestMarket, Verdict, make_params
+from tests.kit.drop_box import FREE, serve_drop_box
+from tests.kit.scoring.artefacts import SQUARE, square_parameters
+from tests.kit.store.stores import serve_store
+from tests.kit.waiting import until
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
+from zarathustra.runtime.web.shares import Shares
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.endpoints import rpc_endpoint
+from zarathustra.store.fetch import Fetcher
+from zarathustra.store.pin_names import name_end
+from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
+from zarathustra.store.writer import Writer
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+TEST_SET = b"the service compares hashes, and never parses rows"
+MODEL, OTHER_MODEL = square_parameters(), square_parameters(noise=0.5)
+PROOF = f"?cid={compute_cid(MODEL)}&salt=0x{SALT.hex()}"
+
+
+@dataclass
+class Site:
+    """A competition, and the service with its store."""
+
+    competition: BareCompetition
+    url: str
+    store_url: str
+    session: aiohttp.ClientSession
+
+    async def post(self, path: str, body: bytes, *, project_id: int = 1) -> tuple[int, dict[str, Any]]:
+        async with self.session.post(f"{self.url}/v1/projects/{project_id}/{path}", data=body) as response:
+            return response.status, await response.json(content_type=None)
+
+    async def probe(self, query: str) -> int:
+        async with self.session.get(f"{self.url}/v1/projects/1{query}") as response:
+            return response.status
+
+    async def ask_store(self, command: str) -> Any:
+        async with self.session.post(f"{self.store_url}/api/v0/{command}") as response:
+            return json.loads(await response.text())
+
+    @asynccontextmanager
+    async def stall(self, client: int) -> AsyncIterator[None]:
+        """Start an upload whose body never comes."""
+        host, port = self.url.removeprefix("http://").split(":")
+        _, writer = await asyncio.open_connection(host, int(port))
+        head = f"Host: box\r\nX-Real-IP: 192.0.2.{client}\r\nContent-Length: {len(MODEL)}"
+        writer.write(f"POST /v1/projects/1/submissions HTTP/1.1\r\n{head}\r\n\r\n".encode())
+        try:
+            yield
+        finally:
+            writer.close()
+
+
+@asynccontextmanager
+async def open_site(
+    market: TestMarket, folder: Path, test_set: bytes = TEST_SET, quotas: Quotas = FREE
+) -> AsyncIterator[Site]:
+    named = parse_cid(compute_cid(test_set))
+    evaluator = json.dumps({"format": FORMAT, "holdout": {"rows": MIN_ROWS, "codec": named.codec.label}}).encode()
+    async with (
+        serve_store(folder / "store") as store_url,
+        aiohttp.ClientSession() as session,
+        Fetcher([rpc_endpoint(store_url)]) as artefacts,
+    ):
+        writer = Writer(store_url, source=NoSource())
+        params = replace(
+            make_params(architecture_cid=await writer.add(SQUARE)), evaluator_cid=await writer.add(evaluator)
+        )
+        competition = await open_competition(market, params, digest=named.digest)
+        async with serve_drop_box(market.rpc, market.deployment, artefacts, writer, quotas=quotas) as (url, _):
+            yield Site(competition, url, store_url, session)
+
+
+@pytest.mark.parametrize("test_set", [TEST_SET, bytes(CHUNK_BYTES + 1)], ids=["raw", "dag-pb"])
+async def test_test_set__released__is_pinned_until_after_the_project_however_often_it_comes(
+    market: TestMarket, tmp_path: Path, test_set: bytes
+) -> None:
+    cid = compute_cid(test_set)
+    async with open_site(market, tmp_path, test_set) as site:
+        await site.competition.release()
+        assert [await site.post("test-set", test_set) for _ in range(2)] == [(201, {"cid": cid})] * 2
+        pins = (await site.ask_store("pin/ls?type=recursive&names=true"))["Keys"]
+    assert pins[cid]["Name"] == name_end(market.deployment.chain_id, make_params().open_until + KEPT_BLOCKS)
+
+
+async def test_test_set__early_wrong_or_of_no_competition__is_refused_and_leaves_nothing(
+    market: TestMarket, tmp_path: Path
+) -> None:
+    async def refuse(body: bytes, project_id: int = 1) -> tuple[int, str]:
+        status, problem = await site.post("test-set", body, project_id=project_id)
+        return status, problem["detail"].partition(".")[0]
+
+    async with open_site(market, tmp_path) as site:
+        before = await site.ask_store("repo/stat")
+        assert await refuse(TEST_SET) == (400, "The test set is not released: the phase is REGISTRATION")
+        await market.owner_market.create_project(make_params())
+        await market.certify(Verdict())
+        await site.competition.release()
+        assert await refuse(TEST_SET, 2) == (404, "The project has no hidden test set")
+        assert await refuse(TEST_SET + b".") == (400, f"The file is not the released test set, {compute_cid(TEST_SET)}")
+        assert (await refuse(bytes(MAX_DATA_BYTES + 1)))[0] == 413
+        assert await site.ask_store("repo/stat") == before
+
+
+async def test_upload__others_used_up_quota_and_slots__takes_only_the_files_of_the_claimant_in_turn(
+    market: TestMarket, tmp_path: Path
+) -> None:
+    async def has_no_slot() -> bool:
+        return (await site.post("test-set", TEST_SET))[0] == 503
+
+    quotas = replace(FREE, project_bytes=Shares(len(MODEL)))
+    async with open_site(market, tmp_path, quotas=quotas) as site, AsyncExitStack() as stalled:
+        assert (await site.post("submissions", OTHER_MODEL))[0] == 201
+        await site.competition.register(market.contributor, compute_cid(MODEL))
+        await site.competition.release()
+        await site.competition.claim(market.contributor, compute_cid(MODEL), 50_000)
+        assert (await site.post(f"submissions{PROOF}", MODEL))[0] == 429  # it is nobody's turn yet
+
+        await site.competition.end_claim_period()
+        for wrong in ("", PROOF[:-1] + "b", PROOF[:-1], PROOF[:-2], "?cid=x&salt=y"):
+            assert (await site.post(f"submissions{wrong}", MODEL))[0] == 429
+        assert (await site.post(f"submissions{PROOF}", OTHER_MODEL))[0] == 429
+        assert [await site.probe(query) for query in ("", "?bytes=1", f"{PROOF}&bytes=1")] == [200, 429, 200]
+
+        for client in range(MAX_ARRIVING):
+            await stalled.enter_async_context(site.stall(client))
+        await until(has_no_slot)
+        assert (await site.post(f"test-set{PROOF}", TEST_SET))[0] == 201
+        assert await site.post(f"submissions{PROOF}", MODEL) == (201, {"cid": compute_cid(MODEL)})

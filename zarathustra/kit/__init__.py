@@ -1,1 +1,1 @@
-"""What contributors get with a project's files: its measure in words, a script that trains, a page that says all."""
+"""The starter kit that contributors get with a project: a brief, a training script and the training table."""

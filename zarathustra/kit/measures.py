@@ -3,6 +3,7 @@
 On chain, a score is an integer in millionths and higher is always better, so losses such as RMSE are negated.
 """
 
+from contextlib import suppress
 from dataclasses import dataclass, replace
 from math import floor, log10
 from typing import Final
@@ -13,10 +14,12 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000
 SIGNIFICANT_DIGITS: Final = 4
+MAX_SCALE: Final = 1e30  # an owner can publish any scale, and a huge one would overflow
 
 # For each metric: the kind of task, the usual name, a description of the on-chain score, and the best possible score.
 METRICS: Final = {
@@ -58,6 +61,8 @@ class Measure:
 
     def in_target_unit(self, target_scale: float) -> "Measure":
         """Return the measure with errors in the target's own unit; preprocessing divided it by `target_scale`."""
+        if not 1 / MAX_SCALE < target_scale < MAX_SCALE:
+            return self
         return replace(self, factor=self.factor * target_scale ** TARGET_POWERS.get(self.metric, 0))
 
     def to_value(self, score: int) -> float:
@@ -74,13 +79,16 @@ class Measure:
 
 
 def format_number(value: float) -> str:
-    """Format a number with at least four significant digits and at most six decimals, without an exponent."""
+    """Format a number with at least four significant digits and no exponent."""
     decimals = SIGNIFICANT_DIGITS - 1 - floor(log10(abs(value))) if value else 0
-    return f"{value:,.{min(max(decimals, 0), 6)}f}"
+    return f"{value:,.{max(decimals, 0)}f}"
 
 
-def describe_evaluator(raw: bytes) -> Measure:
-    """Return the metric of an evaluator. Raises Invalid if the evaluator is not valid."""
+def describe_evaluator(raw: bytes, preprocessing: bytes = b"") -> Measure:
+    """Return the metric of an evaluator. Raises Invalid if the evaluator is not valid.
+
+    With a valid `preprocessing/1` file, errors are given in the target's own unit.
+    """
     if is_python(raw):
         code = parse_python_evaluator(raw, EXACT)
         words = "computed by the owner's Python code: see the evaluator"
@@ -96,7 +104,29 @@ def describe_evaluator(raw: bytes) -> Measure:
     kind, name, words, best = METRICS[goal.metric]
     if goal.unit != 1:
         name, words = IN_BITS
-    return Measure(kind, goal.metric, words, best, evaluator.samples, *source, name=name, factor=1.0 if best else -1.0)
+    measure = Measure(kind, goal.metric, words, best, evaluator.samples, *source, name, 1.0 if best else -1.0)
+    test_rows = evaluator.holdout.rows if evaluator.holdout else None
+    return replace(measure, test_rows=test_rows).in_target_unit(_find_target_scale(preprocessing))
+
+
+def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
+    """Say what models are scored on, and whether contributors can see it beforehand."""
+    if measure.test_rows is not None:
+        return f"a hidden test set of {measure.test_rows:,} rows, which is released after the deadline"
+    if is_gated:
+        return "data that the project's gate supplies after each commit; the owner chose the gate"
+    if measure.data_cid is None:
+        return "samples that are generated from a random seed after each model is revealed"
+    rows = "a public data set" if measure.rows is None else f"{measure.rows:,} public rows"
+    return f"samples from {rows}; contributors can train on all of it, so scores can overstate real performance"
+
+
+def _find_target_scale(preprocessing: bytes) -> float:
+    with suppress(Invalid):
+        parsed = parse_preprocessing(preprocessing)
+        if not isinstance(parsed, TextPreprocessing):
+            return parsed.target.scale
+    return 1.0
 
 
 def _parse(raw: bytes) -> Evaluator:

@@ -1,7 +1,7 @@
-"""A script that trains for one project at once, and the same as a notebook.
+"""Generates a project's training script, and the same code as a notebook.
 
-Both start from the champion, draw samples as the operators do, and end with a file that can be entered. They are meant
-to be changed: everything that decides how good the model gets stands in a few lines.
+Both run as they are and write a file that can be submitted. With a hidden test set, they hold out a validation split;
+otherwise they sample data as the operators do. They are short because contributors are meant to change them.
 """
 
 import json
@@ -13,13 +13,15 @@ from typing import Final
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN, Goal
+from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE, Goal
+from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.evaluators.python_evaluator import is_python
 
 SCRIPT: Final = "train.py"
 NOTEBOOK: Final = "train.ipynb"
 MODEL: Final = "model.safetensors"
-REGRESSION: Final = {"r2": "mse_loss", "mse": "mse_loss", "mae": "l1_loss"}
+REGRESSION: Final = {"r2": "mse_loss", "mse": "mse_loss", RMSE: "mse_loss", "mae": "l1_loss"}
+NEEDS_TORCH: Final = 'This needs torch: pip install "zarathustra-avs[evaluation]"'
 
 DECLARED_IMPORTS: Final = """
 import secrets
@@ -48,17 +50,41 @@ from zarathustra.scoring.model import build_module, load_tensors, save_parameter
 from zarathustra.scoring.practice import OwnerJudge
 """
 
+HOLDOUT_IMPORTS: Final = """
+import copy
+import time
+from pathlib import Path
+
+import torch
+from torch.nn import functional
+
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.parameters import parse_parameters
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.kit.measures import describe_evaluator
+{metrics}from zarathustra.scoring.model import build_module, load_tensors, save_parameters
+"""
+
+HOLDOUT_SETTINGS: Final = """
+WEIGHT_DECAY = 0.1
+BATCH_SIZE = {batch_size}
+VALIDATION_SHARE = 0.2
+PATIENCE = 20  # stop after this many epochs without a better validation score
+FROM_BASELINE = {is_warm}  # the baseline may have been trained on your validation rows
+"""
+
 SETTINGS: Final = """
-FOLDER = {folder}  # with the project's files
-SECONDS = 30  # a better model takes longer
+FOLDER = {folder}  # the project's files
+SECONDS = 30  # the time limit for training
 LEARNING_RATE = {rate:g}
 """
-SMALL: Final = 100_000  # numbers in a model that learns best in large steps, and fastest on one core
+SMALL: Final = 100_000  # parameters; such a model learns best with a high learning rate, and on one core
 ONE_CORE: Final = "torch.set_num_threads(1)  # a small model is fastest on one core\n"
 
 LOADING: Final = '''
 def read(name):
-    """Return a file of the project, or nothing where the project has no such file."""
+    """Return a project file, or empty bytes if the project does not have it."""
     return (FOLDER / name).read_bytes() if (FOLDER / name).exists() else b""
 
 
@@ -72,7 +98,7 @@ evaluator = prepare_evaluator(architecture, read("evaluator.json"), read("data.s
 
 
 def draw():
-    """Return inputs and what the outputs should be: each time new samples, as the operators draw them."""
+    """Return a new batch of inputs and targets, sampled as the operators sample them."""
     samples = evaluator.draw(architecture.inputs, secrets.token_bytes(32))
     inputs = [torch.from_numpy(samples[one.id]) for one in architecture.inputs]
     targets = [torch.from_numpy(target.copy()).float() for target in evaluator.compute_targets(samples)]
@@ -90,7 +116,7 @@ judge = OwnerJudge(module, read("evaluator.py"), read("data.safetensors"))
 
 
 def compute_loss():
-    """Let the owner's code judge the model, in a jail. If you know what it wants, a loss of your own learns faster."""
+    """Run the owner's evaluator in a sandbox. A loss that you write yourself will train faster."""
     return judge.compute_loss()
 '''
 
@@ -105,23 +131,87 @@ trained = [one for one in module.parameters() if one.requires_grad]
 optimizer = torch.optim.Adam(trained, lr=LEARNING_RATE)
 start = time.monotonic()
 while (share := (time.monotonic() - start) / SECONDS) < 1:
-    optimizer.param_groups[0]["lr"] = LEARNING_RATE * (1 - share)  # small steps at the end find the lowest point
+    optimizer.param_groups[0]["lr"] = LEARNING_RATE * (1 - share)  # linear decay
     loss = compute_loss()
     optimizer.zero_grad()
     loss.backward()
     optimizer.step()
     with torch.no_grad():
         for parameter in trained:
-            parameter.clamp_(-1000, 1000)  # operators refuse larger ones
+            parameter.clamp_(-1000, 1000)  # operators reject larger weights
 
 (FOLDER / "{model}").write_bytes(save_parameters(module))
 print(f"loss: {{before:.6g}} before, {{measure():.6g}} now; the model is in {{FOLDER / '{model}'}}")
 """
 
 
+SPLITTING: Final = '''
+evaluator = prepare_evaluator(architecture, read("evaluator.json"), read("data.safetensors"), BLOCKS)
+rows = torch.arange(evaluator.data.rows)
+held_out = min(round(VALIDATION_SHARE * len(rows)), evaluator.holdout.rows)
+training_rows, validation_rows = rows[:-held_out], rows[-held_out:]
+
+
+def predict(rows):
+    """Return the model's outputs and the targets for these rows."""
+    samples = {{name: values[rows.numpy()] for name, values in evaluator.data.tensors.items()}}
+    inputs = [samples[one.id].astype("int64" if one.is_integer else "float32") for one in architecture.inputs]
+    (targets,) = evaluator.compute_targets(samples)
+    return module(*map(torch.from_numpy, inputs)), torch.tensor(targets).float()
+
+
+def compute_loss(rows):
+    outputs, targets = predict(rows)
+    return {loss}
+
+
+@torch.no_grad()
+def validate():
+    """Return the project's score on the validation rows. Higher is better."""
+{score}
+'''
+
+SCORE_OF_LOSS: Final = """\
+    loss = sum(float(compute_loss(batch)) * len(batch) for batch in validation_rows.split(BATCH_SIZE)) / held_out
+    return {score}"""
+SCORE_OF_OUTPUTS: Final = """\
+    batches = [predict(batch) for batch in validation_rows.split(BATCH_SIZE)]
+    outputs, targets = (torch.cat(parts).flatten(1).double().numpy() for parts in zip(*batches))
+    return score_round("{metric}", outputs, targets, loss_range=1000).score / 1e6"""
+NOT_A_LOSS: Final = ("r2", "accuracy", "f1", "auroc")
+
+EARLY_STOPPING: Final = """
+baseline = validate()
+if not FROM_BASELINE:
+    module = build_module(read("architecture.json"), read("base.safetensors"))
+trained = [one for one in module.parameters() if one.requires_grad]
+optimizer = torch.optim.AdamW(trained, lr=LEARNING_RATE, weight_decay=WEIGHT_DECAY)
+scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, "max", factor=0.5, patience=PATIENCE // 4)
+best, best_weights, stale, end = validate(), copy.deepcopy(module.state_dict()), 0, time.monotonic() + SECONDS
+while stale < PATIENCE and time.monotonic() < end:
+    for batch in training_rows[torch.randperm(len(training_rows))].split(BATCH_SIZE):
+        optimizer.zero_grad()
+        compute_loss(batch).backward()
+        optimizer.step()
+        if time.monotonic() > end:
+            break
+    score, stale = validate(), stale + 1
+    scheduler.step(score)
+    if score > best:
+        best, best_weights, stale = score, copy.deepcopy(module.state_dict()), 0
+
+module.load_state_dict(best_weights)
+(FOLDER / "{model}").write_bytes(save_parameters(module))
+measure = describe_evaluator(read("evaluator.json"), read("preprocessing.json"))
+print(f"on {{held_out:,}} validation rows: {{measure.format_score(round(best * 1e6))}}")
+print(f"the baseline has {{measure.format_score(round(baseline * 1e6))}}, but may have been trained on these rows")
+print(f"the model is in {{FOLDER / '{model}'}}")
+"""
+
+
 @dataclass(frozen=True)
 class Step:
-    """One part of the training: what it is for, and its code."""
+    """One section of the script, or one cell of the notebook: a comment and its code."""
 
     text: str
     code: str
@@ -130,10 +220,13 @@ class Step:
 def write_training(project_id: ProjectId, architecture: bytes, evaluator: bytes) -> dict[str, bytes]:
     """Return the script and the notebook by their names. Raises Invalid with the reason why a file is refused."""
     steps = build_steps(architecture, evaluator)
-    name, settings = f"project {project_id}", write_settings(architecture)
+    name, settings = f"project {project_id}", write_settings(architecture, evaluator)
+    tries, submits = ("would it win? This is free", "pays the bond and submits it")
+    if find_holdout(evaluator):
+        tries, submits = "checks the file; this is free", "registers it, for gas only"
     then = (
-        f"zarathustra submission dry-run {project_id} {MODEL}    # would it win? Costs nothing",
-        f"zarathustra submission submit {project_id} {MODEL}     # pays the bond and enters it",
+        f"zarathustra submission dry-run {project_id} {MODEL}    # {tries}",
+        f"zarathustra submission submit {project_id} {MODEL}     # {submits}",
     )
     return {
         SCRIPT: build_script(name, steps, settings, then),
@@ -142,43 +235,70 @@ def write_training(project_id: ProjectId, architecture: bytes, evaluator: bytes)
 
 
 def write_owner_script(architecture: bytes, evaluator: bytes) -> bytes:
-    """Return the script for a project's owner, who has not published it yet: it starts from the initial parameters."""
+    """Return the script for the owner of an unpublished project, whose baseline is `initial.safetensors`."""
     steps = build_steps(architecture, evaluator, champion="initial.safetensors")
     then = (
-        f"mv {MODEL} initial.safetensors    # a better start, which contributors have to beat",
+        f"mv {MODEL} initial.safetensors    # makes it the baseline that contributors have to beat",
         "zarathustra project check .",
     )
-    return build_script("this project", steps, write_settings(architecture), then)
+    return build_script("this project", steps, write_settings(architecture, evaluator), then)
 
 
-def write_settings(architecture: bytes) -> str:
-    """Return what people change first, with values that fit the model's size."""
-    is_small = parse_architecture(architecture).parameters < SMALL
+def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
+    """Return the hyperparameters, with values that suit the model's size."""
+    parsed = parse_architecture(architecture)
+    is_small = parsed.parameters < SMALL
     settings = SETTINGS.format(folder="{folder}", rate=5e-3 if is_small else 1e-3).strip()
+    if find_holdout(evaluator):
+        # Only a model that trains in seconds can afford to start from scratch, which keeps the validation honest.
+        is_text = any(one.is_integer for one in parsed.inputs)
+        is_warm = bool(parsed.base_tensors) or is_text or not is_small
+        settings += HOLDOUT_SETTINGS.format(batch_size=16 if is_text else 128, is_warm=is_warm).rstrip()
     return settings + (f"\n{ONE_CORE}".rstrip() if is_small else "")
 
 
 def build_steps(architecture: bytes, evaluator: bytes, *, champion: str = "champion.safetensors") -> Sequence[Step]:
+    if find_holdout(evaluator):
+        return _build_holdout_steps(parse_architecture(architecture), evaluator, champion)
     if is_python(evaluator):
-        imports, judging = CODE_IMPORTS, Step("The owner's own code judges: see evaluator.py.", ASKING)
+        imports, judging = CODE_IMPORTS, Step("The owner's code computes the loss: see evaluator.py.", ASKING)
     else:
         parsed = parse_architecture(architecture)
         losses = write_losses(parsed, parse_evaluator(evaluator, parsed.engine).goals)
         code = DRAWING.format(losses="\n".join(f"    {line}" for line in losses))
-        imports, judging = DECLARED_IMPORTS, Step("Nobody knows the data of your evaluation, so draw new ones.", code)
+        imports, judging = DECLARED_IMPORTS, Step("Train on the same kind of samples as you are scored on.", code)
     return (
-        Step('It needs torch: pip install "zarathustra-avs[evaluation]"', imports),
+        Step(NEEDS_TORCH, imports),
         Step(
-            "Start from the champion that you have to beat; without the last line, from nothing.",
+            "Start from the champion. Delete the last line to start from random weights.",
             LOADING.format(champion=champion),
         ),
         judging,
-        Step("Train, and write the file that you enter.", TRAINING.format(model=MODEL)),
+        Step("Train, and write the file to submit.", TRAINING.format(model=MODEL)),
+    )
+
+
+def _build_holdout_steps(architecture: Architecture, evaluator: bytes, baseline: str) -> Sequence[Step]:
+    (goal,) = parse_evaluator(evaluator, architecture.engine).goals
+    loss = write_loss(goal.metric, prod(architecture.output_shapes[0]), "outputs", "targets")
+    if goal.metric in NOT_A_LOSS:
+        imports, score = "from zarathustra.scoring.metrics import score_round\n", SCORE_OF_OUTPUTS
+    else:
+        negated = "-(loss**0.5)" if goal.metric == RMSE else "-loss" if goal.unit == 1 else f"-{goal.unit:.6g} * loss"
+        imports, score = "", SCORE_OF_LOSS.format(score=negated)
+    return (
+        Step(NEEDS_TORCH, HOLDOUT_IMPORTS.format(metrics=imports)),
+        Step("Load the baseline that you have to beat.", LOADING.format(champion=baseline)),
+        Step(
+            "The test set is hidden, so validate on the last training rows. That keeps groups and time order intact.",
+            SPLITTING.format(loss=loss, score=score.format(metric=goal.metric)),
+        ),
+        Step("Train with early stopping, and write the best weights.", EARLY_STOPPING.format(model=MODEL)),
     )
 
 
 def write_losses(architecture: Architecture, goals: Iterable[Goal]) -> list[str]:
-    """Write the lines that compute the loss: what the metric wants, in a form that can be learned."""
+    """Write the lines that compute the loss, a differentiable stand-in for the metric."""
     goals = tuple(goals)
     if len(goals) == 1:
         columns = prod(architecture.output_shapes[0])

@@ -1,36 +1,69 @@
-"""What `project pull` adds to a project's files: a script and a notebook that train, and a page that says the rest."""
+"""The starter kit that `project pull` adds to a project's files: a training script, a notebook, a brief and a table."""
 
 from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import replace
 
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import RewardRule
+from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.texts.amounts import format_payment
+from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.metadata import parse_metadata
-from zarathustra.kit.brief import BRIEF, Brief, write_brief, write_gain, write_invitation, write_score
-from zarathustra.kit.measures import describe_evaluator
+from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.kit.brief import (
+    BRIEF,
+    Brief,
+    write_brief,
+    write_competition_invitation,
+    write_gain,
+    write_invitation,
+    write_score,
+)
+from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.kit.training import write_training
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.quotes import fetch_offer
 
 
 async def build_kit(
-    reader: Reader, project_id: ProjectId, *, architecture: bytes, evaluator: bytes, metadata: bytes
+    reader: Reader,
+    project_id: ProjectId,
+    *,
+    architecture: bytes,
+    evaluator: bytes,
+    metadata: bytes,
+    data: bytes = b"",
+    preprocessing: bytes = b"",
 ) -> Mapping[str, bytes]:
-    """Return the kit's files by their names; none for a project whose files are refused."""
+    """Return the kit's files by name; none if the project's files are not valid."""
     project = await reader.market.fetch_stored_project(project_id)
-    offer = await fetch_offer(reader, project_id, project)
-    reward = format_payment(project.token, offer.max_reward)
-    is_fixed = project.reward_rule is RewardRule.FIXED
-    invitation = write_invitation(project.champion_score, project.min_gain, reward, is_fixed=is_fixed)
     try:
-        about, measure = parse_metadata(metadata), describe_evaluator(evaluator)
+        about, measure = parse_metadata(metadata), describe_evaluator(evaluator, preprocessing)
         training = write_training(project_id, architecture, evaluator)
     except Invalid:
         return {}
-    brief = Brief(
+    obstacle = (await fetch_offer(reader, project_id, project)).obstacle
+    brief = _build_brief(project_id, project, about, measure)
+    if measure.test_rows is None:
+        brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
+    else:
+        competition = await reader.holdout.fetch_competition(project_id)
+        periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
+        brief = replace(_add_competition(brief, project, measure, competition), periods=periods)
+        obstacle = _find_obstacle(competition) or obstacle
+    if obstacle:
+        brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
+    return {**training, BRIEF: write_brief(brief), **_build_table(data, preprocessing)}
+
+
+def _build_brief(project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure) -> Brief:
+    reward = format_payment(project.token, project.max_reward)
+    is_fixed = project.reward_rule is RewardRule.FIXED
+    return Brief(
         project_id=project_id,
-        invitation=f"Nothing can be won now: {offer.obstacle}." if offer.obstacle else invitation,
+        invitation=write_invitation(project.champion_score, project.min_gain, reward, is_fixed=is_fixed),
         title=about.title,
         description=about.description,
         measure=measure,
@@ -43,4 +76,36 @@ async def build_kit(
         open_until=project.open_until,
         dispute_blocks=project.dispute_blocks,
     )
-    return {**training, BRIEF: write_brief(brief)}
+
+
+def _add_competition(brief: Brief, project: StoredProject, measure: Measure, competition: Competition) -> Brief:
+    most = "" if project.reward_rule is RewardRule.FIXED else "up to "
+    reward = most + format_payment(project.token, project.max_reward)
+    is_scored = project.status is not ProjectStatus.BASELINE
+    return replace(
+        brief,
+        invitation=write_competition_invitation(measure, project.min_gain, reward, deadline=competition.deadline),
+        champion_score=measure.format_score(project.champion_score) if is_scored else "is being scored",
+        min_gain=measure.format_gain(project.min_gain),
+        deadline=competition.deadline,
+        has_winner=project.champion_index != 0,
+    )
+
+
+def _find_obstacle(competition: Competition) -> str:
+    """Say why a new model cannot be registered; empty if it can."""
+    if competition.phase is Phase.NONE:
+        return "the owner has not opened the competition"
+    if competition.phase.is_over:
+        return "the competition is over"
+    is_open = competition.phase is Phase.REGISTRATION
+    return "" if is_open else f"registration closed on {format_date(competition.deadline)}"
+
+
+def _build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+    if data and preprocessing:
+        from zarathustra.kit.table import TABLE, write_table  # pyarrow is slow to import
+
+        with suppress(Invalid):  # images and texts have no table
+            return {TABLE: write_table(data, preprocessing)}
+    return {}

@@ -8,15 +8,16 @@ from zarathustra.chain.sending.pool import AccountView
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.offers import Offer
-from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.project import ProjectParams, RewardRule, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether
-from zarathustra.core.types import Address, ProjectId, Wei
+from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.owning.owner import Terms
 
 # Gas of the calls with room for longer texts and colder storage; `contracts/snapshots` has what is measured.
 PUBLISH_GAS: Final = 600_000
+COMPETITION_GAS: Final = 200_000  # in addition: naming Holdout as the gate, and opening the competition
 SUBMIT_GAS: Final = 350_000  # the commit, and a reveal that opens the task
 
 
@@ -54,7 +55,16 @@ async def quote_submission(reader: Reader, account: Address, project_id: Project
 
 async def quote_project(reader: Reader, account: Address, terms: Terms) -> Quote:
     """Return what it costs an account to publish a project: pool and budget, and the gas."""
-    return await _fetch_quote(reader, account, terms.token, Wei(terms.pool + terms.budget), gas=PUBLISH_GAS)
+    gas = PUBLISH_GAS + (COMPETITION_GAS if terms.deadline else 0)
+    return await _fetch_quote(reader, account, terms.token, Wei(terms.pool + terms.budget), gas=gas)
+
+
+def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro) -> Wei:
+    """Return what a competition pays its winner for this lower bound of the gain, as `Rewards.sol` does."""
+    if gain < terms.min_gain:
+        return Wei(0)
+    is_fixed = terms.reward_rule is RewardRule.FIXED
+    return terms.max_reward if is_fixed else Wei(min(terms.reward_rate * gain, terms.max_reward))
 
 
 def validate_funds(quote: Quote) -> None:

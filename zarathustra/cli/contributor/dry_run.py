@@ -1,17 +1,19 @@
-"""`zarathustra submission dry-run`: try a model before paying."""
+"""`zarathustra submission dry-run`: score a model locally before paying."""
 
 from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, ID, echo_answer, json_option, network_option
+from zarathustra.cli.context import FILE, ID, echo_answer, json_option, network_option, wrap
+from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
-from zarathustra.core.outcomes import SCORED
-from zarathustra.core.texts.amounts import format_score
-from zarathustra.core.types import ProjectId
+from zarathustra.core.outcomes import SCORED, Outcome
+from zarathustra.core.texts.amounts import format_payment, format_score
+from zarathustra.core.types import ProjectId, Wei
+from zarathustra.kit.measures import Measure
 from zarathustra.sdk.files import read_parameters
 from zarathustra.sdk.network import Network
-from zarathustra.sdk.trying.trials import Trial, try_model
+from zarathustra.sdk.trying.trials import ScoredOn, Trial, try_model
 
 
 @click.command("dry-run")
@@ -20,23 +22,65 @@ from zarathustra.sdk.trying.trials import Trial, try_model
 @json_option
 @network_option
 def dry_run(network: Network, project_id: int, parameters: Path, as_json: bool) -> None:
-    """Score PARAMETERS against the champion with the operators' own code, on fresh data. Nothing is sent or paid."""
+    """Score the model in PARAMETERS against the champion with the operators' own code. Nothing is sent or paid.
+
+    In a competition, this scores on training rows until the test set is released, and gives the exact verdict after.
+    """
     content = read_parameters(parameters)
-    trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
+    with showing_progress("downloading the project and scoring the model"):
+        trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial)}
-    echo_answer(document, _describe(trial), as_json=as_json)
+    rows = describe_trial(trial)
+    indent = max(map(len, rows)) + 2
+    echo_answer(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
 
 
-def _describe(trial: Trial) -> dict[str, str]:
+def describe_trial(trial: Trial) -> dict[str, str]:
+    """Return the rows that the command prints."""
+    if trial.measure and trial.outcome is Outcome.NONE:
+        return _describe_training_rows(trial, trial.measure)
+    if trial.measure and trial.outcome in SCORED and trial.scored_on is ScoredOn.TEST_SET:
+        return _describe_test_set(trial, trial.measure)
     verdict = "it would be the new champion" if trial.is_promoted else "it would not be promoted"
     rows = {"outcome now": f"{trial.outcome.name}: {verdict}"}
     if trial.outcome not in SCORED:
         return {**rows, "reason": f"{trial.reason.code}: {trial.reason.long}"} if trial.reason else rows
+    is_public = trial.scored_on is ScoredOn.PUBLIC_ROWS
     return {
         **rows,
+        "scored on": "the project's public rows, which you may have trained on" if is_public else "generated samples",
         "champion": format_score(trial.champion_score),
         "challenger": format_score(trial.challenger_score),
         "gain between": f"{format_score(trial.gain_lower_bound)} and {format_score(trial.gain_upper_bound)}",
-        "gain needed": f"{format_score(trial.min_gain)}, in {trial.rounds} rounds on other data than now",
-        "chance": f"about {trial.promotion_chance:.0%} to be promoted, by the rounds of {trial.drawings} seeds",
+        "gain needed": f"{format_score(trial.min_gain)}, in {trial.rounds} rounds with a new seed",
+        "chance": f"about {trial.promotion_chance:.0%} to be promoted, estimated from {trial.drawings} seeds",
+    }
+
+
+def _describe_training_rows(trial: Trial, measure: Measure) -> dict[str, str]:
+    return {
+        "model": "valid: operators can score it",
+        "scored on": "training rows, because the test set is still hidden",
+        "baseline": measure.format_score(trial.champion_score),
+        "your model": measure.format_score(trial.challenger_score),
+        "verdict": "unknown until the release. A model that memorizes these rows scores well here and loses on the "
+        "test set, so judge by your own validation split",
+    }
+
+
+def _describe_test_set(trial: Trial, measure: Measure) -> dict[str, str]:
+    reward = format_payment(trial.token, trial.reward or Wei(0))
+    verdict = "it beats the baseline" if trial.is_promoted else "it has no gain to claim"
+    bound, needed = measure.format_gain(trial.gain_lower_bound), measure.format_gain(trial.min_gain)
+    return {
+        "outcome": f"{trial.outcome.name}: {verdict}",
+        "scored on": "the released test set, exactly as operators score it",
+        "baseline": measure.format_score(trial.champion_score),
+        "your model": measure.format_score(trial.challenger_score),
+        "gain": f"{measure.format_gain(trial.challenger_score - trial.champion_score)}, "
+        f"with a lower bound of {bound}; the bound must reach {needed}",
+        "reward": f"{reward}, if it was registered before the deadline, is claimed in time (`submission resume`), "
+        "and no better claim is verified"
+        if trial.is_promoted
+        else "none",
     }

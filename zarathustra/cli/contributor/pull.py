@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from zarathustra.cli.context import FOLDER, ID, echo_json, json_option, network_option
+from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network import Network
@@ -17,9 +18,15 @@ from zarathustra.sdk.owning.folder import pull_project
 @json_option
 @network_option
 def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) -> None:
-    """Write architecture, champion, evaluator and metadata into FOLDER; by default `project-PROJECT_ID`."""
+    """Download a project's files into FOLDER, by default `project-PROJECT_ID`.
+
+    Start with brief.md, which explains the rules, and train.py, which trains a model. A project that was built from a
+    table also has its public rows in train.csv.
+    """
     chosen = folder or Path(f"project-{project_id}")
-    files = [str(path) for path in read(network, lambda reader: pull_project(reader, ProjectId(project_id), chosen))]
+    with showing_progress(f"downloading project {project_id}"):
+        paths = read(network, lambda reader: pull_project(reader, ProjectId(project_id), chosen))
+    files = [str(path) for path in paths]
     if as_json:
         echo_json({"project_id": project_id, "files": files})
     else:

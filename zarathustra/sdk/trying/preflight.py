@@ -5,6 +5,7 @@ submissions expire, and the owner pays for baselines that are never accepted. On
 models alike, pays rewards for nothing.
 """
 
+import asyncio
 import secrets
 import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Mapping
@@ -18,12 +19,17 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.exact.digest import name_engine
+from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.trying.advice import Advice, advise
 from zarathustra.sdk.trying.chances import Pool, Rule, estimate_chance
+from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.sdk.trying.probes import NEIGHBOUR, build_probes, build_wrong_probes
 from zarathustra.sdk.trying.rare_data import validate_drawings
 
@@ -34,6 +40,7 @@ SLOW_SECONDS: Final = 60.0  # a model that takes longer is scored once only
 BLOCK_SECONDS: Final = 12.0  # on most chains; a shorter one needs more blocks for an attempt
 OTHER_BLOCKS: Final = 6  # of an attempt: confirmations of the seed, messages, posting
 UNFINISHED: Final = frozenset({Reason.TIMEOUT, Reason.MEMORY, Reason.CRASH})
+CANNOT_SCORE: Final = (Reason.NO_TORCH, Reason.NO_SCIPY, Reason.NO_GPU, Reason.SANDBOX_UNAVAILABLE)  # on this machine
 
 Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
@@ -60,6 +67,16 @@ class Preflight:
     advice: Advice
 
 
+@dataclass(frozen=True)
+class CompetitionPreflight:
+    """The baseline's scores in a competition, and the time that one model takes on the hidden test set."""
+
+    training_score: Micro
+    test_score: Micro
+    seconds: float
+    needed_blocks: int
+
+
 async def try_drawings(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> None:
     """Score the initial parameters on many drawings of data. Raises as `try_evaluator` if one has no score."""
     async with open_scorer() as score:
@@ -74,8 +91,8 @@ async def try_evaluator(
     `seed` is that of the first drawing; a failure names its own, so that it can be tried again.
 
     Raises Invalid with the reason for which the initial parameters have no score, Invalid(BAD_EVALUATOR) if two
-    processes find different results on equal data, if the score says nothing about a model, or if an attempt is too
-    short, and what `open_scorer` raises.
+    processes find different results on equal data or if the score says nothing about a model, as
+    `validate_attempt_blocks`, and what `open_scorer` raises.
     """
     job = _build_job(artefacts, terms, seed)
     engine = parse_architecture(artefacts.architecture).engine
@@ -92,12 +109,7 @@ async def try_evaluator(
             _require_equal(first, await score(job))
     _require_differences(first, found)
 
-    # The performer scores two models, then each attester does.
-    needed_blocks = OTHER_BLOCKS + int(4 * seconds / BLOCK_SECONDS)
-    if needed_blocks > terms.attempt_blocks:
-        raise Invalid(
-            Reason.BAD_EVALUATOR, "attempt_blocks is too short for this evaluation", needed_blocks=needed_blocks
-        )
+    needed_blocks = validate_attempt_blocks(terms, seconds)
     rule = Rule(terms.rounds, terms.min_gain, terms.alpha_ppm)
     champion = Pool.of([first])
     means = [mean_score(run.scores) for run in runs]
@@ -113,6 +125,40 @@ async def try_evaluator(
         ),
         advice=advise(artefacts.evaluator, Pool.of(runs), champion, found[NEIGHBOUR], rule, engine=engine),
     )
+
+
+async def try_competition(artefacts: Artefacts, terms: Terms, test_set: bytes) -> CompetitionPreflight:
+    """Score the baseline as operators will: on the training rows after publishing, and later on the test set.
+
+    No other model sees the test set, so an owner learns as little about it as possible. Raises as `score_test_set` and
+    `validate_attempt_blocks`, and Invalid if the baseline has no score on the training rows.
+    """
+    started = time.monotonic()
+    (scores,) = await score_test_set(artefacts, test_set)
+    seconds = time.monotonic() - started
+    needed_blocks = validate_attempt_blocks(terms, seconds)
+    models = (artefacts.architecture, artefacts.evaluator, artefacts.parameters)
+    job = ScoringJob(*models, terms.rounds, Seed(bytes(32)), data=artefacts.data, base=artefacts.base)
+    try:
+        training = await score_in_process(job)
+        validate_baseline(training.scores)
+    except Invalid as error:
+        why = f"the baseline cannot be scored on the training rows: {error.message}"
+        raise Invalid(error.reason, why, **error.details) from error
+    return CompetitionPreflight(mean_score(training.scores), scores.champion_score, seconds, needed_blocks)
+
+
+def validate_attempt_blocks(terms: Terms, seconds: float) -> int:
+    """Return the blocks that an attempt needs at `seconds` per model. Raises Invalid(BAD_TERMS) if it has fewer."""
+    needed = OTHER_BLOCKS + int(4 * seconds / BLOCK_SECONDS)  # the performer scores two models, then the attesters do
+    if needed > terms.attempt_blocks:
+        raise Invalid(
+            Reason.BAD_TERMS,
+            f"attempt_blocks in terms.toml is {terms.attempt_blocks}, but scoring one model takes {seconds:.1f} s "
+            f"here: set it to at least {needed}, or to {2 * needed} to allow for slower operators",
+            needed_blocks=needed,
+        )
+    return needed
 
 
 def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> ScoringJob:
@@ -194,6 +240,19 @@ def _require_equal(first: ModelRun, second: ModelRun) -> None:
             Reason.BAD_EVALUATOR,
             "two runs on equal data give different scores: draw from `rng` alone, and use no clock, set or address",
         )
+
+
+async def score_in_process(job: ScoringJob) -> ModelRun:
+    """Score a job of an `evaluator/2`, which has no code and needs no sandbox. Raises Invalid as the worker does."""
+
+    def score() -> ModelRun:
+        name_engine()  # the engine's self-test
+        architecture = parse_architecture(job.architecture)
+        evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
+        graph = Graph(architecture, parse_model(architecture, job.base, job.parameters))
+        return score_blocks(architecture, graph, evaluator)
+
+    return await asyncio.to_thread(score)
 
 
 @asynccontextmanager

@@ -1,8 +1,7 @@
-"""How much a model gains by knowing a data set by heart, found before the project is published.
+"""Measures how much a model gains by memorizing a project's public rows.
 
-The rows are public. The changes that the seed draws should make it useless to remember them. So a memory is asked. It
-has seen many samples of one half of the rows, and answers with the target of the nearest one. What it scores on new
-samples of that half, beyond those of the other half, comes from the rows alone and not from what they have in common.
+A nearest-neighbour model sees many augmented samples of half of the rows. If it scores higher on new samples of that
+half than on the other half, the difference is pure memorization. Augmentation can reduce it, but see `ranking`.
 """
 
 from collections.abc import Iterable
@@ -22,6 +21,7 @@ from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.goals import MAX_LOSS, Goal
+from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION, score_round, to_micro
@@ -49,11 +49,11 @@ class Recall:
 
 
 def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
-    """Ask the memory. Return None if the evaluator declares no data set of several rows, or a text.
+    """Measure memorization. Return None for a text, for generated data, and for a hidden test set.
 
     Raises as `prepare_evaluator`. What a Python evaluator asks of its data set, only its own code knows.
     """
-    if not artefacts.data or is_python(artefacts.evaluator):
+    if not artefacts.data or is_python(artefacts.evaluator) or find_holdout(artefacts.evaluator):
         return None
     architecture = parse_architecture(artefacts.architecture)
     evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
@@ -72,7 +72,7 @@ def validate_recall(recall: Recall) -> None:
     if recall.gain > MAX_GAIN:
         raise Invalid(
             Reason.BAD_EVALUATOR,
-            "models can learn the data set by heart: let the evaluator change its samples more",
+            "models can memorize the public rows: hide a test set (`project init --holdout`), or add augmentation",
             known_rows=recall.seen_score,
             other_rows=recall.other_score,
         )

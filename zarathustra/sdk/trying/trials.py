@@ -1,9 +1,10 @@
-"""Try a model before paying: the operators' own code scores it against the champion, on fresh data, on this machine."""
+"""Dry runs: the operators' own code scores a model against the champion on this machine, before anything is paid."""
 
 import secrets
 import time
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from enum import StrEnum
 from importlib.util import find_spec
 from typing import Final
 
@@ -12,17 +13,25 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
-from zarathustra.core.types import Micro, ProjectId, Seed
+from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.evaluators.holdout import find_holdout
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.report import compute_scores
+from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.scoring.evaluation import Score, evaluate
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.models import fit_parameters
-from zarathustra.sdk.owning.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, fetch_files
+from zarathustra.sdk.owning.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING, fetch_files
+from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.quotes import compute_reward
+from zarathustra.sdk.reading.competitions import fetch_test_set
 from zarathustra.sdk.trying.chances import Pool, Rule, estimate_chance
+from zarathustra.sdk.trying.holdout import validate_test_set
+from zarathustra.sdk.trying.preflight import score_in_process
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 FAILURES: Final = {
@@ -38,13 +47,26 @@ Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
 Pairs = Sequence[tuple[ModelRun, ModelRun]]  # of champion and challenger, on equal data
 
 
+class ScoredOn(StrEnum):
+    """The data of a dry run."""
+
+    GENERATED = "generated samples"
+    PUBLIC_ROWS = "public rows"
+    TRAINING_ROWS = "training rows"  # of a competition whose test set is still hidden
+    TEST_SET = "test set"  # of a competition, after its release
+
+
 @dataclass(frozen=True)
 class Trial:
-    """What a submission of the model would get if the seed were this one; `reason`: why it has no scores.
+    """The result of a dry run: what a submission would get with this seed. `reason` says why it has no scores.
 
     The gain is the challenger's score less the champion's. It lies above `gain_lower_bound` with the confidence that
     the project asks for, and below `gain_upper_bound` with the same. `promotion_chance` is the share of all seeds with
     which the model would become the champion, estimated from the rounds of `drawings` seeds.
+
+    In a competition, the champion is the owner's baseline. Scores on training rows predict nothing, so until the test
+    set is released a valid model has the outcome NONE and no `promotion_chance`. After that the result is exact, and
+    `reward` is what the model earns if it was registered in time and its claim is the best.
     """
 
     outcome: Outcome
@@ -55,8 +77,12 @@ class Trial:
     gain_upper_bound: Micro
     min_gain: Micro
     rounds: int
-    promotion_chance: float
+    promotion_chance: float | None
     drawings: int
+    scored_on: ScoredOn = ScoredOn.GENERATED
+    measure: Measure | None = None
+    reward: Wei | None = None
+    token: Address = ZERO_ADDRESS  # of the reward
 
     @property
     def is_promoted(self) -> bool:
@@ -76,7 +102,48 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     architecture = parse_architecture(files[ARCHITECTURE])
     parameters = fit_parameters(parameters, architecture)
     parse_parameters(parameters, architecture.tensors)
-    request = EvaluateRequest(
+    request = _build_request(project, files, parameters)
+    if find_holdout(request.evaluator):
+        trial = await _try_in_competition(reader, project_id, project, request)
+    else:
+        async with Scorer() as scorer:
+            result, pairs = await draw_often(scorer.score, request, await scorer.start(request.architecture))
+        trial = build_trial(compute_scores(result), result.reason, project, pairs)
+        trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
+    if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
+        return trial
+    return replace(trial, measure=describe_evaluator(request.evaluator, files.get(PREPROCESSING, b"")))
+
+
+async def _try_in_competition(
+    reader: Reader, project_id: ProjectId, project: Project, request: EvaluateRequest
+) -> Trial:
+    """Score a model against the baseline, even if there is a winner: on the test set if it is released."""
+    is_released = (await reader.holdout.fetch_competition(project_id)).is_released
+    if project.champion_index:
+        baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+        request = replace(request, champion=baseline)
+    if is_released:
+        request = replace(request, data=await fetch_test_set(reader, project_id))
+        validate_test_set(Artefacts(request.architecture, request.champion, request.evaluator, b""), request.data)
+    result = await evaluate(score_in_process, request, "")
+    return build_competition_trial(compute_scores(result), result.reason, project, is_released=is_released)
+
+
+def build_competition_trial(
+    scores: Scores, reason: Reason | LaterReason | None, project: Project, *, is_released: bool
+) -> Trial:
+    """Return the exact verdict for scores on the test set, and no verdict for scores on training rows."""
+    trial = replace(build_trial(scores, reason, project), token=project.params.token)
+    if not is_released:
+        outcome = FAILURES.get(scores.code, Outcome.NONE)
+        return replace(trial, outcome=outcome, promotion_chance=None, scored_on=ScoredOn.TRAINING_ROWS)
+    reward = compute_reward(project.params, scores.gain_lower_bound) if trial.is_promoted else Wei(0)
+    return replace(trial, promotion_chance=float(trial.is_promoted), scored_on=ScoredOn.TEST_SET, reward=reward)
+
+
+def _build_request(project: Project, files: Mapping[str, bytes], parameters: bytes) -> EvaluateRequest:
+    return EvaluateRequest(
         input_hash=bytes(32),
         architecture=files[ARCHITECTURE],
         evaluator=files[EVALUATOR],
@@ -89,9 +156,6 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
         data=files.get(DATA, b""),
         base=files.get(BASE, b""),
     )
-    async with Scorer() as scorer:
-        result, pairs = await draw_often(scorer.score, request, await scorer.start(request.architecture))
-    return build_trial(compute_scores(result), result.reason, project, pairs)
 
 
 async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:

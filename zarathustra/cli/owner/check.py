@@ -1,0 +1,267 @@
+"""`zarathustra project check`: everything that can be known about a project before it is paid for."""
+
+import asyncio
+import shlex
+import time
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import asdict, dataclass
+from itertools import count
+from pathlib import Path
+from typing import Final
+
+import click
+
+from zarathustra.cli.context import FILE, FOLDER, HASH, echo_json, echo_rows, json_option, optional_network_option, wrap
+from zarathustra.cli.output import show_progress, showing_progress
+from zarathustra.cli.running import read
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.project import RewardRule
+from zarathustra.core.promotion import ModelRun
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_payment, format_score
+from zarathustra.core.texts.dates import format_date
+from zarathustra.core.types import Micro, Seed
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.metadata import parse_metadata
+from zarathustra.kit.measures import ONE, Measure
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.network import Network
+from zarathustra.sdk.owning.competition import validate_competition
+from zarathustra.sdk.owning.owner import Terms, validate_engine
+from zarathustra.sdk.owning.publishing import LocalProject, fit_to_network, load_project
+from zarathustra.sdk.quotes import compute_reward
+from zarathustra.sdk.trying.advice import Advice
+from zarathustra.sdk.trying.preflight import (
+    BLOCK_SECONDS,
+    CANNOT_SCORE,
+    CompetitionPreflight,
+    OpenScorer,
+    Preflight,
+    Score,
+    open_jailed,
+    try_competition,
+    try_evaluator,
+)
+from zarathustra.sdk.trying.ranking import Reversal, find_reversal
+from zarathustra.sdk.trying.recall import Recall, measure_recall, validate_recall
+
+ON_CHAIN: Final = "the minimum fee, the token, and the limits on attempt_blocks and dispute_blocks"
+
+test_set_option = click.option(
+    "--test-set", type=FILE, help="The hidden test set. By default FOLDER.test-set.safetensors, next to FOLDER."
+)
+
+
+@dataclass(frozen=True)
+class Findings:
+    """The results of scoring. `tried` is a reason if this machine cannot score the project's models."""
+
+    tried: Preflight | CompetitionPreflight | Reason
+    recall: Recall | None = None
+    reversal: Reversal | None = None
+
+
+@click.command()
+@click.argument("folder", type=FOLDER)
+@click.option("--seed", type=HASH, help="Try this seed first, to reproduce a failure that named it.")
+@test_set_option
+@json_option
+@optional_network_option
+def check(network: Network | None, folder: Path, seed: bytes | None, test_set: Path | None, as_json: bool) -> None:
+    """Check the project in FOLDER as operators and contracts will, and score its baseline. Nothing is uploaded.
+
+    Without a network, it checks everything that does not need one and lists the rest.
+    """
+    with showing_progress("reading the project"):
+        project = load_project(folder, test_set)
+    not_checked = _check_network(network, project)
+    findings = _examine(project, None if seed is None else Seed(seed))
+    if as_json:
+        echo_json(_to_document(project, findings, not_checked))
+        return
+    arguments = [str(folder), *(("--test-set", str(test_set)) if test_set else ())]
+    rows = {**_describe(project, findings), **({"not checked": not_checked} if not_checked else {})}
+    indent = max(map(len, rows)) + 2
+    wrapped = {name: wrap(text, indent=indent) for name, text in rows.items()}
+    echo_rows({**wrapped, "then run": f"zarathustra project publish {shlex.join(arguments)}"})
+
+
+def _check_network(network: Network | None, project: LocalProject) -> str:
+    """Check the project against the network, and return what could not be checked and why."""
+
+    async def validate(reader: Reader) -> None:
+        await validate_competition(reader, project.artefacts, project.terms)
+        await fit_to_network(reader, project)
+
+    if network is None:
+        support = "the engine and hidden test sets" if project.test_set else "the engine"
+        not_checked = f"the operators' support for {support}, {ON_CHAIN}: no network is configured"
+    else:
+        validate_engine(project.artefacts, project.terms, network)
+        try:
+            with showing_progress("asking the network for its limits"):
+                read(network, validate)
+        except Retry as error:
+            not_checked = f"{ON_CHAIN}: the node did not answer ({error.reason.code})"
+        else:
+            return ""
+    if 0 < project.terms.deadline <= time.time():
+        raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")
+    return not_checked
+
+
+def _examine(project: LocalProject, seed: Seed | None) -> Findings:
+    artefacts, terms = project.artefacts, project.terms
+    if project.test_set:
+        with showing_progress("scoring the baseline on the hidden test set, locally"):
+            return Findings(asyncio.run(try_competition(artefacts, terms, project.test_set)))
+    tried = _try_evaluator(project, seed)
+    with showing_progress("checking for memorization"):
+        recall = measure_recall(artefacts, rounds=terms.rounds)
+        if recall is not None:
+            validate_recall(recall)
+        return Findings(tried, recall, find_reversal(artefacts, rounds=terms.rounds))
+
+
+def _try_evaluator(project: LocalProject, seed: Seed | None) -> Preflight | Reason:
+    """Try the evaluator, or return what this machine lacks for that. The other checks do not need it."""
+    try:
+        return asyncio.run(try_evaluator(project.artefacts, project.terms, show_models(open_jailed), seed=seed))
+    except ZarathustraError as error:
+        if error.reason not in CANNOT_SCORE:
+            raise
+        return error.reason
+
+
+def show_models(open_scorer: OpenScorer) -> OpenScorer:
+    """Show on a terminal how many models have been scored: there are a dozen, and a large one takes minutes."""
+    numbers, started = count(1), time.monotonic()
+
+    @asynccontextmanager
+    async def open_shown() -> AsyncIterator[Score]:
+        async with open_scorer() as score:
+
+            async def score_shown(job: ScoringJob) -> ModelRun:
+                show_progress(f"trying model {next(numbers)}  {time.monotonic() - started:.0f} s")
+                return await score(job)
+
+            try:
+                yield score_shown
+            finally:
+                show_progress("")
+
+    return open_shown
+
+
+def _to_document(project: LocalProject, findings: Findings, not_checked: str) -> dict[str, object]:
+    architecture, terms, tried = parse_architecture(project.artefacts.architecture), project.terms, findings.tried
+    return {
+        "accepted": True,
+        "parameters": architecture.parameters,
+        "flops_per_sample": architecture.flops,
+        "rounds": terms.rounds,
+        "pool": terms.pool,
+        "budget": terms.budget,
+        "deadline": terms.deadline or None,
+        "measure": asdict(project.measure),
+        "test_data": project.test_data,
+        "tried": asdict(tried) if isinstance(tried, Preflight) else None,
+        "baseline": asdict(tried) if isinstance(tried, CompetitionPreflight) else None,
+        "recall": findings.recall and asdict(findings.recall),
+        "reversal": findings.reversal and asdict(findings.reversal),
+        "not_checked": not_checked or None,
+    }
+
+
+def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
+    architecture, terms, tried = parse_architecture(project.artefacts.architecture), project.terms, findings.tried
+    rows = {
+        "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample",
+        "test data": project.test_data,
+        **_describe_scoring(project, tried),
+        **_describe_public_rows(findings),
+    }
+    if project.test_set:
+        rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}
+    else:
+        rows["uploads"] = parse_metadata(project.artefacts.metadata).drop_box or "none; contributors need an IPFS node"
+    work = (
+        "" if isinstance(tried, Reason) else f", which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
+    )
+    return rows | {
+        "terms": "accepted",
+        "pool": f"{format_payment(terms.token, terms.pool)}: pays rewards",
+        "budget": f"{format_payment(terms.token, terms.budget)}: pays {terms.budget // terms.fee} evaluations",
+        "fee": f"{format_payment(terms.token, terms.fee)} per evaluation{work}",
+    }
+
+
+def _describe_scoring(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> dict[str, str]:
+    if isinstance(tried, Reason):
+        return {"evaluator": f"accepted, not tried: {tried.long}"}
+    if isinstance(tried, CompetitionPreflight):
+        test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
+        rows = {"baseline": f"{test} on the hidden test set. The chain will show {training}, on training rows"}
+    else:
+        rows = _describe_preflight(tried)
+    blocks = (
+        f"{tried.needed_blocks} blocks of {BLOCK_SECONDS:.0f} s, and attempt_blocks is {project.terms.attempt_blocks}"
+    )
+    return {**rows, "time": f"{tried.seconds:.1f} s per model here; an attempt needs {blocks}"}
+
+
+def describe_rewards(terms: Terms, measure: Measure) -> str:
+    """Say what the smallest and the best-paid gain earn in a competition."""
+    least = f"a proven gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
+    reward = compute_reward(terms, terms.min_gain)
+    if terms.reward_rule is RewardRule.FIXED or reward == terms.max_reward:
+        return f"{least} or more earns {format_payment(terms.token, reward)}"
+    enough = measure.format_gain(Micro(-(-terms.max_reward // terms.reward_rate)))
+    most = format_payment(terms.token, terms.max_reward)
+    return f"{least} earns {format_payment(terms.token, reward)}, rising linearly to {most} at {enough}"
+
+
+def _describe_preflight(tried: Preflight) -> dict[str, str]:
+    scores = f"{format_score(tried.lowest_score)} to {format_score(tried.highest_score)}"
+    untrained = [
+        f"{name} {'has no score' if score is None else format_score(score)}" for name, score in tried.untrained.items()
+    ]
+    rows = {
+        "evaluator": f"deterministic; the baseline scores {scores} over {tried.drawings} seeds"
+        if tried.drawings > 1
+        else f"the baseline scores {format_score(tried.lowest_score)}; it is slow, so only one seed was tried",
+        "untrained": ", ".join(untrained),
+    }
+    if tried.paid_for_nothing:
+        rows["careful"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
+    return rows | _describe_advice(tried.advice)
+
+
+def _describe_advice(advice: Advice) -> dict[str, str]:
+    found = "no gain" if advice.found_gain is None else f"a gain of {format_score(advice.found_gain)}"
+    fitting = [
+        "" if advice.min_gain is None else f"min_gain {advice.min_gain / ONE:g}",
+        "" if advice.rounds is None else f"{advice.rounds} rounds of {advice.samples} samples",
+    ]
+    loss_range = "" if advice.loss_range is None else f"; loss_range {advice.loss_range:g} covers the losses"
+    return {
+        "detects": f"{found} in 9 of 10 tasks, with your terms; the rounds' skew is {advice.skew:+.1f} (normal: 0)",
+        "suggested": (" or ".join(filter(None, fitting)) or "a baseline that leaves more to gain") + loss_range,
+    }
+
+
+def _describe_public_rows(findings: Findings) -> dict[str, str]:
+    rows, recall, reversal = {}, findings.recall, findings.reversal
+    if recall is not None:
+        seen, other = format_score(recall.seen_score), format_score(recall.other_score)
+        rows["memorizing"] = f"nearest neighbours score {seen} on rows that they saw, and {other} on others"
+    if reversal is not None:
+        rows["warning"] = (
+            f"the augmentation reverses the ranking of models: a linear model that is tuned to it gains "
+            f"{reversal.paid_gain / ONE:.3f} in {reversal.metric} by your evaluator, but loses "
+            f"{reversal.real_loss / ONE:.3f} on held-out rows. You would pay for worse models. "
+            "Hide a test set with `project init --holdout` instead"
+        )
+    return rows

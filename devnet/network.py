@@ -37,10 +37,11 @@ from services.performer.settings import Settings as PerformerSettings
 from services.portal.settings import Settings as PortalSettings
 from services.signer.settings import Settings as SignerSettings
 from services.validator.settings import Settings as ValidatorSettings
-from zarathustra.chain.deployments.deployment import dump_record
+from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.types import Address, Wei
 from zarathustra.formats.architecture import LARGE
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.settings import PREFIX, list_variables
 from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, NetworkFile, save_network
 from zarathustra.signing.ecdsa import compute_address
@@ -146,7 +147,7 @@ async def run_devnet(
             administrator = create_administrator_key(directory / "administrator")
             async with in_a_hurry(chain, rpc):
                 record = await deploy_contracts(chain, rpc, administrator, treasury, operator_count)
-                file = NetworkFile((chain.url,), ipfs_url, record, engines=(*PROCESSOR_ENGINES, LARGE))
+                file = _build_network_file(chain.url, ipfs_url, record)
                 network = file.network
                 await supervisor.wait_until_ready(["store"], timeout_s=READY_SECONDS)
                 token, _ = await asyncio.gather(
@@ -178,6 +179,18 @@ async def run_devnet(
                 supervisor.start(spec)
             await supervisor.wait_until_ready([spec.name for spec in specs], timeout_s=READY_SECONDS)
         yield devnet
+
+
+def _build_network_file(rpc_url: str, ipfs_url: str, record: DeploymentRecord) -> NetworkFile:
+    """Return the network file. It chooses the address on which the upload service will listen."""
+    return NetworkFile(
+        (rpc_url,),
+        ipfs_url,
+        record,
+        engines=(*PROCESSOR_ENGINES, LARGE),
+        formats=OPT_IN_FORMATS,
+        upload_url=f"http://127.0.0.1:{find_free_port()}",
+    )
 
 
 # ---- services
@@ -217,19 +230,23 @@ class SpecBuilder:
 
     def __init__(self, devnet: Devnet) -> None:
         self._devnet = devnet
-        self._evaluator_listen = f"127.0.0.1:{find_free_port()}"
+        self._listens = {  # of the services that others must find
+            "evaluator": f"127.0.0.1:{find_free_port()}",
+            "dropbox": devnet.network.upload_url.removeprefix("http://"),
+        }
         self._shared = {  # each service gets the settings that it knows
             "KAFKA_BOOTSTRAP_SERVERS": devnet.broker.bootstrap_servers,
             "ETH_RPC_URLS": ",".join(devnet.network.rpc_urls),
             "DEPLOYMENT_FILE": str(devnet.directory / "deployment.json"),
             "IPFS_API_URL": devnet.network.ipfs_api_url,
-            "EVALUATOR_URL": f"tcp:{self._evaluator_listen}",
+            "EVALUATOR_URL": f"tcp:{self._listens['evaluator']}",
+            "FORMATS": ",".join(devnet.network.formats),
             "NODE_API_LISTEN": "127.0.0.1:0",  # a free port, which the service's log names
             "LOG_LEVEL": "INFO",
         }
 
     def service(self, name: str, module: str, **environment: str) -> ProcessSpec:
-        listen = self._evaluator_listen if name == "evaluator" else f"127.0.0.1:{find_free_port()}"
+        listen = self._listens.get(name) or f"127.0.0.1:{find_free_port()}"
         known = list_variables(SETTINGS[name.partition("-")[0]])
         shared = {name: text for name, text in self._shared.items() if name in known}
         settings = {**shared, "HTTP_LISTEN": listen, **environment}

@@ -12,7 +12,10 @@ from aiohttp import web
 from services.evaluator.handlers import Evaluate, EvaluationQueue, build_engines_handler, build_evaluate_handler
 from services.evaluator.settings import Settings
 from zarathustra.core.errors import Retry
+from zarathustra.core.outcomes import Code
+from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import CPU, CUDA, EXACT, LARGE
+from zarathustra.formats.versions import OPT_IN_FORMATS, find_format
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.web.http import build_app
@@ -67,6 +70,8 @@ def build_evaluate(scorers: ScorerPool, runtime: Runtime) -> Evaluate:
     turns = asyncio.Semaphore(scorers.count)
 
     async def run(request: EvaluateRequest) -> EvaluateResult:
+        if find_format(request.evaluator) in {*OPT_IN_FORMATS}.difference(request.formats):  # see `evaluator.proto`
+            return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_FORMAT, (), ())
         async with turns:
             started = time.monotonic()
             engine = await scorers.start(request.architecture)

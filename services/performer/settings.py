@@ -1,10 +1,14 @@
 """The performer's settings, from the environment."""
 
+import re
 from dataclasses import dataclass
 from pathlib import Path
 
 from zarathustra.duty.service import DutySettings
+from zarathustra.formats.architecture import EXACT
 from zarathustra.runtime.settings import Secret, setting
+
+_FORMAT = re.compile(f"{EXACT}|[a-z]+/[0-9]+")  # also one of a later release: its setting survives a rollback
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -21,6 +25,11 @@ class Settings(DutySettings):
         "the same for other tokens, as `0x…=amount` in the smallest unit; others have none",
         default=(),
     )
+    formats: tuple[str, ...] = setting(
+        "new formats to propose scores for, once all operators have upgraded: `evaluator/2`; on contracts of 0.1.0, "
+        "also the engine `exact`",
+        default=(),
+    )
     sweep_seconds: float = setting("pause between two looks at the open tasks of the operator's node", default=30.0)
     keeper_sweep_blocks: int = setting("how many blocks between two looks at all projects and tasks", default=20)
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`", default="127.0.0.1:9101")
@@ -29,4 +38,6 @@ class Settings(DutySettings):
     def list_contradictions(self) -> list[str]:
         """See `load_settings`."""
         has_half = self.keeper_key_file is not None and self.keeper_key_password is None
-        return ["KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD"] if has_half else []
+        problems = ["KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD"] if has_half else []
+        wrong = [name for name in self.formats if not _FORMAT.fullmatch(name)]
+        return problems + [f"FORMATS has {name!r}, which is not a format such as evaluator/2" for name in wrong]

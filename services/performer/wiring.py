@@ -4,11 +4,14 @@ from collections.abc import Iterator
 from contextlib import contextmanager
 from functools import partial
 
+from services.performer.competitions import CompetitionWatcher
+from services.performer.formats import require_enabled
 from services.performer.handlers import Performer, Ports
 from services.performer.keeper import Keeper, KeeperPorts
 from services.performer.pins import release_pins
 from services.performer.settings import Settings
 from services.performer.web_api import build_routes
+from zarathustra.chain.deployments.releases import FIRST
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.sealing import SealReader
 from zarathustra.core.digests import Domain
@@ -53,6 +56,7 @@ def build_jobs_with(
 ) -> dict[str, Job]:
     """Build the jobs with the given writer, which receives reports and pins."""
     keeper = build_keeper(settings, runtime, parts, signer)
+    may_lack_exact = parts.chain.deployment.release is FIRST
     performer = Performer(
         Ports(
             reader=parts.chain.reader,
@@ -62,7 +66,7 @@ def build_jobs_with(
             floors=parse_floors(settings.min_fee, settings.min_token_fees),
             clock=parts.chain.clock,
             seeds=parts.seeds,
-            assess=parts.assess,
+            assess=require_enabled(parts.assess, parts.artefacts, settings.formats, may_lack_exact=may_lack_exact),
             writer=writer,
             signer=signer,
             chain_id=parts.chain.deployment.chain_id,
@@ -95,15 +99,16 @@ def build_keeper(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecd
         return None
     chain = parts.chain
     key = load_ecdsa_keystore(settings.keeper_key_file, settings.keeper_key_password.reveal())
-    lease = parts.bus.candidate.lease
+    sender = build_task_sender(chain, key, parts.bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds)
     ports = KeeperPorts(
         reader=chain.reader,
         market=MarketReader(chain.rpc, chain.deployment),
         sets=SealReader(chain.rpc, chain.deployment),
         clock=chain.clock,
-        sender=build_task_sender(chain, key, lease, runtime, poll_seconds=settings.poll_seconds),
+        sender=sender,
         operator_id=signer.operator_id,
         artefacts=parts.artefacts,
+        competitions=CompetitionWatcher(chain.rpc, chain.deployment, sender.holdout),
     )
     return Keeper(ports, runtime.metrics)
 

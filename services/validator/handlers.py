@@ -19,7 +19,7 @@ from services.validator.admission import Decisions
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.decision import APPROVAL, Answer, Decision, check_duty, check_proposal, decide
 from zarathustra.core.digests import Domain, evaluation_digest, evaluation_hash, report_hash
-from zarathustra.core.errors import Invalid, Retry, TooEarly
+from zarathustra.core.errors import Invalid, Retry, TooEarly, Unknown
 from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
@@ -33,7 +33,7 @@ from zarathustra.duty.blocks.head import BlockClock
 from zarathustra.duty.blocks.seeds import SeedDeriver
 from zarathustra.duty.blocks.view import ChainView
 from zarathustra.formats.limits import MAX_REPORT_BYTES
-from zarathustra.formats.report import check_report
+from zarathustra.formats.report import check_report, has_known_bound
 from zarathustra.runtime.records import GetTimeMs, build_record, read_message
 from zarathustra.signing.ecdsa import recover_address
 from zarathustra.signing.signer import Signer
@@ -213,6 +213,8 @@ class Validator:
         report = await ports.artefacts.fetch(case.proof_of_task, max_bytes=MAX_REPORT_BYTES)
         try:
             check_report(report, evaluation)
+        except Unknown as error:
+            return Decision(Answer.ABSTAIN, error.reason)
         except Invalid as error:
             return Decision(Answer.REJECT, error.reason)
         is_late = is_half_over(task, evaluation.attempt, ports.clock.head)
@@ -224,7 +226,8 @@ class Validator:
                 if evaluation.code is not Code.UNFINISHED or error.reason not in MACHINE_REASONS:
                     raise
                 ours = give_up(task, case.seed, error.reason)
-        return decide(Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance)
+        is_exact = ours.is_exact and has_known_bound(report)
+        return decide(Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance, is_exact=is_exact)
 
     async def _vote(self, case: Case, decision: Decision) -> Record:
         evaluation, signer = case.evaluation, self._ports.signer

@@ -61,11 +61,15 @@ def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, se
         raise Invalid(Reason.WRONG_INPUT, "input hash differs from ours", sent=evaluation.input_hash.hex())
 
 
-def decide(theirs: Scores, ours: Scores, *, tolerance: int) -> Decision:
+def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = True) -> Decision:
     """Compare the performer's scores with the attester's own.
 
-    Whether an artefact can be fetched depends on the operator and the time. If only one of the two evaluations is
-    UNAVAILABLE, the answer is to abstain, because neither has to be wrong. So it is if only the attester finished.
+    A rejection can get the performer slashed, so an attester rejects only what every honest machine must find wrong:
+    another result of an evaluation that `is_exact`, bit-exact by construction. On any other mismatch it abstains:
+
+    - UNAVAILABLE or UNFINISHED on one side only: that depends on the operator and the time.
+    - EVALUATOR_FAILED on one side only: a release refuses every format, engine, op, metric or key that it does not
+      know, and cannot tell it from a malformed one. The other side may run a later release.
     """
     if theirs.code is Code.UNFINISHED:
         return APPROVAL if ours.code is Code.UNFINISHED else Decision(Answer.ABSTAIN, Reason.TIMEOUT)
@@ -74,6 +78,7 @@ def decide(theirs: Scores, ours: Scores, *, tolerance: int) -> Decision:
         return APPROVAL
     if any(unavailable):
         return Decision(Answer.ABSTAIN, Reason.UNAVAILABLE)
-    if not scores_agree(ours, theirs, tolerance):
-        return Decision(Answer.REJECT, Reason.SCORE_MISMATCH)
-    return APPROVAL
+    if scores_agree(ours, theirs, tolerance):
+        return APPROVAL
+    is_false = is_exact and Code.EVALUATOR_FAILED not in (theirs.code, ours.code)
+    return Decision(Answer.REJECT if is_false else Answer.ABSTAIN, Reason.SCORE_MISMATCH)

@@ -201,6 +201,12 @@ class Reason(Enum):
         "fee below the operator's least",
         "The evaluation fee is lower than MIN_FEE or MIN_TOKEN_FEES, so this performer leaves its attempt out.",
     )
+    NOT_ENABLED = _task(
+        "not_enabled",
+        "format not enabled",
+        "The project needs a format or engine that operators of earlier releases reject. This performer skips its "
+        "attempts until FORMATS lists it.",
+    )
     STILL_RUNNING = _task(
         "still_running",
         "not final in time",

@@ -27,6 +27,7 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYT
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_bytes
 from zarathustra.formats.report import conclude, unavailable_result
+from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
 from zarathustra.store.cid import choose_data
 from zarathustra.store.port import ArtefactSource
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
@@ -45,13 +46,15 @@ Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
 class Assessment:
     """The scores, the reason unless the code is VALID, and the report that states both.
 
-    `named_cids` are the base and the data set that were evaluated: the task does not name them itself.
+    `named_cids` are the base and the data set that were evaluated: the task does not name them itself. `is_exact`
+    says that every honest machine finds this result: the evaluator is JSON, and the engine is bit-exact.
     """
 
     scores: Scores
     reason: Reason | LaterReason | None
     report: bytes
     named_cids: tuple[Cid, ...] = ()
+    is_exact: bool = False
 
 
 # `Assessor.assess`, or a function that falsifies its result in the development network
@@ -110,9 +113,10 @@ class Assessor:
         if key in self._unfinished:
             raise Retry(self._unfinished[key], "this machine did not finish the evaluation before")
         named_cids: tuple[Cid, ...] = ()
+        is_exact = False
         try:
             files = await self._measure(task)
-            named_cids = tuple(filter(None, (files.base_cid, files.data_cid)))
+            named_cids, is_exact = tuple(filter(None, (files.base_cid, files.data_cid))), files.is_exact
             result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
         except _Concluded as end:
             result = end.result
@@ -121,13 +125,14 @@ class Assessor:
                 self._unfinished[key] = error.reason
             raise
         conclusion = conclude(result, task_id=task.task_id, input_hash=key)
-        return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids)
+        is_exact = is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed answer is CRASH
+        return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact)
 
     async def _measure(self, task: Task) -> "_Files":
         """Return what the task's files are, once our node has all of them. Keeps none: many tasks may wait for room."""
         architecture, evaluator = await self._fetch_small(task)
         base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
-        max_bytes, max_base_bytes = _limit_files(architecture)
+        max_bytes, max_base_bytes, has_exact_engine = _inspect(architecture)
         parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # a baseline's are one file
         sizes = {cid: await self._prepare(cid, max_bytes) for cid in parameters}
         for cid, most in ((base_cid, max_base_bytes), (data_cid, MAX_DATA_BYTES)):
@@ -136,7 +141,8 @@ class Assessor:
                 if isinstance(absence := sizes[cid], Retry):
                     raise absence
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
-        return _Files(base_cid, data_cid, sizes, max_bytes, max_base_bytes)
+        is_exact = has_exact_engine and find_format(evaluator) in JSON_FORMATS
+        return _Files(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact)
 
     async def _fetch_small(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -171,6 +177,7 @@ class Assessor:
                 rounds=task.input.rounds,
                 k=task.input.k,
                 alpha_ppm=task.input.alpha_ppm,
+                formats=OPT_IN_FORMATS,
             )
             self._turns.size = self._count_workers()
             async with self._turns.take(1, task.project_id):
@@ -214,6 +221,7 @@ class _Files:
     sizes: Mapping[Cid, int | Retry]
     max_bytes: int  # of parameters
     max_base_bytes: int
+    is_exact: bool
 
 
 def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
@@ -223,13 +231,13 @@ def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
     return choose_data(find_named_cid(evaluator), digest)
 
 
-def _limit_files(architecture: bytes) -> tuple[int, int]:
-    """Return the sizes above which parameters and base cannot fit the architecture, and need not be fetched."""
+def _inspect(architecture: bytes) -> tuple[int, int, bool]:
+    """Return the largest sizes of parameters and base that can fit the architecture, and whether it is bit-exact."""
     try:
         parsed = parse_architecture(architecture)
     except Invalid:  # the evaluator finds out why
-        return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES
-    return compute_max_bytes(parsed.tensors), compute_max_base_bytes(parsed)
+        return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
+    return compute_max_bytes(parsed.tensors), compute_max_base_bytes(parsed), parsed.is_exact
 
 
 class _Concluded(Exception):  # noqa: N818  (an early result, no error)

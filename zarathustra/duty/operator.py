@@ -11,7 +11,7 @@ from zarathustra.bus.lease import Lease
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.gathering import GatheringRpc
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.port import Deployment, TaskSender
+from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.operator_sender import ChainTaskSender
 from zarathustra.chain.sending.transactions import Intent, Sender
@@ -124,7 +124,7 @@ class HeadWatch:
 
 def build_task_sender(
     chain: OperatorChain, key: EcdsaSecretKey, lease: Lease, runtime: Runtime, *, poll_seconds: float
-) -> TaskSender:
+) -> ChainTaskSender:
     """Build the sender of a key that replicas share. It broadcasts only while this replica holds the lease."""
 
     async def confirm(intent: Intent) -> None:

@@ -5,9 +5,10 @@ equal evaluations by equal versions have equal bytes and one CID.
 """
 
 import json
+import re
 from dataclasses import dataclass
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MIN_ROUNDS, Gain, Scores, mean_score
 from zarathustra.core.reasons import Reason
@@ -18,6 +19,8 @@ from zarathustra.wire.evaluator import EvaluateResult
 
 FORMAT = "report/1"
 ZERO = Micro(0)
+JACKKNIFE, LIMITED, APPROXIMATE, ROBUST = BOUNDS = ("jackknife", "limited", "approximate", "robust")
+_ANY_FORMAT = re.compile("report/[1-9][0-9]*")
 
 REPORT_KEYS = (
     "format", "taskId", "inputHash", "code", "reason", "championScore", "challengerScore", "gainLowerBound",
@@ -86,23 +89,20 @@ def name_bound(gain: Gain | None) -> str:
     if gain is None:
         return ""
     if gain.is_jackknife:
-        return "jackknife"
+        return JACKKNIFE
     if gain.is_limited:
-        return "limited"
-    return "approximate" if gain.is_approximate else "robust"
+        return LIMITED
+    return APPROXIMATE if gain.is_approximate else ROBUST
 
 
 def check_report(report: bytes, evaluation: Evaluation) -> None:
     """Raise Invalid(REPORT_MISMATCH) unless `report` is canonical and states the values of `evaluation`.
 
     The rounds must have the stated means. Only the attester's own evaluation can show whether they are *true*. A later
-    release may say more in a report: for that, no honest performer is rejected.
+    release may say more in a report: for that, no honest performer is rejected. Raises Unknown(BAD_FORMAT) for a later
+    version of the format.
     """
-    try:
-        document = parse_object(report, max_bytes=MAX_REPORT_BYTES)
-        validate_keys(document, "report", required=REPORT_KEYS, optional=document)
-    except Invalid as error:
-        raise Invalid(Reason.REPORT_MISMATCH, "parse report", cause=error.message) from error
+    document = _parse(report)
     _require(_encode(document) == report, "report is not canonical")
 
     expected = {
@@ -121,6 +121,23 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
     if evaluation.code == Code.VALID:
         _check_rounds(document["championRounds"], evaluation.champion_score)
         _check_rounds(document["challengerRounds"], evaluation.challenger_score)
+
+
+def has_known_bound(report: bytes) -> bool:
+    """Return whether this release knows the bound that a checked report names, if it names one."""
+    return _parse(report)["bound"] in ("", *BOUNDS)
+
+
+def _parse(report: bytes) -> dict[str, object]:
+    try:
+        document = parse_object(report, max_bytes=MAX_REPORT_BYTES)
+        name = str(document.get("format"))
+        if name == FORMAT or not _ANY_FORMAT.fullmatch(name):
+            validate_keys(document, "report", required=REPORT_KEYS, optional=document)
+            return document
+    except Invalid as error:
+        raise Invalid(Reason.REPORT_MISMATCH, "parse report", cause=error.message) from error
+    raise Unknown(Reason.BAD_FORMAT, "the report is in the format of a later release", format=name[:64])
 
 
 def _check_rounds(rounds: object, mean: Micro) -> None:

@@ -59,7 +59,7 @@ def compute_lower_bound(baseline: Sequence[Micro], challenger: Sequence[Micro]) 
 def validate_baseline(pseudo_values: Sequence[Micro]) -> None:
     """Raise Invalid(OUT_OF_RANGE) for a baseline out of range: even a worse model could beat its stand-in score."""
     if tuple(pseudo_values) == OUT_OF_RANGE:
-        raise Invalid(Reason.OUT_OF_RANGE, "the baseline's score on some block is beyond ±1000; scale the target")
+        raise Invalid(Reason.OUT_OF_RANGE, "a block's score is beyond ±1000: scale the target, or remove outliers")
 
 
 def score_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator) -> ModelRun:

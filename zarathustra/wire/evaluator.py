@@ -39,6 +39,7 @@ class EvaluateRequest:
     alpha_ppm: Ppm
     data: bytes = b""  # the data set that the evaluator names
     base: bytes = b""  # the base that the architecture names
+    formats: tuple[str, ...] = ()  # the opt-in formats that the caller knows; only the evaluator service reads this
 
     def __post_init__(self) -> None:
         validate_length("input_hash", self.input_hash, 32)
@@ -97,6 +98,7 @@ def encode_request_pieces(request: EvaluateRequest) -> tuple[bytes, ...]:
         serialize(after),
         *_encode_bytes_field("data", request.data),
         *_encode_bytes_field("base", request.base),
+        serialize(evaluator_pb2.EvaluateRequest(formats=request.formats)),
     )
 
 
@@ -115,7 +117,8 @@ def decode_request(data: bytes | bytearray) -> EvaluateRequest:
         message.ParseFromString(data)  # type: ignore[arg-type]  # takes any buffer; its stubs say bytes
     except DecodeError as error:
         raise Invalid(Reason.UNPARSABLE, "parse protobuf", type="EvaluateRequest") from error
-    return EvaluateRequest(**{field.name: getattr(message, field.name) for field in fields(EvaluateRequest)})
+    values = {field.name: getattr(message, field.name) for field in fields(EvaluateRequest)}
+    return EvaluateRequest(**values | {"formats": tuple(message.formats)})
 
 
 def encode_result(result: EvaluateResult) -> bytes:

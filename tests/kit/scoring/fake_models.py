@@ -4,6 +4,7 @@ import asyncio
 from collections.abc import Callable
 from dataclasses import dataclass, field, fields
 
+from tests.kit.scoring.artefacts import SQUARE, evaluator
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import ModelRun, compute_gain
@@ -65,10 +66,10 @@ class ModelEvaluator:
 
 @dataclass(frozen=True)
 class Artefacts:
-    """The four files of a task."""
+    """The four files of a task. Architecture and evaluator are real, so that the task counts as bit-exact."""
 
-    architecture: bytes = b"architecture"
-    evaluator: bytes = b"evaluator"
+    architecture: bytes = SQUARE
+    evaluator: bytes = field(default_factory=evaluator)
     champion: bytes = make_model(500_000)
     challenger: bytes = make_model(900_000)
 

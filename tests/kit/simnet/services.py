@@ -32,6 +32,7 @@ from zarathustra.core.types import Topic
 from zarathustra.duty.assessment import Assess, Assessor
 from zarathustra.duty.operator import OperatorChain, OperatorSettings, build_chain, follow_chain, load_operator_key
 from zarathustra.duty.service import assemble
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.lifecycle import Job
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.backends import FAST, load_backend
@@ -77,7 +78,9 @@ async def run_notifier(net: Simnet, lifetime: Lifetime) -> None:
     await lifetime.runtime.run_jobs(notifier.build_jobs(settings, lifetime.runtime, bus, deliver, net.domain))
 
 
-def build_performer(operator: Operator, assess: Assess | None = None) -> RunService:
+def build_performer(
+    operator: Operator, assess: Assess | None = None, *, formats: tuple[str, ...] = OPT_IN_FORMATS
+) -> RunService:
     """Build a performer; `assess` replaces the honest assessment."""
 
     async def run(net: Simnet, lifetime: Lifetime) -> None:
@@ -86,6 +89,7 @@ def build_performer(operator: Operator, assess: Assess | None = None) -> RunServ
             **DUTY,
             keeper_key_file=operator.directory / "keeper.json",
             keeper_key_password=Secret(PASSWORD),
+            formats=formats,
             sweep_seconds=5 * BLOCK_S,
             keeper_sweep_blocks=5,
         )

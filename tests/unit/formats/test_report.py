@@ -7,7 +7,7 @@ from typing import Any
 
 import pytest
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Unknown
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
@@ -114,6 +114,11 @@ def test_check_report__a_later_release_says_more__passes() -> None:
     check_report(edit(conclusion.report, more=1, bound="certain"), claimed(conclusion))
 
 
+def test_check_report__later_format__is_unknown_and_no_mismatch() -> None:
+    with pytest.raises(Unknown, match=r"^bad_format:"):
+        check_report(b'{"format": "report/2"}', claimed(concluded(VALID)))
+
+
 def edit(report: bytes, **changes: Any) -> bytes:
     return json.dumps(json.loads(report) | changes, sort_keys=True, separators=(",", ":")).encode()
 
@@ -127,7 +132,7 @@ def edit(report: bytes, **changes: Any) -> bytes:
         lambda report: b" " + report,
         lambda report: report.replace(b":", b": "),
         lambda report: report.replace(b'"code":1', b'"code":1,"code":1'),
-        lambda report: edit(report, format="report/2"),
+        lambda report: edit(report, format="report"),
         lambda report: edit(report, taskId="0x" + "05" * 32),
         lambda report: edit(report, inputHash="0x" + "05" * 32),
         lambda report: edit(report, code=2),

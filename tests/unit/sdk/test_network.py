@@ -38,6 +38,17 @@ def test_network_file__engines__are_those_of_the_processor_unless_it_names_other
             load_network_file(path)
 
 
+def test_network_file__formats_and_upload_url__are_optional(tmp_path: Path) -> None:
+    path, file = tmp_path / "network.json", NetworkFile(("http://node",), "http://a", build_record())
+    assert not {"formats", "upload_url"} & json.loads(dump_network(file)).keys()
+    save_network(replace(file, formats=("evaluator/2",), upload_url="https://upload"), path)
+    network = load_network_file(path).network
+    assert (network.formats, network.upload_url) == (("evaluator/2",), "https://upload")
+    path.write_text(json.dumps(json.loads(path.read_text()) | {"formats": "evaluator/2"}))
+    with pytest.raises(Invalid, match="formats is not a list"):
+        load_network_file(path)
+
+
 def test_network_file__of_a_later_release__is_read_and_written_as_it_was(tmp_path: Path) -> None:
     path = tmp_path / "network.json"
     document = json.loads(

@@ -1,97 +1,89 @@
-"""Local scoring on a hidden test set, with exactly the result that operators will find."""
+"""Local scoring on a hidden test set, with exactly the result that operators will find.
 
-from collections.abc import Mapping, Sequence
+An `evaluator/2` contains no code and its engine is bit-exact, so this needs no sandbox and works on any system.
+"""
+
+import asyncio
+from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING, Final
+from typing import TYPE_CHECKING
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
-from zarathustra.core.promotion import ModelRun, Scores
+from zarathustra.core.promotion import Scores, mean_score
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Ppm, Seed
-from zarathustra.formats.architecture import parse_architecture
+from zarathustra.core.types import Micro
+from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.data_set import load_data
-from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.report import compute_scores
+from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.report import ZERO
 from zarathustra.formats.work import validate_work
-from zarathustra.scoring.evaluation import build_jobs, evaluate
-from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.scorer import Scorer
+from zarathustra.scoring.exact.digest import name_engine
+from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
-from zarathustra.wire.evaluator import EvaluateRequest
 
 if TYPE_CHECKING:  # publishing imports this module
     from zarathustra.sdk.owning.owner import Artefacts
-
-# The sandboxed worker reports only a reason code.
-CAUSES: Final[Mapping[object, str]] = {
-    Reason.BAD_SCORE: "a label is not a class of the output, or the metric is undefined once a block of rows is left "
-    "out (auroc needs both classes, and r2 a target that varies)",
-    Reason.OUT_OF_RANGE: "its score on some block of rows is beyond ±1000 (scale the target, or remove outliers), or a "
-    "parameter or index is out of range",
-}
 
 
 async def score_test_set(artefacts: "Artefacts", test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
     """Score the baseline, `artefacts.parameters`, against each challenger, or against itself if there is none.
 
     A challenger that cannot be scored gets the code INVALID. Raises Invalid if the file is not what the evaluator
-    declares or the baseline fails on it, and Retry(SANDBOX_UNAVAILABLE) where models cannot be sandboxed.
+    declares or the baseline fails on it, and Retry(SANDBOX_UNAVAILABLE) if this machine fails the engine's self-test.
     """
-    validate_test_set(artefacts, test_set)
-    request = _build_request(artefacts, test_set)
-    baseline_job, _ = build_jobs(request)
-    async with Scorer() as scorer:
-        try:
-            baseline = await scorer.score(baseline_job)
-        except Invalid as error:
-            raise _explain(error.reason) from error
-
-        async def score(job: ScoringJob) -> ModelRun:
-            return baseline if job == baseline_job else await scorer.score(job)
-
-        models = challengers or [artefacts.parameters]
-        results = [await evaluate(score, replace(request, challenger=model), "") for model in models]
-    if results[0].code is Code.EVALUATOR_FAILED:
-        raise _explain(Reason.OUT_OF_RANGE)
-    return [compute_scores(result) for result in results]
+    return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
 
 
 def validate_test_set(artefacts: "Artefacts", test_set: bytes) -> None:
     """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
+    _load(parse_architecture(artefacts.architecture), artefacts.evaluator, test_set)
+
+
+def _score_all(artefacts: "Artefacts", test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
+    name_engine()  # a bond depends on the last digit
     architecture = parse_architecture(artefacts.architecture)
-    evaluator = parse_evaluator(artefacts.evaluator, architecture.engine)
+    evaluator = _load(architecture, artefacts.evaluator, test_set)
+
+    def score(parameters: bytes) -> tuple[Micro, ...]:
+        graph = Graph(architecture, parse_model(architecture, artefacts.base, parameters))
+        return score_blocks(architecture, graph, evaluator).scores
+
+    def compare(parameters: bytes) -> Scores:
+        try:
+            challenger = baseline if parameters == artefacts.parameters else score(parameters)
+        except Invalid:
+            return Scores(Code.INVALID, ZERO, ZERO, ZERO)
+        bound = compute_lower_bound(baseline, challenger)
+        return Scores(Code.VALID, mean_score(baseline), mean_score(challenger), bound, other_bound=bound)
+
+    try:
+        baseline = score(artefacts.parameters)
+        validate_baseline(baseline)
+    except Invalid as error:
+        raise _add_context("the baseline cannot be scored on the test set", error) from error
+    return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
+
+
+def _load(architecture: Architecture, raw: bytes, test_set: bytes) -> Evaluator:
+    """Return the evaluator with the test set's rows. Unlike `prepare_evaluator`, this refuses the training file."""
+    evaluator = parse_evaluator(raw, architecture.engine)
     if evaluator.holdout is None or evaluator.data is None:
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
     validate_work(architecture, evaluator, BLOCKS)
     try:
-        load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
+        data = load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
     except Invalid as error:
-        message = f"the test set is not what the evaluator declares: {error.message}"
-        raise Invalid(error.reason, message, **error.details) from error
+        raise _add_context("the test set is not what the evaluator declares", error) from error
     codec = parse_cid(compute_cid(test_set)).codec.label
     if codec != evaluator.holdout.codec:
         raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
+    return replace(evaluator, data=data)
 
 
-def _build_request(artefacts: "Artefacts", test_set: bytes) -> EvaluateRequest:
-    """Return the baseline's request. Its seed, k and alpha_ppm are placeholders: `evaluator/2` ignores them."""
-    return EvaluateRequest(
-        input_hash=bytes(32),
-        architecture=artefacts.architecture,
-        evaluator=artefacts.evaluator,
-        champion=artefacts.parameters,
-        challenger=artefacts.parameters,
-        seed=Seed(bytes(32)),
-        rounds=BLOCKS,
-        k=0,
-        alpha_ppm=Ppm(1),
-        data=test_set,
-        base=artefacts.base,
-    )
-
-
-def _explain(reason: Reason) -> Invalid:
-    return Invalid(reason, f"the baseline fails on the test set: {CAUSES.get(reason, reason.short)}")
+def _add_context(context: str, error: Invalid) -> Invalid:
+    return Invalid(error.reason, f"{context}: {error.message}", **error.details)

@@ -13,6 +13,7 @@ from aiohttp import web
 from services.evaluator.handlers import EvaluationQueue, build_evaluate_handler
 from tests.kit.scoring.artefacts import SQUARE, square_request
 from tests.kit.scoring.evaluator_service import run_evaluator
+from tests.kit.scoring.holdout import holdout_evaluator, holdout_request
 from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Code
@@ -20,6 +21,7 @@ from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.duty.evaluator_client import EvaluatorClient
+from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.runtime.web.http import serve_http
 from zarathustra.wire.evaluator import MAX_REQUEST_BYTES, EvaluateRequest, EvaluateResult
 
@@ -54,6 +56,8 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
             good = await client.evaluate(square_request())
             bad = await client.evaluate(square_request(challenger=b"junk"))
             failed = await client.evaluate(square_request(architecture=b"{}"))
+            hidden = await client.evaluate(holdout_request(evaluator=holdout_evaluator("auroc"), formats=(FORMAT,)))
+            for_earlier_release = await client.evaluate(holdout_request())
         async with EvaluatorClient(f"tcp:{address}") as client:
             again = await client.evaluate(square_request())
             engines = await client.fetch_engines()
@@ -67,8 +71,11 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
     assert (engines, no_gpu.value.reason) == ({"exact", "cpu"}, Reason.NO_GPU)  # the operator abstains
     assert (bad.code, bad.reason) == (Code.INVALID, Reason.BAD_HEADER)
     assert (failed.code, failed.reason) == (Code.EVALUATOR_FAILED, Reason.BAD_FORMAT)
+    assert hidden.gain is not None
+    assert hidden.gain.is_jackknife
+    assert (for_earlier_release.code, for_earlier_release.reason) == (Code.EVALUATOR_FAILED, Reason.BAD_FORMAT)
     # The request was sent twice and evaluated once: the second answer came from memory.
-    assert 'zarathustra_evaluator_evaluations_total{code="VALID",reason=""} 1.0' in metrics
+    assert 'zarathustra_evaluator_evaluations_total{code="VALID",reason=""} 2.0' in metrics
     assert "zarathustra_evaluator_worker_starts 2.0" in metrics  # one with torch, for the engine that has no GPU here
 
 

@@ -1,4 +1,4 @@
-"""A keeper's own key comes with its password."""
+"""The performer's settings that are checked beyond their type."""
 
 import pytest
 
@@ -20,3 +20,10 @@ def test_settings__keepers_key_without_its_password__is_refused(given: dict[str,
     with pytest.raises(Invalid) as caught:  # also because all required settings are missing
         load_settings(Settings, given)
     assert ("KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD" in str(caught.value)) is is_told
+
+
+@pytest.mark.parametrize(("formats", "is_told"), [("evaluator/2,exact,evaluator/3", False), ("evaluator2", True)])
+def test_settings__misspelt_format__is_refused(formats: str, is_told: bool) -> None:
+    with pytest.raises(Invalid) as caught:
+        load_settings(Settings, {"FORMATS": formats})
+    assert ("FORMATS has" in str(caught.value)) is is_told

@@ -14,6 +14,7 @@ from tests.kit.chain.deployment import DOMAIN
 from tests.kit.chain.fake import open_task
 from tests.kit.chain.tasks import change_input
 from tests.kit.metrics import count
+from tests.kit.scoring.artefacts import PINNED_SQUARE, PYTHON_EVALUATOR, SQUARE
 from tests.kit.scoring.fake_models import BROKEN_MODEL, Artefacts, make_model
 from tests.kit.signing.operators import OperatorKeys, seal_operators
 from tests.kit.validator import BLS, CONFIRMATIONS, KEYS, STRANGER, TOLERANCE, Scene, Site, keys_of, open_scene, seal
@@ -111,6 +112,42 @@ async def test_vote__performer_of_the_proposal__attests_too(scene: Scene) -> Non
 async def test_vote__correct_evaluation_of_a_wrong_model__is_approved(scene: Scene, artefacts: Artefacts) -> None:
     task, site = await scene.open_task(artefacts), scene.open_site()
     assert (await scene.vote(site, await scene.propose(task))).approved
+
+
+# ---- abstain on what another honest machine or release may find
+
+
+@pytest.mark.parametrize(
+    "artefacts",
+    [
+        Artefacts(evaluator=PYTHON_EVALUATOR),
+        Artefacts(architecture=PINNED_SQUARE),
+        Artefacts(architecture=SQUARE.replace(b'"exact"', b'"exact-2"')),
+        Artefacts(evaluator=b'{"format": "evaluator/3"}'),
+    ],
+    ids=["python", "cpu", "later engine", "later format"],
+)
+async def test_vote__scores_differ_and_are_not_known_to_be_exact__abstains(scene: Scene, artefacts: Artefacts) -> None:
+    task, site = await scene.open_task(artefacts), scene.open_site()
+    assert await abstain(scene, site, seal(*await scene.evaluate(task, drift=100_000))) == "score_mismatch"
+
+
+@pytest.mark.parametrize(
+    ("known", "later", "reason"),
+    [(b"report/1", b"report/2", "bad_format"), (b"approximate", b"bootstrap", "score_mismatch")],
+)
+async def test_vote__scores_differ_in_a_later_releases_report__abstains(
+    scene: Scene, task: Task, site: Site, known: bytes, later: bytes, reason: str
+) -> None:
+    evaluation, cid = await scene.evaluate(task, drift=100_000)
+    report = await scene.files.add((await scene.files.fetch(cid, max_bytes=4096)).replace(known, later))
+    assert await abstain(scene, site, seal(replace(evaluation, report_hash=report_hash(report)), report)) == reason
+
+
+async def abstain(scene: Scene, site: Site, proposal: Record) -> str:
+    message = await scene.vote(site, proposal)
+    assert isinstance(message, Abstained)
+    return message.reason
 
 
 # ---- reject

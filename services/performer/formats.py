@@ -1,0 +1,40 @@
+"""Keeps the performer from proposing a score that attesters of an earlier release would reject."""
+
+from collections.abc import Collection
+from contextlib import suppress
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.task import Task
+from zarathustra.core.types import Seed
+from zarathustra.duty.assessment import Assess, Assessment
+from zarathustra.formats.architecture import EXACT, parse_architecture
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.versions import OPT_IN_FORMATS, find_format
+from zarathustra.store.port import ArtefactReader
+
+
+def require_enabled(
+    assess: Assess, artefacts: ArtefactReader, enabled: Collection[str], *, may_lack_exact: bool
+) -> Assess:
+    """Wrap an assessment: it raises Invalid(NOT_ENABLED), before any work, if a task needs more than `enabled`.
+
+    `may_lack_exact` says that the network may still have operators of 0.1.0, which has no exact engine. Only a baseline
+    task needs that engine enabled: once a quorum has approved a project's baseline, a quorum knows its engine.
+    """
+
+    async def assess_enabled(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
+        needed = list[str]()
+        with suppress(Invalid):  # all releases refuse such an artefact, and the assessment says why
+            evaluator = await artefacts.fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+            if (name := find_format(evaluator)) in OPT_IN_FORMATS:
+                needed.append(name)
+            if may_lack_exact and task.submission_index == 0:
+                architecture = await artefacts.fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+                if parse_architecture(architecture).is_exact:
+                    needed.append(EXACT)
+        if missing := [name for name in needed if name not in enabled]:
+            raise Invalid(Reason.NOT_ENABLED, f"FORMATS does not list {', '.join(missing)}")
+        return await assess(task, seed, gives_up_on_challenger=gives_up_on_challenger)
+
+    return assess_enabled

@@ -1,0 +1,81 @@
+"""Operators of two releases side by side, and machines that honestly disagree: nobody is slashed."""
+
+from dataclasses import replace
+
+import pytest
+
+from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
+from tests.kit.scoring.holdout import TRAINING_FILE, holdout_evaluator
+from tests.kit.simnet import evaluator
+from tests.kit.simnet.accounts import OWNER_KEY
+from tests.kit.simnet.net import Simnet
+from tests.kit.simnet.projects import BASELINE, TERMS, open_project
+from tests.kit.simnet.services import build_performer, build_validator
+from zarathustra.core.facts.events import OperatorSlashed, TaskRejected
+from zarathustra.core.facts.messages import EvaluationProposed
+from zarathustra.core.outcomes import Code, Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Topic
+from zarathustra.duty.assessment import Assessor, Evaluate
+from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
+
+
+async def evaluate_as_before(request: EvaluateRequest) -> EvaluateResult:
+    """Answer as release 0.2.0 does."""
+    if find_holdout(request.evaluator):
+        return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_FORMAT, (), ())
+    return await evaluator.evaluate(request)
+
+
+def use_evaluator(net: Simnet, position: int, evaluate: Evaluate) -> None:
+    operator = net.operators[position]
+    assess = Assessor(net.stores[operator.number], evaluate).assess
+    net.add(f"performer-{operator.number}", build_performer(operator, assess))
+    net.add(f"validator-{operator.number}", build_validator(operator, assess))
+
+
+async def settle_baseline(net: Simnet, raw_evaluator: bytes) -> tuple[Outcome, set[Code]]:
+    """Publish without the SDK's checks, as anybody can. Return the baseline's outcome and the codes proposed for it."""
+    first = await open_project(net, terms=replace(TERMS, rounds=BLOCKS))
+    client, earlier = net.open_client(OWNER_KEY), net.messages(Topic.EVALUATIONS)
+    await client.writer.add(TRAINING_FILE)
+    params = (await net.fetch_project(first.project_id)).params
+    params = replace(params, evaluator_cid=await client.writer.add(raw_evaluator))
+    baseline = await net.wait_for_outcome(await client.market.create_project(params), BASELINE)
+    assert net.facts(OperatorSlashed) == net.facts(TaskRejected) == []
+    proposals = [one for one in net.messages(Topic.EVALUATIONS) if one not in earlier]
+    return baseline.outcome, {one.evaluation.code for one in proposals if isinstance(one, EvaluationProposed)}
+
+
+@pytest.mark.parametrize(("upgraded", "outcome"), [(1, Outcome.EVALUATOR_FAILED), (2, Outcome.EXPIRED)])
+async def test_simnet__some_operators_upgraded__new_format_gets_no_score_and_nobody_is_rejected(
+    net: Simnet, upgraded: int, outcome: Outcome
+) -> None:
+    for position, operator in enumerate(net.operators):
+        if position < upgraded:
+            net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
+        else:
+            use_evaluator(net, position, evaluate_as_before)
+    assert await settle_baseline(net, holdout_evaluator()) == (outcome, {Code.EVALUATOR_FAILED})
+
+
+async def test_simnet__all_upgraded_and_one_has_enabled_the_format__baseline_is_scored(net: Simnet) -> None:
+    for operator in net.operators[1:]:
+        net.add(f"performer-{operator.number}", build_performer(operator, formats=()))
+    assert await settle_baseline(net, holdout_evaluator()) == (Outcome.NOT_IMPROVED, {Code.VALID})
+
+
+async def test_simnet__format_that_nobody_knows__ends_the_project(net: Simnet) -> None:
+    found = await settle_baseline(net, holdout_evaluator(format="evaluator/3"))
+    assert found == (Outcome.EVALUATOR_FAILED, {Code.EVALUATOR_FAILED})
+
+
+async def test_simnet__python_evaluator_differs_on_every_machine__task_expires(net: Simnet) -> None:
+    for position in range(len(net.operators)):
+
+        async def evaluate(request: EvaluateRequest, offset: bytes = b"[:, 0] + 0.%d" % position) -> EvaluateResult:
+            return await evaluator.evaluate(replace(request, evaluator=request.evaluator.replace(b"[:, 0]", offset)))
+
+        use_evaluator(net, position, evaluate)
+    assert await settle_baseline(net, PYTHON_EVALUATOR) == (Outcome.EXPIRED, {Code.VALID})

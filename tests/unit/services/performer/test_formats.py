@@ -1,0 +1,54 @@
+"""The performer works on a new format or engine only if its operator has enabled it."""
+
+from dataclasses import replace
+from typing import Any
+
+import pytest
+
+from services.performer.formats import require_enabled
+from tests.kit.chain.tasks import build_task
+from tests.kit.scoring.artefacts import PINNED_SQUARE, SEED
+from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator
+from tests.kit.scoring.holdout import holdout_evaluator
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import SubmissionIndex
+from zarathustra.duty.assessment import Assessor
+from zarathustra.store.memory import MemoryStore
+
+HIDDEN = Artefacts(evaluator=holdout_evaluator(data={}))
+
+
+async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old: bool, index: int) -> bool:
+    files, evaluator, task = MemoryStore(), ModelEvaluator(), build_task()
+    cids: dict[str, Any] = {f"{name}_cid": cid for name, cid in (await artefacts.publish(files)).items()}
+    task = replace(task, input=replace(task.input, **cids), submission_index=SubmissionIndex(index))
+    store = ArtefactStore(files)
+    assess = require_enabled(Assessor(store, evaluator.evaluate).assess, store, enabled, may_lack_exact=is_old)
+    try:
+        await assess(task, SEED, gives_up_on_challenger=False)
+    except Invalid as error:
+        if error.reason is not Reason.NOT_ENABLED:
+            raise
+    return bool(evaluator.requests)
+
+
+@pytest.mark.parametrize(
+    ("artefacts", "enabled", "is_old", "index", "expected"),
+    [
+        (Artefacts(), (), False, 0, True),
+        (HIDDEN, (), False, 0, False),
+        (HIDDEN, (), False, 1, False),
+        (HIDDEN, ("evaluator/2",), False, 0, True),
+        (Artefacts(evaluator=b'{"format": "evaluator/3"}'), (), False, 0, True),  # fails, and so ends its project
+        (Artefacts(), (), True, 0, False),
+        (Artefacts(), ("exact",), True, 0, True),
+        (Artefacts(), (), True, 1, True),
+        (Artefacts(architecture=PINNED_SQUARE), (), True, 0, True),
+        (Artefacts(architecture=b"malformed"), (), True, 0, True),
+    ],
+)
+async def test_require_enabled__task__is_evaluated_unless_an_earlier_release_would_reject_its_score(
+    artefacts: Artefacts, enabled: tuple[str, ...], is_old: bool, index: int, expected: bool
+) -> None:
+    assert await is_evaluated(artefacts, enabled, is_old=is_old, index=index) is expected

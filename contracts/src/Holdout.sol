@@ -190,6 +190,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     }
 
     /// @inheritdoc IHoldout
+    // slither-disable-next-line reentrancy-no-eth,reentrancy-benign The market's `release` calls no other contract.
     function settle(uint256 projectId) external nonReentrant {
         Record storage record = _requirePhase(projectId, Phase.VERIFICATION);
         uint32 index = record.index;

@@ -34,7 +34,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
 
     Market private _market;
 
-    // slither-disable-next-line missing-zero-check ModelSubmission checked them.
+    // slither-disable-start missing-zero-check ModelSubmission checked them.
     constructor(
         IAdministration administration,
         IAttestationCenter attestationCenter,
@@ -46,6 +46,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
         _treasury = treasury;
         _holdout = holdout;
     }
+    // slither-disable-end missing-zero-check
 
     function createProject(ProjectParams calldata params) external payable nonReentrant returns (uint256 projectId) {
         return _create(params);

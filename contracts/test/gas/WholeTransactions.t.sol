@@ -10,6 +10,7 @@ import {FlowTest} from "../support/FlowTest.sol";
 /// forge-config: default.isolate = true
 contract WholeTransactionsGasTest is FlowTest {
     string private constant GROUP = "settlement";
+    bytes32 private constant TEST_SET = keccak256("test set");
 
     function test_gas__settle_with_3_of_3() public {
         measureSettle("3 of 3 operators", 3, 3);
@@ -62,6 +63,29 @@ contract WholeTransactionsGasTest is FlowTest {
         note("advance, which ends a silent submission");
     }
 
+    function test_gas__competition() public {
+        deployAll(true);
+        registerAndSeal(3);
+        ProjectParams memory params = defaultProject();
+        params.disputeBlocks = 0;
+        vm.prank(projectOwner);
+        submissions.createGatedProject{value: POOL + BUDGET}(params, address(holdout));
+        note("createGatedProject, which opens the baseline");
+        uint40 deadline = uint40(vm.getBlockTimestamp()) + 30 days;
+        vm.prank(projectOwner);
+        holdout.open(1, keccak256(abi.encode(TEST_SET)), deadline);
+        note("Holdout.open");
+        settle("", 0, 3);
+
+        bytes32 commitment = Digests.commitment(block.chainid, address(submissions), 1, contributor, BETTER_CID, SALT);
+        holdout.register(1, contributor, commitment);
+        note("Holdout.register");
+        vm.warp(deadline + RELEASE_DELAY);
+        holdout.release(1, TEST_SET);
+        note("Holdout.release");
+        measureClaim(commitment);
+    }
+
     function test_gas__seal_100() public {
         measureSeal("100 operators", 100);
     }
@@ -78,6 +102,24 @@ contract WholeTransactionsGasTest is FlowTest {
     }
 
     // ---- steps
+
+    function measureClaim(bytes32 commitment) private {
+        vm.prank(contributor);
+        holdout.claim{value: BOND}(1, commitment, 10_000);
+        note("Holdout.claim, the first");
+        vm.warp(vm.getBlockTimestamp() + CLAIM_TIME);
+        vm.prank(contributor);
+        holdout.enter(1);
+        note("Holdout.enter");
+        vm.roll(vm.getBlockNumber() + 1);
+        reveal(1, BETTER_CID);
+        note("reveal in a competition");
+        settle("IMPROVED in a competition, 3 of 3 operators", 1, 3);
+        holdout.settle(1);
+        note("Holdout.settle, won");
+        holdout.refund(1, 1);
+        note("Holdout.refund");
+    }
 
     function measureSettle(string memory name, uint256 count, uint256 signers) private {
         open(count, 0);

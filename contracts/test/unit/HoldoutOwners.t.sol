@@ -1,0 +1,252 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/ReentrancyGuardTransient.sol";
+
+import {IHoldout} from "../../src/interfaces/IHoldout.sol";
+import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
+import {Digests} from "../../src/libraries/Digests.sol";
+import {Code, Outcome, ProjectParams, ProjectStatus, TaskRequest} from "../../src/types/Types.sol";
+import {HoldoutTest} from "../support/HoldoutTest.sol";
+
+/// @dev A gate that imitates Holdout, and demands a gain that no model has.
+contract GreedyGate {
+    bytes32 private _data;
+
+    function publish(bytes32 data) external {
+        _data = data;
+    }
+
+    function dataFor(uint256, uint32) external view returns (bytes32, uint32) {
+        return (_data, type(uint32).max);
+    }
+}
+
+/// @dev An author that makes a call while it is refunded, and keeps the answer.
+contract ReenteringAuthor {
+    bytes public call;
+    bytes public answer;
+
+    function callWhenPaid(bytes calldata data) external {
+        call = data;
+    }
+
+    receive() external payable {
+        (, answer) = msg.sender.call(call);
+    }
+}
+
+/// @dev The market's rules for competitions, and what an owner can do to one without costing a claimant money.
+contract HoldoutOwnersTest is HoldoutTest {
+    // ---- the market's rules
+
+    function test_createGatedProject__any_gate__named_until_the_project_ends() public {
+        vm.expectEmit(address(market));
+        emit IModelSubmission.GateNamed(1, stranger, OPEN_UNTIL);
+        createGated(defaultParams(), stranger);
+        assertEq(market.gateOf(projectId), stranger);
+        assertEq(market.getProject(projectId).owner, owner);
+        assertEq(market.gateOf(openProject()), address(0));
+        assertSolvent();
+    }
+
+    function test_createGatedProject__no_gate_or_linear_behind_another__refused() public {
+        vm.expectRevert(IModelSubmission.ZeroAddress.selector);
+        createGated(defaultParams(), address(0));
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "rewardRule"));
+        createGated(competitionParams(), stranger);
+    }
+
+    /// @dev Attack: an owner's gate demands an impossible gain, to get the model without paying.
+    function test_settle__another_gate_demands_a_gain__ignored() public {
+        GreedyGate gate = new GreedyGate();
+        createGated(defaultParams(), address(gate));
+        settleHead(projectId, Code.VALID, 0, 0, 0);
+        commit(projectId, alice, BETTER);
+        gate.publish(TEST_SET);
+        skipBlocks(1);
+        reveal(projectId, 1, alice, BETTER);
+        certifyGain(1_000);
+        assertFinal(projectId, 1, Outcome.IMPROVED);
+    }
+
+    /// @dev Attack: a model enters the market directly, without having been registered.
+    function test_commit__into_a_competition__refused() public {
+        openCompetition(competitionParams());
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.EnterThroughHoldout.selector, projectId));
+        commit(projectId, alice, BETTER);
+        rankThree();
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.EnterThroughHoldout.selector, projectId));
+        commit(projectId, alice, BETTER);
+    }
+
+    function test_reveal__in_a_competition__input_names_the_test_set() public {
+        openCompetition(competitionParams());
+        rankThree();
+        enterAndReveal(alice);
+        TaskRequest memory request = center.requests()[1];
+        bytes32 terms = market.getProject(projectId).termsHash;
+        bytes32 root = Digests.inputRoot(request.taskId, terms, terms, keccak256(bytes(BETTER)), 0);
+        assertEq(request.inputRoot, Digests.inputRootWithData(root, TEST_SET));
+    }
+
+    function test_reward__gain_above_the_claim__rate_times_gain_up_to_the_maximum() public {
+        openCompetition(competitionParams());
+        rankThree();
+        uint256 before = vm.snapshotState();
+        verify(alice, ALICE_GAIN + 1);
+        assertEq(creditOf(alice), RATE * (ALICE_GAIN + 1));
+        vm.revertToState(before);
+        verify(alice, 2 * ALICE_GAIN);
+        assertEq(creditOf(alice), MAX_REWARD);
+    }
+
+    function test_settle__baseline_unfinished_twice__owner_pays_the_fee() public {
+        createGated(competitionParams(), address(holdout));
+        settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
+        market.advance(projectId, 1);
+        settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
+        assertStatus(projectId, ProjectStatus.CANCELLED);
+        assertEq(creditOf(treasury), FEE);
+    }
+
+    // ---- owners
+
+    function test_closeProject__before_the_release__no_winner() public {
+        openCompetition(competitionParams());
+        closeBy(owner, projectId);
+        vm.warp(DEADLINE + RELEASE_DELAY);
+        expectWrongPhase(IHoldout.Phase.NO_WINNER);
+        holdout.release(projectId, TEST_SET);
+    }
+
+    function test_closeProject__during_the_claims__bonds_return() public {
+        openCompetition(competitionParams());
+        register(alice);
+        register(bob);
+        releaseTestSet();
+        claim(alice, ALICE_GAIN);
+        closeBy(owner, projectId);
+        expectWrongPhase(IHoldout.Phase.NO_WINNER);
+        claim(bob, BOB_GAIN);
+        assertDrains(1, 0);
+    }
+
+    /// @dev Attack: the owner closes the project, so that the best claim misses its turn.
+    function test_closeProject__during_a_turn__nobody_is_skipped() public {
+        openCompetition(competitionParams());
+        rankThree();
+        closeBy(owner, projectId);
+        skipTime(TURN_TIME);
+        expectWrongPhase(IHoldout.Phase.NO_WINNER);
+        holdout.skip(projectId);
+        assertDrains(3, 0);
+    }
+
+    /// @dev Attack: the owner closes the project once the winning model is about to be shown.
+    function test_closeProject__after_enter__claim_is_verified_and_paid() public {
+        openCompetition(competitionParams());
+        rankThree();
+        enter(alice);
+        closeBy(owner, projectId);
+        expectWrongPhase(IHoldout.Phase.VERIFICATION);
+        holdout.refund(projectId, 1);
+        skipBlocks(1);
+        reveal(projectId, 1, alice, BETTER);
+        certifyGain(ALICE_GAIN);
+        holdout.settle(projectId);
+        assertPhase(IHoldout.Phase.WON);
+        assertEq(creditOf(alice), RATE * ALICE_GAIN);
+        assertDrains(3, 0);
+    }
+
+    function test_release__in_the_last_block__bonds_return() public {
+        openCompetition(competitionParams());
+        vm.roll(OPEN_UNTIL - 1);
+        rankThree();
+        assertTurn(1);
+        skipBlocks(1);
+        assertPhase(IHoldout.Phase.NO_WINNER);
+        assertDrains(3, 0);
+    }
+
+    function test_release__never__project_closes_by_itself() public {
+        openCompetition(competitionParams());
+        vm.warp(DEADLINE + 45 days);
+        vm.roll(OPEN_UNTIL);
+        assertPhase(IHoldout.Phase.NO_WINNER);
+        closeBy(stranger, projectId);
+        withdrawEscrowBy(owner, projectId);
+        assertEq(creditOf(owner), MAX_REWARD + BUDGET - FEE);
+    }
+
+    function test_setGate__holdout_with_an_early_end__claim_still_wins() public {
+        projectId = createProject(competitionParams());
+        vm.startPrank(owner);
+        market.setGate(projectId, address(holdout), START + 1);
+        holdout.open(projectId, SEAL, DEADLINE);
+        vm.stopPrank();
+        settleHead(projectId, Code.VALID, 0, 0, 0);
+        rankThree();
+        enter(alice);
+        skipBlocks(UNHURRIED_BLOCKS + 1);
+        market.advance(projectId, 9);
+        reveal(projectId, 1, alice, BETTER);
+        certifyGain(ALICE_GAIN);
+        holdout.settle(projectId);
+        assertPhase(IHoldout.Phase.WON);
+    }
+
+    /// @dev An overturned verdict has used the budget's last fee. Attack: a rival tops up and skips in one transaction.
+    function test_skip__turn_began_underfunded__claim_gets_a_new_turn() public {
+        ProjectParams memory params = competitionParams();
+        (params.budget, params.disputeBlocks) = (2 * FEE, DISPUTE_BLOCKS);
+        openCompetition(params);
+        rankThree();
+        enterAndReveal(alice);
+        certifyGain(ALICE_GAIN);
+        disputeBy(stranger, projectId, 1);
+        center.resolve(projectId, 1, true);
+        holdout.settle(projectId);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.ProjectUnderfunded.selector, projectId));
+        enter(bob);
+
+        skipTime(TURN_TIME);
+        vm.prank(carol);
+        market.topUp{value: FEE}(projectId, 0, FEE);
+        holdout.skip(projectId);
+        assertTurn(2);
+        skipTime(TURN_TIME);
+        holdout.skip(projectId);
+        assertTurn(3);
+        assertClaim(2, IHoldout.ClaimStatus.FAILED, BOND);
+    }
+
+    // ---- authors
+
+    function test_refund__author_calls_back__every_call_that_moves_money_is_refused() public {
+        ReenteringAuthor author = new ReenteringAuthor();
+        vm.deal(address(author), BOND);
+        openCompetition(competitionParams());
+        register(address(author));
+        releaseTestSet();
+        claim(address(author), ALICE_GAIN);
+        closeBy(owner, projectId);
+        bytes[6] memory calls = [
+            abi.encodeCall(IHoldout.claim, (projectId, 0, 0)),
+            abi.encodeCall(IHoldout.enter, (projectId)),
+            abi.encodeCall(IHoldout.skip, (projectId)),
+            abi.encodeCall(IHoldout.settle, (projectId)),
+            abi.encodeCall(IHoldout.refund, (projectId, 1)),
+            abi.encodeCall(IHoldout.sweep, (COIN))
+        ];
+        for (uint256 i = 0; i < calls.length; ++i) {
+            uint256 before = vm.snapshotState();
+            author.callWhenPaid(calls[i]);
+            vm.prank(address(author));
+            holdout.refund(projectId, 1);
+            assertEq(author.answer(), abi.encodePacked(ReentrancyGuardTransient.ReentrancyGuardReentrantCall.selector));
+            vm.revertToState(before);
+        }
+    }
+}

@@ -1,0 +1,284 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {Holdout} from "../../src/Holdout.sol";
+import {IHoldout} from "../../src/interfaces/IHoldout.sol";
+import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
+import {Tokens} from "../../src/libraries/Tokens.sol";
+import {Code} from "../../src/types/Types.sol";
+import {HoldoutTest} from "../support/HoldoutTest.sol";
+
+/// @dev What each call accepts and refuses, from the opening of a competition to its first turn.
+contract HoldoutPhasesTest is HoldoutTest {
+    function setUp() public override {
+        super.setUp();
+        openCompetition(competitionParams());
+    }
+
+    function test_constructor__periods__kept_and_not_zero() public {
+        (uint256 releaseDelay, uint256 claimTime, uint256 turnTime) = holdout.periods();
+        assertEq(abi.encode(releaseDelay, claimTime, turnTime), abi.encode(RELEASE_DELAY, CLAIM_TIME, TURN_TIME));
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "claimTime"));
+        new Holdout(market, administration, treasury, 1, 0, 1);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "turnTime"));
+        new Holdout(market, administration, treasury, 1, 1, 0);
+    }
+
+    // ---- open
+
+    function test_open__by_the_owner__registration_begins() public {
+        createGated(competitionParams(), address(holdout));
+        IHoldout.Competition memory expected;
+        assertEq(abi.encode(competition()), abi.encode(expected));
+
+        vm.expectEmit(address(holdout));
+        emit IHoldout.CompetitionOpened(projectId, SEAL, DEADLINE, DEADLINE + RELEASE_DELAY);
+        vm.prank(owner);
+        holdout.open(projectId, SEAL, DEADLINE);
+        (expected.phase, expected.seal) = (IHoldout.Phase.REGISTRATION, SEAL);
+        (expected.deadline, expected.releaseFrom) = (DEADLINE, DEADLINE + RELEASE_DELAY);
+        assertEq(abi.encode(competition()), abi.encode(expected));
+    }
+
+    /// @dev Attack: the owner swaps the test set or moves the deadline.
+    function test_open__twice__refused() public {
+        expectWrongPhase(IHoldout.Phase.REGISTRATION);
+        vm.prank(owner);
+        holdout.open(projectId, 0, DEADLINE + 1);
+    }
+
+    function test_open__by_others_or_with_a_past_deadline__refused() public {
+        createGated(competitionParams(), address(holdout));
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, bob));
+        vm.prank(bob);
+        holdout.open(projectId, SEAL, DEADLINE);
+        vm.warp(DEADLINE);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.BadParameter.selector, "deadline"));
+        vm.prank(owner);
+        holdout.open(projectId, SEAL, DEADLINE);
+    }
+
+    /// @dev The market would not enforce its claims, and would let others in.
+    function test_open__project_without_this_gate__refused() public {
+        createGated(defaultParams(), stranger);
+        uint40[2] memory projects = [projectId, openProject()];
+        for (uint256 i = 0; i < projects.length; ++i) {
+            vm.expectRevert(abi.encodeWithSelector(IHoldout.WrongGate.selector, projects[i]));
+            vm.prank(owner);
+            holdout.open(projects[i], SEAL, DEADLINE);
+        }
+    }
+
+    function test_open__cancelled_project__refused() public {
+        createGated(competitionParams(), address(holdout));
+        settleHead(projectId, Code.INVALID, 0, 0, 0);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, projectId));
+        vm.prank(owner);
+        holdout.open(projectId, SEAL, DEADLINE);
+    }
+
+    // ---- register
+
+    function test_register__by_anyone__recorded_once_for_the_author() public {
+        bytes32 commitment = commitmentOf(projectId, alice, BETTER);
+        vm.warp(DEADLINE - 1);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ModelRegistered(projectId, alice, commitment);
+        register(alice);
+        (uint256 registeredAt, uint256 number) = holdout.entryOf(projectId, alice, commitment);
+        assertEq(abi.encode(registeredAt, number), abi.encode(DEADLINE - 1, 0));
+        vm.expectRevert(IHoldout.AlreadyRegistered.selector);
+        register(alice);
+    }
+
+    /// @dev Attack: a model that was trained on the released test set.
+    function test_register__from_the_deadline_on__refused() public {
+        vm.warp(DEADLINE);
+        assertPhase(IHoldout.Phase.AWAITING_TEST_SET);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.RegistrationOver.selector, DEADLINE));
+        register(alice);
+    }
+
+    function test_register__competition_never_opened__refused() public {
+        createGated(competitionParams(), address(holdout));
+        expectWrongPhase(IHoldout.Phase.NONE);
+        register(alice);
+    }
+
+    // ---- release
+
+    function test_release__by_anyone_with_the_file__claims_begin_once() public {
+        uint40 claimsUntil = DEADLINE + RELEASE_DELAY + CLAIM_TIME;
+        vm.expectEmit(address(holdout));
+        emit IHoldout.HoldoutReleased(projectId, TEST_SET, claimsUntil, TURN_TIME);
+        releaseTestSet();
+        assertEq(competition().data, TEST_SET);
+        assertEq(uint256(competition().claimsUntil), claimsUntil);
+        assertEq(uint256(competition().turnUntil), 0);
+        expectWrongPhase(IHoldout.Phase.CLAIMS);
+        holdout.release(projectId, TEST_SET);
+    }
+
+    /// @dev Attack: a reorganisation moves a registration, made after the release, to before the deadline.
+    function test_release__before_the_delay_is_over__refused() public {
+        expectWrongPhase(IHoldout.Phase.REGISTRATION);
+        holdout.release(projectId, TEST_SET);
+        vm.warp(DEADLINE + RELEASE_DELAY - 1);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.ReleaseTooEarly.selector, DEADLINE + RELEASE_DELAY));
+        holdout.release(projectId, TEST_SET);
+    }
+
+    function test_release__another_file__refused() public {
+        vm.warp(DEADLINE + RELEASE_DELAY);
+        vm.expectRevert(IHoldout.WrongTestSet.selector);
+        vm.prank(owner);
+        holdout.release(projectId, keccak256("easier rows"));
+    }
+
+    function test_release__without_a_seal__only_the_owner_names_the_file() public {
+        createGated(competitionParams(), address(holdout));
+        settleHead(projectId, Code.VALID, 0, 0, 0);
+        vm.prank(owner);
+        holdout.open(projectId, 0, DEADLINE);
+        vm.warp(DEADLINE + RELEASE_DELAY);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotProjectOwner.selector, address(this)));
+        holdout.release(projectId, TEST_SET);
+        vm.startPrank(owner);
+        vm.expectRevert(IHoldout.WrongTestSet.selector);
+        holdout.release(projectId, 0);
+        holdout.release(projectId, TEST_SET);
+        assertPhase(IHoldout.Phase.CLAIMS);
+    }
+
+    /// @dev Turns would run out while the market refuses every submission.
+    function test_release__baseline_pending__refused() public {
+        createGated(competitionParams(), address(holdout));
+        vm.prank(owner);
+        holdout.open(projectId, SEAL, DEADLINE);
+        vm.warp(DEADLINE + RELEASE_DELAY);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.ProjectNotOpen.selector, projectId));
+        holdout.release(projectId, TEST_SET);
+    }
+
+    // ---- claim
+
+    function test_claim__registered_model__stands_once() public {
+        bytes32 commitment = commitmentOf(projectId, alice, BETTER);
+        register(alice);
+        releaseTestSet();
+        skipTime(CLAIM_TIME - 1);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimMade(projectId, 1, alice, commitment, 1_000);
+        assertEq(uint256(claim(alice, 1_000)), 1);
+
+        IHoldout.Claim memory expected =
+            IHoldout.Claim(alice, BOND, commitment, 1_000, DEADLINE - 30 days, IHoldout.ClaimStatus.STANDING);
+        assertEq(abi.encode(claimAt(1)), abi.encode(expected));
+        assertEq(holdout.escrowOf(COIN), BOND);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.AlreadyClaimed.selector, 1));
+        claim(alice, 2_000);
+    }
+
+    /// @dev Attack: somebody stakes an author's registration on a false gain, so that the author cannot claim.
+    function test_claim__registration_of_another_author__refused() public {
+        register(alice);
+        releaseTestSet();
+        vm.expectRevert(IHoldout.NotRegistered.selector);
+        vm.prank(bob);
+        holdout.claim{value: BOND}(projectId, commitmentOf(projectId, alice, BETTER), 2_000);
+    }
+
+    function test_claim__small_gain_or_wrong_bond__refused() public {
+        register(alice);
+        releaseTestSet();
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.GainTooSmall.selector, MIN_GAIN));
+        claim(alice, 999);
+        vm.expectRevert(abi.encodeWithSelector(Tokens.WrongValue.selector, BOND - 1, BOND));
+        vm.prank(alice);
+        holdout.claim{value: BOND - 1}(projectId, commitmentOf(projectId, alice, BETTER), 1_000);
+    }
+
+    function test_claim__outside_the_claim_period__refused() public {
+        register(alice);
+        expectWrongPhase(IHoldout.Phase.REGISTRATION);
+        claim(alice, 1_000);
+        releaseTestSet();
+        skipTime(CLAIM_TIME);
+        expectWrongPhase(IHoldout.Phase.NO_WINNER);
+        claim(alice, 1_000);
+    }
+
+    function test_claim__equal_gains__earlier_registration_ranks_higher() public {
+        register(bob);
+        skipTime(1);
+        register(alice);
+        releaseTestSet();
+        claim(alice, 2_000);
+        claim(bob, 2_000);
+        assertEq(uint256(competition().best), 2);
+    }
+
+    function test_claimsOf__pages__end_with_the_last_claim() public {
+        rankThree();
+        IHoldout.Claim[] memory page = holdout.claimsOf(projectId, 2, type(uint32).max);
+        assertEq(abi.encode(page.length, page[0].author, page[1].author), abi.encode(2, bob, carol));
+        assertEq(holdout.claimsOf(projectId, 1, 2).length, 2);
+        assertEq(holdout.claimsOf(projectId, 9, 2).length, 0);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.UnknownClaim.selector, projectId, 0));
+        holdout.claimsOf(projectId, 0, 1);
+    }
+
+    // ---- enter
+
+    function test_enter__while_claims_are_taken__refused() public {
+        register(alice);
+        releaseTestSet();
+        claim(alice, 1_000);
+        skipTime(CLAIM_TIME - 1);
+        expectWrongPhase(IHoldout.Phase.CLAIMS);
+        enter(alice);
+        skipTime(1);
+        assertTurn(1);
+    }
+
+    /// @dev Attack: a rival starts the short time to reveal while the author sleeps.
+    function test_enter__by_others__refused() public {
+        rankThree();
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.NotYourTurn.selector, alice));
+        enter(bob);
+    }
+
+    function test_enter__by_the_best_author__commits_its_model_once() public {
+        rankThree();
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimEntered(projectId, 1, 1);
+        enter(alice);
+        assertEq(market.getSubmission(projectId, 1).contributor, alice);
+        assertEq(market.getSubmission(projectId, 1).content, claimAt(1).commitment);
+        for (uint32 index = 0; index < 3; ++index) {
+            (bytes32 data, uint32 gain) = holdout.dataFor(projectId, index);
+            assertEq(abi.encode(data, gain), index == 1 ? abi.encode(TEST_SET, ALICE_GAIN) : abi.encode(0, 0));
+        }
+        expectWrongPhase(IHoldout.Phase.VERIFICATION);
+        enter(alice);
+    }
+
+    function test_competition__thousand_registrations__one_task_decides() public {
+        for (uint160 i = 1; i < 1_000; ++i) {
+            holdout.register(projectId, address(i), bytes32(uint256(i)));
+        }
+        register(alice);
+        releaseTestSet();
+        claim(alice, ALICE_GAIN);
+        skipTime(CLAIM_TIME);
+        verify(alice, ALICE_GAIN);
+        assertPhase(IHoldout.Phase.WON);
+        assertEq(center.requests().length, 2); // the other one is the baseline's
+    }
+
+    function test_receive__from_others_than_the_market__refused() public {
+        vm.prank(alice);
+        (, bytes memory reason) = address(holdout).call{value: 1}("");
+        assertEq(reason, abi.encodeWithSelector(IHoldout.NotMarket.selector, alice));
+    }
+}

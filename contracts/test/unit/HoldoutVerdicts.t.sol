@@ -1,0 +1,310 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {ResetFirstToken} from "../../devtokens/ResetFirstToken.sol";
+import {IHoldout} from "../../src/interfaces/IHoldout.sol";
+import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
+import {Code, Outcome, ProjectParams} from "../../src/types/Types.sol";
+import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
+import {HoldoutTest} from "../support/HoldoutTest.sol";
+
+/// @dev Every way in which a turn can end, and where the bonds go. Each test starts with Alice's turn, and runs with ETH
+///      and with a token.
+contract HoldoutVerdictsTest is HoldoutTest {
+    function setUp() public override {
+        super.setUp();
+        chooseAsset();
+        ProjectParams memory params = competitionParams();
+        params.disputeBlocks = DISPUTE_BLOCKS;
+        openCompetition(params);
+        rankThree();
+    }
+
+    function chooseAsset() internal virtual {}
+
+    // ---- true claims
+
+    function test_settle__true_claim__wins_once_the_reward_is_released() public {
+        enterAndReveal(alice);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.SubmissionsPending.selector, projectId));
+        holdout.settle(projectId);
+        certifyGain(ALICE_GAIN);
+        vm.expectPartialRevert(IModelSubmission.WithheldUntil.selector);
+        holdout.settle(projectId);
+        expectWrongPhase(IHoldout.Phase.VERIFICATION);
+        holdout.refund(projectId, 2);
+
+        skipBlocks(DISPUTE_BLOCKS);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimEnded(projectId, 1, alice, Outcome.IMPROVED, true, 0);
+        holdout.settle(projectId);
+        assertEq(abi.encode(competition().best, competition().index), abi.encode(1, 1));
+        assertClaim(1, IHoldout.ClaimStatus.WON, BOND);
+        assertEq(creditOf(alice), RATE * ALICE_GAIN);
+        expectWrongPhase(IHoldout.Phase.WON);
+        holdout.settle(projectId);
+        assertDrains(3, 0);
+    }
+
+    function test_settle__dispute_fails__claim_wins() public {
+        enterAndReveal(alice);
+        certifyGain(ALICE_GAIN);
+        disputeBy(stranger, projectId, 1);
+        center.resolve(projectId, 1, false);
+        holdout.settle(projectId);
+        assertPhase(IHoldout.Phase.WON);
+        assertDrains(3, 0);
+    }
+
+    // ---- false and silent claims
+
+    /// @dev Attack: a model that beats the baseline claims more than it has, to get ahead of a better one.
+    function test_settle__gain_below_the_claim__loses_the_bond_and_the_next_wins() public {
+        enterAndReveal(alice);
+        certifyGain(ALICE_GAIN - 1);
+        assertFinal(projectId, 1, Outcome.NOT_IMPROVED);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimEnded(projectId, 1, alice, Outcome.NOT_IMPROVED, false, BOND);
+        holdout.settle(projectId);
+        assertClaim(1, IHoldout.ClaimStatus.FAILED, 0);
+        assertTurn(2);
+
+        win(bob, BOB_GAIN);
+        assertEq(creditOf(alice), 0);
+        assertDrains(2, BOND - FEE);
+    }
+
+    function test_settle__every_claim_is_false__no_winner() public {
+        enterAndReveal(alice);
+        settleHead(projectId, Code.VALID, 10_000, 0, -11_000);
+        assertFinal(projectId, 1, Outcome.WORSE);
+        holdout.settle(projectId);
+        enterAndReveal(bob);
+        settleHead(projectId, Code.INVALID, 0, 0, 0);
+        holdout.settle(projectId);
+        enterAndReveal(carol);
+        settleHead(projectId, Code.UNAVAILABLE, 0, 0, 0);
+        holdout.settle(projectId);
+
+        assertPhase(IHoldout.Phase.NO_WINNER);
+        assertEq(uint256(competition().best), 0);
+        assertEq(creditOf(treasury), 2 * (BOND - FEE)); // the market keeps the first two bonds itself
+        assertDrains(0, BOND - FEE);
+    }
+
+    function test_settle__overturned_verdict__claim_is_false_and_the_next_wins() public {
+        enterAndReveal(alice);
+        certifyGain(ALICE_GAIN);
+        disputeBy(stranger, projectId, 1);
+        center.resolve(projectId, 1, true);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimEnded(projectId, 1, alice, Outcome.IMPROVED, false, BOND);
+        holdout.settle(projectId);
+        assertTurn(2);
+
+        win(bob, BOB_GAIN);
+        assertEq(uint256(center.requests()[2].championIndex), 0);
+        assertDrains(2, BOND);
+    }
+
+    function test_settle__never_revealed__loses_the_bond() public {
+        enter(alice);
+        waitOutHead(projectId);
+        market.advance(projectId, 1);
+        assertFinal(projectId, 1, Outcome.UNREVEALED);
+        holdout.settle(projectId);
+        assertTurn(2);
+        closeBy(owner, projectId);
+        assertDrains(2, BOND - FEE);
+    }
+
+    /// @dev Attack: one huge claim, never entered, shuts everybody out.
+    function test_skip__turn_missed__loses_the_bond_and_the_next_wins() public {
+        skipTime(TURN_TIME - 1);
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.TurnNotOver.selector, vm.getBlockTimestamp() + 1));
+        holdout.skip(projectId);
+        skipTime(1);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimEnded(projectId, 1, alice, Outcome.UNREVEALED, false, BOND);
+        holdout.skip(projectId);
+        win(bob, BOB_GAIN);
+        assertDrains(2, BOND);
+    }
+
+    function test_skip__called_late__next_turn_starts_then() public {
+        skipTime(10 * TURN_TIME);
+        holdout.skip(projectId);
+        assertTurn(2);
+    }
+
+    function test_enter__late_but_not_skipped__still_possible() public {
+        skipTime(10 * TURN_TIME);
+        enter(alice);
+        expectWrongPhase(IHoldout.Phase.VERIFICATION);
+        holdout.skip(projectId);
+    }
+
+    // ---- claims without a verdict
+
+    function test_settle__tasks_expire__claim_keeps_place_and_bond() public {
+        expireTwice(alice);
+        skipTime(10 * TURN_TIME);
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimRequeued(projectId, 1);
+        holdout.settle(projectId);
+        assertTurn(1);
+        win(alice, ALICE_GAIN);
+        assertDrains(3, 0);
+    }
+
+    /// @dev Attack: the owner publishes an architecture that no operator can finish, and claimants pay for it.
+    function test_settle__unfinished_twice__costs_no_fee() public {
+        enterAndReveal(alice);
+        settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
+        market.advance(projectId, 1);
+        settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
+        holdout.settle(projectId);
+        assertTurn(1);
+        closeBy(owner, projectId);
+        assertDrains(3, 0);
+    }
+
+    function test_settle__too_few_operators__claim_keeps_place_and_bond() public {
+        center.setMood(FakeAttestationCenter.Mood.REFUSING);
+        enter(alice);
+        waitOutHead(projectId);
+        market.advance(projectId, 1);
+        assertFinal(projectId, 1, Outcome.CANCELLED);
+        holdout.settle(projectId);
+        center.setMood(FakeAttestationCenter.Mood.WILLING);
+        win(alice, ALICE_GAIN);
+        assertDrains(3, 0);
+    }
+
+    function test_skip__after_a_requeue__only_that_claim_keeps_its_bond() public {
+        expireTwice(alice);
+        holdout.settle(projectId);
+        skipTime(TURN_TIME);
+        holdout.skip(projectId);
+        assertClaim(1, IHoldout.ClaimStatus.FAILED, BOND);
+        holdout.refund(projectId, 1);
+
+        skipTime(TURN_TIME);
+        holdout.skip(projectId);
+        assertClaim(2, IHoldout.ClaimStatus.FAILED, 0);
+        win(carol, CAROL_GAIN);
+        assertDrains(1, BOND);
+    }
+
+    function test_settle__false_after_a_requeue__loses_the_bond() public {
+        expireTwice(alice);
+        holdout.settle(projectId);
+        verify(alice, ALICE_GAIN - 1);
+        assertClaim(1, IHoldout.ClaimStatus.FAILED, 0);
+    }
+
+    function test_settle__evaluator_fails__no_winner_and_every_bond_returns() public {
+        enterAndReveal(alice);
+        settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);
+        holdout.settle(projectId);
+        assertPhase(IHoldout.Phase.NO_WINNER);
+        assertDrains(3, 0);
+    }
+
+    // ---- pauses
+
+    function test_skip__pause__turn_starts_again_at_its_end() public {
+        skipTime(TURN_TIME - 1);
+        pause();
+        vm.expectRevert(abi.encodeWithSignature("PausedUntil(uint64)", vm.getBlockTimestamp() + 7 days));
+        enter(alice);
+        skipTime(3 days);
+        vm.expectPartialRevert(IHoldout.TurnNotOver.selector);
+        holdout.skip(projectId);
+        vm.prank(guardian);
+        administration.unpause();
+        assertTurn(1);
+    }
+
+    function test_refund__in_a_pause__is_paid() public {
+        verify(alice, 0);
+        closeBy(owner, projectId);
+        pause();
+        assertDrains(2, BOND - FEE);
+    }
+
+    // ---- refunds
+
+    function test_refund__standing_unknown_or_paid__refused() public {
+        expectWrongPhase(IHoldout.Phase.TURN);
+        holdout.refund(projectId, 3);
+        closeBy(owner, projectId);
+        for (uint32 number = 0; number <= 4; number += 4) {
+            vm.expectRevert(abi.encodeWithSelector(IHoldout.UnknownClaim.selector, projectId, number));
+            holdout.refund(projectId, number);
+        }
+        vm.expectEmit(address(holdout));
+        emit IHoldout.ClaimRefunded(projectId, 3, carol, BOND);
+        holdout.refund(projectId, 3);
+        vm.expectRevert(IModelSubmission.NothingToWithdraw.selector);
+        holdout.refund(projectId, 3);
+    }
+
+    /// @dev Attack: an author's code burns the gas of the keeper that refunds it.
+    function test_refund__author_with_code__only_by_the_author() public {
+        closeBy(owner, projectId);
+        vm.etch(alice, hex"00");
+        vm.expectRevert(abi.encodeWithSelector(IHoldout.RefundNeedsAuthor.selector, alice));
+        holdout.refund(projectId, 1);
+        vm.prank(alice);
+        holdout.refund(projectId, 1);
+        assertDrains(2, 0);
+    }
+
+    /// @dev Attack: somebody moves a returned bond out of the market early and sweeps it.
+    function test_sweep__bond_returned_before_settle__takes_nothing() public {
+        expireTwice(alice);
+        assertEq(holdout.sweep(asset), 0);
+        market.withdrawFor(address(holdout), asset);
+        assertEq(holdout.sweep(asset), 0);
+        holdout.settle(projectId);
+        win(alice, ALICE_GAIN);
+        assertDrains(3, 0);
+    }
+
+    // ---- steps
+
+    function win(address author, uint32 gain) private {
+        uint32 index = enterAndReveal(author);
+        certifyGain(gain);
+        skipBlocks(DISPUTE_BLOCKS);
+        market.release(projectId, index);
+        holdout.settle(projectId);
+        assertPhase(IHoldout.Phase.WON);
+        assertEq(creditOf(author), RATE * gain);
+    }
+
+    function expireTwice(address author) private {
+        uint32 index = enterAndReveal(author);
+        expireHead(projectId);
+        market.advance(projectId, 1);
+        expireHead(projectId);
+        assertFinal(projectId, index, Outcome.EXPIRED);
+    }
+}
+
+/// @dev The token refuses to change an allowance that is not zero.
+contract HoldoutTokenVerdictsTest is HoldoutVerdictsTest {
+    function chooseAsset() internal override {
+        ResetFirstToken money = new ResetFirstToken(address(this), 4 ether);
+        asset = address(money);
+        vm.prank(timelock);
+        market.setToken(asset, TOKEN_MIN_FEE);
+        address[4] memory payers = [owner, alice, bob, carol];
+        for (uint256 i = 0; i < payers.length; ++i) {
+            assertTrue(money.transfer(payers[i], 1 ether), "transfer");
+        }
+        vm.prank(owner);
+        money.approve(address(market), 1 ether);
+    }
+}

@@ -78,7 +78,8 @@ def test_apply__unseen_missing_and_extreme_values__are_defined() -> None:
         "pair": np.zeros((3, 2)),
     }
     inputs, income = apply_preprocessing(fitted, new), fitted.columns[0]
-    assert inputs[:, 0] == pytest.approx([10, (income.median - income.mean) / income.scale, -10])
+    assert inputs[:, 0] == pytest.approx([income.limit, (income.median - income.mean) / income.scale, -income.limit])
+    assert 5 <= income.limit <= 10
     assert inputs[:, 1:5].tolist() == [[0, 0, 0, 0], [0, 0, 0, 1], [0, 1, 0, 0]]
     assert count_unseen(fitted, new) == {"area": 1, "garden": 1}
     assert apply_preprocessing(fitted, {**new, "area": np.ones(3)})[:, 1].tolist() == [1, 1, 1]

@@ -17,6 +17,9 @@ from zarathustra.sdk.owning.owner import change_metadata
 @call_options
 @click.argument("file", type=FILE)
 def set_metadata(project_id: int, file: Path, **options: Any) -> None:
-    """Replace the project's metadata by FILE, for example when its drop box has moved."""
+    """Replace the project's metadata with FILE, for example when its upload service has moved.
+
+    The link to the project's preprocessing file is kept.
+    """
     metadata = read_file(file, max_bytes=MAX_BYTES)
     send_call("metadata changed", project_id, partial(change_metadata, metadata=metadata), **options)

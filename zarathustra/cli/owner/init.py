@@ -1,95 +1,285 @@
-"""`zarathustra project init`: the files of a new project, for a formula or for data of the owner's."""
+"""`zarathustra project init`: writes a new project, from the example or from the owner's data."""
 
-from collections.abc import Mapping, Sequence
+import shlex
+import sys
+import time
+from collections.abc import Mapping
+from datetime import UTC, datetime
+from functools import partial
 from pathlib import Path
-from typing import TYPE_CHECKING, Any
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from zarathustra.cli.context import FILE, FOLDER, echo_json, echo_rows, json_option, load_context_profile, wrap
-from zarathustra.sdk.network import PROCESSOR_ENGINES, load_network
-from zarathustra.sdk.owning.folder import create_from_data, create_project, require_empty
+from zarathustra.cli.context import FILE, FOLDER, ID, load_context_profile
+from zarathustra.cli.output import (
+    echo_json,
+    echo_plain,
+    echo_rows,
+    echo_table,
+    json_option,
+    show_progress,
+    showing_progress,
+    wrap,
+)
+from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
+from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
+from zarathustra.core.texts.dates import format_date
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.kit.measures import format_number
+from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, load_network
+from zarathustra.sdk.owning.competition import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
+from zarathustra.sdk.owning.drafts import BASELINES, FEW_ROWS, METRICS, Draft, Options
+from zarathustra.sdk.owning.folder import create_from_data, create_project, locate_test_set, require_empty
+from zarathustra.sdk.owning.prizes import MAX_REWARD
 
 if TYPE_CHECKING:
     from zarathustra.sdk.tables.start import Start
 
-TEXT = ".txt"  # how the name of a text ends
+COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
+COMPETITION_OPTIONS: Final = ("deadline", "group", "time", "metric", "baseline")
+INHERITED_OPTIONS: Final = ("target", "has_classes", "dropped", "tokenizer", "metric", "baseline")
+PUBLIC_ROWS: Final = (
+    "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
+    "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
+    "--deadline DATE."
+)
+
+
+class DeadlineType(click.ParamType):
+    """A future date or ISO 8601 time, as Unix seconds. It is in UTC unless it has an offset."""
+
+    name = "date"
+
+    def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
+        try:
+            moment = datetime.fromisoformat(value.strip().removesuffix(" UTC"))
+        except ValueError:
+            self.fail(
+                f"{value!r} is not a date such as 2027-02-01, or a time such as 2027-02-01T18:00+01:00", param, ctx
+            )
+        seconds = int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
+        latest = int(time.time()) + MAX_OPEN_BLOCKS * MAX_BLOCK_SECONDS - DAYS_AFTER_DEADLINE * 86_400
+        if seconds <= time.time():
+            self.fail(f"{format_date(max(0, seconds))} has already passed", param, ctx)
+        if seconds > latest:
+            self.fail(f"a project cannot stay open beyond a deadline of {format_date(latest)}", param, ctx)
+        return seconds
 
 
 @click.command()
 @click.argument("folder", type=FOLDER)
-@click.option("--architecture", type=FILE, help="Your own architecture; untrained parameters are drawn for it.")
-@click.option("--python", "has_code", is_flag=True, help="The evaluator is a Python file, not a declared formula.")
-@click.option("--drop-box", default="", help="URL of the drop box for contributors who have no IPFS node.")
 @click.option(
     "--data",
     type=click.Path(exists=True, path_type=Path),
-    help="Your data: a CSV, Parquet or npz file, a folder with a folder of images for each class, or a text (.txt).",
+    help="Your data: a table (CSV, Parquet, Excel, JSON, npz), a folder with a subfolder of images for "
+    "each class, or a .txt file.",
 )
-@click.option("--tokenizer", type=FILE, help="Of the text: a tokenizer.json. Without it, each byte is a token.")
-@click.option("--target", help="The column that models have to find.")
-@click.option("--classes", "has_classes", is_flag=True, help="The target's numbers are names of classes.")
+@click.option("--target", metavar="COLUMN", help="The column to predict.")
+@click.option(
+    "--holdout", type=float, metavar="SHARE", help="Keep this share of the rows as a hidden test set, e.g. 0.3."
+)
+@click.option("--deadline", type=DeadlineType(), help="When entries close: a date or ISO time, in UTC unless stated.")
+@click.option("--group", metavar="COLUMN", help="Hide whole groups, such as all rows of a customer.")
+@click.option("--time", metavar="COLUMN", help="Hide the latest rows by this column.")
+@click.option(
+    "--metric",
+    type=click.Choice(tuple(METRICS), case_sensitive=False),
+    help="By default rmse for numbers, accuracy for balanced classes, and otherwise auc or log-loss.",
+)
+@click.option(
+    "--baseline", type=click.Choice(BASELINES), help="The model to beat. By default the best one that is tried."
+)
+@click.option(
+    "--after", type=ID, metavar="PROJECT_ID", help="Start the next round of this competition with new --data."
+)
+@click.option("--classes", "has_classes", is_flag=True, help="Treat a numeric target as class labels.")
 @click.option("--drop", "dropped", multiple=True, metavar="COLUMN", help="Leave out a column. Can be repeated.")
-@click.option("--decimal", type=click.Choice([".", ","]), help="The mark before decimals, where a CSV leaves it open.")
+@click.option("--decimal", type=click.Choice([".", ","]), help="The decimal mark, if the CSV file is ambiguous.")
+@click.option("--tokenizer", type=FILE, help="A tokenizer.json for the text. By default each byte is a token.")
+@click.option("--architecture", type=FILE, help="Use your own architecture, with random initial parameters.")
+@click.option("--python", "has_code", is_flag=True, help="Write the evaluator as Python code instead of JSON.")
+@click.option("--drop-box", default="", help="URL of an upload service for contributors without an IPFS node.")
 @json_option
 @click.pass_context
-def init(
-    context: click.Context,
-    /,
-    folder: Path,
-    architecture: Path | None,
-    has_code: bool,
-    drop_box: str,
-    data: Path | None,
-    tokenizer: Path | None,
-    as_json: bool,
-    **columns: Any,
-) -> None:
-    """Write a small project into FOLDER. It can be published as it is; change it to what you need.
+def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bool, **options: Any) -> None:
+    """Write a new project into FOLDER.
 
-    With --data it is about your data: the command writes the data set, a network that fits it and its first parameters,
-    and says what it did to the columns.
+    With --data, --holdout and --deadline it is a competition on a hidden test set: the command splits your data, trains
+    a baseline, and shows what the prize is likely to buy. The test set is saved beside FOLDER.
+
+    Without --data it is a small example that you can publish as it is, or adapt.
     """
-    network = load_context_profile(context).network
-    engines = load_network(network).engines if network else PROCESSOR_ENGINES
-    notes: Mapping[str, str] = {}
-    if data is None:
-        if tokenizer or any(columns.values()):
-            message = "--tokenizer, --target, --classes, --drop and --decimal say something about --data: name it"
-            raise click.UsageError(message)
-        written = create_project(folder, architecture, has_code=has_code, drop_box=drop_box, engines=engines)
-    else:
-        if architecture or has_code:
-            raise click.UsageError("--data writes an architecture and an evaluator of its own")
-        require_empty(folder)  # before a large file is read
-        start = _read_text(data, tokenizer, **columns) if tokenizer or data.suffix == TEXT else _read(data, **columns)
-        written = create_from_data(folder, start.artefacts, start.rounds, drop_box=drop_box, engines=engines)
-        notes = start.notes
-    files = [str(path) for path in written]
-    if as_json:
-        echo_json({"files": files, "data": notes} if data else {"files": files})
+    given = {name: value for name, value in options.items() if value not in (None, "", ()) and value is not False}
+    _validate_options(context, given, has_data=data is not None)
+    path = load_context_profile(context).network
+    network = load_network(path) if path else None
+    require_empty(folder)  # before a large file is read
+    if data is not None and given.keys() & {"holdout", "after"}:
+        _init_competition(folder, data, given, network=network, as_json=as_json)
         return
-    echo_rows({name: wrap(text, indent=max(map(len, notes)) + 2) for name, text in notes.items()})
-    click.echo("\n".join(["", *files] if notes else files))
-    click.echo(f"\nthen run  zarathustra project check {folder}")
+    shared: dict[str, Any] = {
+        "drop_box": options["drop_box"],
+        "engines": network.engines if network else PROCESSOR_ENGINES,
+    }
+    if data is None:
+        written = create_project(folder, options["architecture"], has_code=options["has_code"], **shared)
+        document: dict[str, Any] = {}
+    else:
+        start = _build_start(data, options, as_json=as_json)
+        written = create_from_data(folder, start.artefacts, start.rounds, **shared)
+        document = {"data": start.notes}
+    if as_json:
+        echo_json({"files": [str(path) for path in written], **document})
+        return
+    _echo_notes(document.get("data", {}))
+    echo_plain("\n".join(map(str, written)))
+    _echo_next_step(folder)
 
 
-def _read_text(text: Path, tokenizer: Path | None, **columns: Any) -> "Start":
-    """Build a project for a language model."""
+def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_data: bool) -> None:
+    """Raise a usage error for an option that would have no effect."""
+    flags = {parameter.name: parameter.opts[0] for parameter in context.command.params}
+    is_competition = "holdout" in given or "after" in given
+    rules = (
+        (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),
+        (has_data, ("architecture", "has_code"), "cannot be combined with --data, which generates both"),
+        (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
+        ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
+        ("deadline" not in given, ("holdout", "after"), "needs a --deadline, such as 2027-02-01"),
+    )
+    for applies, names, problem in rules:
+        if applies and (name := next((name for name in names if name in given), None)):
+            raise click.UsageError(f"{flags[name]} {problem}")
+
+
+def _build_start(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
+    """Build a project with public test rows, after a warning. The readers of data are imported only here."""
     from zarathustra.sdk.owning.texts import build_text_start
-
-    if any(columns.values()):
-        raise click.UsageError("--target, --classes, --drop and --decimal are for tables, and this is a text")
-    return build_text_start(text, tokenizer)
-
-
-def _read(data: Path, *, target: str | None, has_classes: bool, dropped: Sequence[str], decimal: str | None) -> "Start":
-    """Build a project from the owner's data. What this needs is loaded here only."""
     from zarathustra.sdk.tables.features import build_features
     from zarathustra.sdk.tables.sources import load_table
-    from zarathustra.sdk.tables.start import build_start
+    from zarathustra.sdk.tables.start import build_start, name_project
+    from zarathustra.sdk.tables.tokens import is_text_file
 
-    table = load_table(data, target, decimal=decimal)
-    return build_start(
-        build_features(table, has_classes=has_classes, dropped=dropped), f"{table.target} of {data.stem}"
+    is_text = options["tokenizer"] or (is_text_file(data) and options["target"] is None)
+    if is_text and any(options[name] for name in COLUMN_OPTIONS):
+        raise click.UsageError("--target, --classes, --drop and --decimal are for tables, and this is a text")
+    _warn(PUBLIC_ROWS)
+    if sys.stdin.isatty() and sys.stdout.isatty() and not as_json:
+        click.confirm("Continue with public test rows?", abort=True, err=True)
+    with showing_progress(f"reading {data.name}"):
+        if is_text:
+            return build_text_start(data, options["tokenizer"])
+        table = load_table(data, options["target"], decimal=options["decimal"], dropped=options["dropped"])
+        show_progress("encoding the rows")
+        features = build_features(table, has_classes=options["has_classes"])
+        show_progress("choosing the noise")
+        return build_start(features, name_project(table, data))
+
+
+def _init_competition(
+    folder: Path, data: Path, given: Mapping[str, Any], *, network: Network | None, as_json: bool
+) -> None:
+    from zarathustra.cli.running import read
+    from zarathustra.sdk.tables.competition import init_competition
+    from zarathustra.sdk.tables.next_round import fetch_finished_round, init_next_round
+
+    settings = {"holdout": 1.0, **given}
+    after = settings.pop("after", None)
+    options = Options(**settings, progress=show_progress)
+    with showing_progress(""):
+        if after is None:
+            draft = init_competition(folder, data, options)
+        elif network is None:
+            raise click.UsageError("--after needs a network: run `zarathustra config init`, or set ZARATHUSTRA_NETWORK")
+        else:
+            show_progress(f"downloading project {after}")
+            last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
+            draft = init_next_round(folder, last, data, options)
+    warnings = [*draft.warnings, *_check_network(network)]
+    if as_json:
+        echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
+    else:
+        _echo_notes({**draft.notes, "metric": draft.measure.name, "deadline": format_date(options.deadline)})
+        _echo_estimates(draft)
+        echo_plain(f"\nproject   {folder}\ntest set  {locate_test_set(folder)}")
+        _echo_text("Keep the test set secret and back it up: you must release exactly this file after the deadline.")
+        _echo_next_step(folder)
+    for warning in warnings:
+        _warn(warning)
+
+
+def _check_network(network: Network | None) -> list[str]:
+    """Return a warning if the network cannot run competitions."""
+    if network is None:
+        return []
+    deployment = network.deployment
+    needs = {
+        "a Holdout contract": deployment.find_holdout(ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)),
+        f"operators who have enabled {FORMAT}": FORMAT in network.formats,
+        "an upload_url": network.upload_url,
+    }
+    missing = [name for name, found in needs.items() if not found]
+    return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []
+
+
+def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
+    measure = draft.measure
+    models = [
+        {"model": one.model, "value": measure.to_value(one.score), "reward": one.reward} for one in draft.estimates
+    ]
+    return {
+        "files": sorted(map(str, folder.iterdir())),
+        "test_set": str(locate_test_set(folder)),
+        "data": draft.notes,
+        "metric": measure.name,
+        "baseline": draft.validation.baseline,
+        "validation": models,
+        "provable_gain": abs(measure.to_value(draft.provable_gain)),
+        "min_gain": abs(measure.to_value(draft.prize.min_gain)),
+    }
+
+
+def _echo_estimates(draft: Draft) -> None:
+    measure, validation, prize = draft.measure, draft.validation, draft.prize
+    rows = [
+        (
+            one.model,
+            format_number(measure.to_value(one.score)),
+            "(the baseline)" if one.model == validation.baseline else f"{round(one.reward / WEI_PER_ETHER, 2):g} ETH",
+        )
+        for one in draft.estimates
+    ]
+    echo_plain(f"Validation on {validation.rows:,} public rows:")
+    echo_table(("model", measure.name, "an equal entry would earn"), rows)
+    provable, paid, full = (
+        measure.format_gain(draft.provable_gain + gain) for gain in (0, prize.min_gain, prize.full_gain)
     )
+    text = (
+        f"The smallest provable gain in {measure.name} is about {provable}. A model must beat the baseline by about "
+        f"{paid} to be paid, and by {full} to earn the whole {format_ether(MAX_REWARD)}."
+    )
+    if (measure.test_rows or 0) < FEW_ROWS:
+        text += f" The test set has only {measure.test_rows:,} rows: a smaller gain earns nothing, even if it is real."
+    click.echo()
+    _echo_text(f"{text} {validation.remark}")
+
+
+def _echo_notes(notes: Mapping[str, str]) -> None:
+    if notes:
+        echo_rows({name: wrap(text, indent=max(map(len, notes)) + 2) for name, text in notes.items()})
+        click.echo()
+
+
+def _echo_next_step(folder: Path) -> None:
+    name = f"./{folder}" if str(folder).startswith("-") else str(folder)
+    echo_plain(f"\nthen run  zarathustra project check {shlex.quote(name)}")
+
+
+def _echo_text(text: str) -> None:
+    echo_plain(wrap(text, indent=0))
+
+
+def _warn(text: str) -> None:
+    click.echo(wrap(f"warning: {text}", indent=0), err=True)

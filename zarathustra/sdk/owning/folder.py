@@ -1,6 +1,7 @@
 """The folder of a project: its artefacts as files, under the same names for its owner and for contributors."""
 
 import json
+import re
 import secrets
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
@@ -10,7 +11,10 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
+from zarathustra.durable import PRIVATE, create_file
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, parse_architecture
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
@@ -24,7 +28,7 @@ from zarathustra.sdk.files import read_data_set, read_file, read_parameters, rea
 from zarathustra.sdk.models import fit_parameters
 from zarathustra.sdk.network import PROCESSOR_ENGINES
 from zarathustra.sdk.owning.documents import read_document, tidy_document
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.owning.initial import build_random_parameters, count_attempt_blocks
 from zarathustra.sdk.owning.kit import build_kit
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.owning.terms import parse_terms
@@ -46,7 +50,7 @@ CHAMPION: Final = "champion.safetensors"  # what a contributor has to beat
 TERMS: Final = "terms.toml"
 SYSTEM_FILES: Final = {".DS_Store", "Thumbs.db", "desktop.ini"}  # which macOS and Windows put into folders
 MAX_TERMS_BYTES: Final = 64 * 1024
-SCAFFOLD_ROUNDS: Final = b"rounds = 32 "
+UNFINISHED: Final = ".unfinished"  # only while `project init` or `pull` writes the folder
 EXACT_TOLERANCE: Final = b"tolerance = 0         # operators find the same scores to the last digit\n"
 # A wheel has the scaffold next to this module; a checkout has it in `examples/`.
 _PACKAGED: Final = Path(__file__).parents[1] / "scaffold"
@@ -85,20 +89,57 @@ def create_project(
 def create_from_data(
     folder: Path, artefacts: Artefacts, rounds: int, *, drop_box: str = "", engines: Sequence[str] = PROCESSOR_ENGINES
 ) -> list[Path]:
-    """Write the files of a project that `tables` built from data; return them. The rest is as in `create_project`."""
+    """Write the files of a project with public test rows, and return them. Raises as `create_project`."""
     require_empty(folder)
-    terms = (SCAFFOLD / TERMS).read_bytes().replace(SCAFFOLD_ROUNDS, b"rounds = %d " % rounds)
+    samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
+    blocks = count_attempt_blocks(artefacts.architecture, samples=samples, rounds=rounds)
+    terms = (SCAFFOLD / TERMS).read_bytes()
+    for name, value in ((b"rounds", rounds), (b"attempt_blocks", blocks)):
+        terms = re.sub(rb"(?m)^%b = \d+" % name, b"%b = %d" % (name, value), terms)
+    return _write_project(folder, _choose_engine(_list_files(artefacts, terms), engines), drop_box)
+
+
+def create_competition(
+    folder: Path, artefacts: Artefacts, *, terms: bytes, test_set: bytes, drop_box: str = ""
+) -> list[Path]:
+    """Write the files of a competition, and return those in the folder. The test set goes to `locate_test_set`.
+
+    Raises as `create_project`, and Invalid(FILE_EXISTS) if a different test set is already there.
+    """
+    require_empty(folder)
+    files = _add_drop_box(_list_files(artefacts, terms), drop_box)
+    _write_test_set(locate_test_set(folder), test_set)
+    return _write_project(folder, files, "")
+
+
+def _write_test_set(path: Path, content: bytes) -> None:
+    """Create the file for its owner only. An identical one is accepted, so that an interrupted run can be repeated."""
+    try:
+        if not path.exists():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            create_file(path, content, mode=PRIVATE)
+        elif path.is_file() and path.read_bytes() == content:
+            path.chmod(PRIVATE)
+        else:
+            why = "a different test set has this name, and a published project may need it: move it, or rename FOLDER"
+            raise Invalid(Reason.FILE_EXISTS, why, path=path)
+    except OSError as error:
+        raise Invalid(Reason.UNREADABLE, "write the test set", path=path, error=error.strerror) from error
+
+
+def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
     files = {
         ARCHITECTURE: artefacts.architecture,
+        BASE: artefacts.base,
         INITIAL: artefacts.parameters,
         EVALUATOR: artefacts.evaluator,
         DATA: artefacts.data,
         METADATA: link_preprocessing(artefacts.metadata, None),  # `load_artefacts` links the file as it is then
-        **({PREPROCESSING: artefacts.preprocessing} if artefacts.preprocessing else {}),
+        PREPROCESSING: artefacts.preprocessing,
         TERMS: terms,
         SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator),
     }
-    return _write_project(folder, _choose_engine(files, engines), drop_box)
+    return {name: content for name, content in files.items() if content}
 
 
 def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
@@ -109,11 +150,32 @@ def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[s
     return {**files, ARCHITECTURE: architecture, TERMS: files[TERMS].replace(EXACT_TOLERANCE, b"")}
 
 
-def _write_project(folder: Path, files: dict[str, bytes], drop_box: str) -> list[Path]:
-    if drop_box:
-        files[METADATA] = _change(files[METADATA], dropBox=drop_box)
-        parse_metadata(files[METADATA])
-    return [write_file(folder / name, content) for name, content in files.items()]
+def _write_project(folder: Path, files: Mapping[str, bytes], drop_box: str) -> list[Path]:
+    """Write the files. Until the last one is there, a marker lists them, so that a killed run can be repeated."""
+    files, marker = _add_drop_box(files, drop_box), folder / UNFINISHED
+    for path in _list_leftovers(folder):
+        if path != marker:
+            path.unlink()
+    write_file(marker, "\n".join(files).encode())
+    written = [write_file(folder / name, content) for name, content in files.items()]
+    marker.unlink()
+    return written
+
+
+def _list_leftovers(folder: Path) -> list[Path]:
+    """Return the files that an interrupted `_write_project` left, including the drafts of `durable.replace_file`."""
+    marker = folder / UNFINISHED
+    names = [UNFINISHED, *(marker.read_text(errors="replace").split() if marker.is_file() else ())]
+    pattern = re.compile(r"({0})|\.({0})\.[0-9a-f]{{16}}".format("|".join(map(re.escape, names))))
+    return [path for path in folder.iterdir() if pattern.fullmatch(path.name)] if folder.is_dir() else []
+
+
+def _add_drop_box(files: Mapping[str, bytes], drop_box: str) -> Mapping[str, bytes]:
+    if not drop_box:
+        return files
+    metadata = _change(files[METADATA], dropBox=drop_box)
+    parse_metadata(metadata)
+    return {**files, METADATA: metadata}
 
 
 def _change(document: bytes, **values: str) -> bytes:
@@ -188,10 +250,11 @@ async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> l
     require_empty(folder)
     contents = dict(await fetch_files(reader, project_id))
     named = {"architecture": contents[ARCHITECTURE], "evaluator": contents[EVALUATOR], "metadata": contents[METADATA]}
-    kit = await build_kit(reader, project_id, **named)
+    optional = {"data": contents.get(DATA, b""), "preprocessing": contents.get(PREPROCESSING, b"")}
+    kit = await build_kit(reader, project_id, **named, **optional)
     if is_python(contents[EVALUATOR]):
         contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
-    return [write_file(folder / name, content) for name, content in {**contents, **kit}.items()]
+    return _write_project(folder, {**contents, **kit}, "")
 
 
 async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, bytes]:
@@ -221,7 +284,8 @@ async def fetch_named(reader: Reader, artefact: bytes, *, data: bytes = b"") -> 
 
     `data`: what the project's gate named for the task.
     """
-    cid = choose_data(find_named_cid(artefact), data)
+    is_hidden = data and find_holdout(artefact)  # the test set has a codec of its own
+    cid = find_test_set_cid(artefact, data) if is_hidden else choose_data(find_named_cid(artefact), data)
     return b"" if cid is None else await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)
 
 
@@ -235,9 +299,10 @@ def _read_evaluator(folder: Path) -> bytes:
 
 
 def require_empty(folder: Path) -> None:
-    """Raise Invalid(FILE_EXISTS) unless the folder is missing or empty: a file of the user's is never replaced."""
+    """Raise Invalid(FILE_EXISTS) unless the folder is missing, empty, or left by an interrupted command."""
     try:
-        if folder.exists() and (not folder.is_dir() or {path.name for path in folder.iterdir()} - SYSTEM_FILES):
+        ignored = SYSTEM_FILES | {path.name for path in _list_leftovers(folder)}
+        if folder.exists() and (not folder.is_dir() or {path.name for path in folder.iterdir()} - ignored):
             raise Invalid(Reason.FILE_EXISTS, "the folder is not empty", path=folder)
     except OSError as error:
         raise Invalid(Reason.UNREADABLE, "look into the folder", path=folder, error=error.strerror) from error

@@ -1,6 +1,6 @@
-"""Untrained parameters: the first champion of a project whose owner has none."""
+"""Defaults for a new project: untrained parameters, and the time that operators get for an evaluation."""
 
-from math import prod, sqrt
+from math import ceil, prod, sqrt
 from typing import Final
 
 import numpy as np
@@ -9,18 +9,30 @@ from safetensors.numpy import save
 
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.ops.costs import TensorSpec
+from zarathustra.formats.work import Effort, compute_work
 
 ONES: Final = ("weight", "running_var")  # of tensors with one dimension, which belong to norms
+MIN_ATTEMPT_BLOCKS: Final = 30
+# An attempt scores two models twice in a row. This allows for a busy core at a tenth of the speed that the work budget
+# assumes, and 12 seconds a block.
+WORK_PER_BLOCK: Final = 4_000_000_000 * 12 // 4
 
 
 def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
-    """Build untrained parameters: weights are normal with spread `scale`/√fan-in, biases are zero, norms do nothing.
+    """Build untrained parameters: weights are normal with deviation `scale`/√fan-in, biases 0 and norms neutral.
 
     Raises Invalid as `parse_architecture`.
     """
     random = np.random.Generator(np.random.Philox(seed))
     tensors = parse_architecture(architecture).tensors
     return bytes(save({name: _draw(random, spec, scale) for name, spec in tensors.items()}))
+
+
+def count_attempt_blocks(architecture: bytes, *, samples: int, rounds: int) -> int:
+    """Return an `attempt_blocks` that leaves slow operators enough time for `rounds` of `samples` each."""
+    parsed = parse_architecture(architecture)
+    work = compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
+    return MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_BLOCK) // 10)
 
 
 def _draw(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:

@@ -1,16 +1,13 @@
-"""The files of a project for a language model, from a text: its tokens, a transformer, and the first champion.
+"""The files of a project for a language model: the tokens of a text, a transformer, and its first parameters.
 
-The tokenizer travels with the data set. Without one, each byte of the text is a token.
+The tokenizer is stored in the training file. Without one, each byte of the text is a token.
 """
 
-import json
 from collections.abc import Mapping
-from importlib import import_module
 from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
-from numpy.typing import NDArray
 from safetensors.numpy import load, save
 
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
@@ -21,89 +18,135 @@ from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.architecture import BATCH_ELEMENTS, EXACT, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
+from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.evaluators.token_stream import NEXT, TOKENIZER
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
-from zarathustra.formats.metadata import MAX_TITLE, link_preprocessing
-from zarathustra.formats.preprocessing import TEXT, TextPreprocessing, apply_preprocessing, encode_preprocessing
-from zarathustra.sdk.files import read_file
+from zarathustra.formats.metadata import MAX_TITLE, clean_text, link_preprocessing
+from zarathustra.formats.preprocessing import TEXT, Array, TextPreprocessing, apply_preprocessing, encode_preprocessing
+from zarathustra.sdk.owning.bigrams import WIDTH, build_bigram_baseline, fit_frequencies
+from zarathustra.sdk.owning.drafts import DataFile, Options, Parts, count_scorable_rows, describe_scoring
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Artefacts
-from zarathustra.sdk.tables.start import Start
+from zarathustra.sdk.tables.features import HEADER_BYTES
+from zarathustra.sdk.tables.splits import count_hidden_rows
+from zarathustra.sdk.tables.start import Start, encode_document
+from zarathustra.sdk.tables.tokens import Corpus, load_tokenizer, load_tokens
 from zarathustra.store.unixfs import compute_cid
 
+__all__ = ["build_text_parts", "build_text_start", "encode_text", "load_tokenizer", "split_text"]
+
 INPUT, OUTPUT = "text", "logits"
-WIDTH, HEADS, BLOCKS, LENGTH = 128, 4, 4, 256
+HEADS, BLOCKS, LENGTH = 4, 4, 256
 SHORTEST: Final = 16  # tokens in a sequence
 SAMPLES: Final = (16, 64)  # sequences of a round: at least, and as many as help
 DIFFERENCE: Final = 0.5  # nats, by which two models may differ on a sequence
-BYTES: Final = 256
-
-Tokens = NDArray[np.integer[Any]]
+MAX_HIDDEN_SEQUENCES: Final = 1_000  # enough for a tight bound; owner, entrants and operators all have to score them
 
 
 def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
-    """Build a project from a text in UTF-8 and a `tokenizer.json` of Hugging Face.
+    """Build a project whose test text is public. `tokenizer` is a Hugging Face `tokenizer.json`.
 
-    Raises Invalid(BAD_DATA) if the text is too short or too long, or a file is something else; Invalid(BAD_SETTING)
-    where the package that reads tokenizers is missing.
+    Raises Invalid(BAD_DATA) if the text is too short or too long, and as `load_tokens`.
     """
-    text = read_file(corpus, max_bytes=4 * MAX_DATA_BYTES)
-    rules = b"" if tokenizer is None else read_file(tokenizer, max_bytes=MAX_DATA_BYTES)
-    tokens, vocabulary = _tokenize(text, rules)
-    length = min(LENGTH, BATCH_ELEMENTS // 2 // vocabulary, (tokens.size - 1) // (MIN_ROUNDS * SAMPLES[0]))
-    if length < SHORTEST:
-        needed = SHORTEST * MIN_ROUNDS * SAMPLES[0] + 1
-        message = "the text is too short for a task, or the vocabulary too large"
-        raise Invalid(Reason.BAD_DATA, message, tokens=tokens.size, needed=needed, vocabulary=vocabulary)
-    rows = (tokens.size - 1) // length
-    fitted = TextPreprocessing(length, vocabulary, has_tokenizer=bool(rules))
-    stream = apply_preprocessing(fitted, {TEXT: tokens})
-    data = save({INPUT: stream, **({TOKENIZER: np.frombuffer(rules, np.uint8)} if rules else {})})
-    if len(data) > MAX_DATA_BYTES:
-        raise Invalid(Reason.BAD_DATA, "the text is too long", length=len(data), limit=MAX_DATA_BYTES)
-
-    architecture = _encode(_describe_model(vocabulary, length))
-    density = len(text) / tokens.size
-    evaluator = _encode(_describe_score(compute_cid(data), rows, density))
-    metadata = _encode({"format": METADATA_FORMAT, "title": f"The next token of {corpus.stem}"[:MAX_TITLE]})
+    text = load_tokens(corpus, tokenizer)
+    fitted = _choose_length(text, 1, sequences=MIN_ROUNDS * SAMPLES[0])
+    data = encode_text(fitted, text.tokens, text.tokenizer)
+    if data.rows < (text.tokens.size - 1) // fitted.length:
+        raise Invalid(Reason.BAD_DATA, "the text is too long", tokens=text.tokens.size, limit=data.rows * fitted.length)
+    architecture = encode_document(_describe_model(fitted.vocabulary, fitted.length))
+    evaluator = encode_document(_describe_score(data, _describe_goal(text)))
     preprocessing = encode_preprocessing(fitted)
-    metadata = link_preprocessing(metadata, compute_cid(preprocessing))
-    parameters = _predict_frequencies(build_random_parameters(architecture, seed=0), stream, vocabulary)
+    metadata = link_preprocessing(_describe_project(corpus), compute_cid(preprocessing))
+    parameters = save(
+        load(build_random_parameters(architecture, seed=0)) | fit_frequencies(text.tokens, text.vocabulary)
+    )
     notes = {
-        "text": f"{len(text)} bytes, {tokens.size} tokens of {vocabulary}",
-        "sequences": f"{rows} of {length} tokens",
-        "score": "bits a byte, with a minus before it: 0 is perfect, and tokenizers can be compared",
-        "careful": "the text is public, and large models can learn it by heart",
+        **_describe_text(text),
+        "sequences": f"{data.rows:,} of {fitted.length} tokens, all public",
+        "score": "negative bits per byte, which is comparable across tokenizers; 0 is perfect",
+        "careful": "the test text is public, so a large model can memorize it",
     }
-    artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
+    artefacts = Artefacts(architecture, parameters, evaluator, metadata, data.content, preprocessing=preprocessing)
     return Start(artefacts, MIN_ROUNDS, notes)
 
 
-def load_tokenizer(rules: bytes) -> Any:
-    """Return the `tokenizers.Tokenizer` that a `tokenizer.json` describes. Raises as `build_text_start`."""
-    try:
-        library = import_module("tokenizers")
-    except ImportError as error:
-        raise Invalid(Reason.BAD_SETTING, "a tokenizer needs one more package: pip install tokenizers") from error
-    try:
-        return library.Tokenizer.from_str(rules.decode())
-    except Exception as error:  # the library has no class of its own for what it cannot read
-        message = "the tokenizer is no tokenizer.json: save it with the library `tokenizers`, or with save_pretrained"
-        raise Invalid(Reason.BAD_DATA, message, cause=str(error)[:100]) from error
+def build_text_parts(corpus: Path, options: Options) -> Parts:
+    """Build a competition whose test set is the end of the text. Raises as `build_text_start`."""
+    if options.group or options.time or options.metric or options.target or options.dropped or options.has_classes:
+        why = "a text takes no column options and no --metric: its end is hidden, and it is scored in bits per byte"
+        raise Invalid(Reason.BAD_SETTING, why)
+    text = load_tokens(corpus, options.tokenizer)
+    fitted = _choose_length(text, min(options.holdout, 1 - options.holdout), sequences=MIN_ROWS + 1)
+    architecture = encode_document(_describe_model(fitted.vocabulary, fitted.length))
+    evaluator = describe_scoring(INPUT, {"stream": True}, _describe_goal(text))
+    rows = (text.tokens.size - 2) // fitted.length
+    allowed = count_scorable_rows(architecture, evaluator, rows=MIN_ROWS, row_bytes=4 * fitted.length)
+    public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
+    training, test_set = encode_text(fitted, public, text.tokenizer), encode_text(fitted, hidden)
+    options.progress("training the baseline (bigram model)")
+    unit = LOG_2_E / evaluator["bytes_per_token"]
+    baseline, validation = build_bigram_baseline(architecture, load(training.content)[INPUT], fitted, unit=unit)
+    notes = {
+        **_describe_text(text),
+        "sequences": f"{training.rows:,} public, {test_set.rows:,} hidden, of {fitted.length} tokens each",
+        "test set": "the end of the text",
+    }
+    if test_set.rows < round(options.holdout * rows):
+        notes["holdout"] = f"adjusted to {test_set.rows / rows:.1%}, to keep an evaluation short"
+    if training.rows + test_set.rows < rows:
+        notes["too large"] = "the beginning of the text is left out, because a data set cannot hold it"
+    return Parts(
+        architecture=architecture,
+        baseline=baseline,
+        evaluator=evaluator,
+        metadata=_describe_project(corpus),
+        preprocessing=fitted,
+        training=training,
+        test_set=test_set,
+        validation=validation,
+        notes=notes,
+    )
 
 
-def _tokenize(text: bytes, rules: bytes) -> tuple[Tokens, int]:
-    """Return the text's tokens, and how many there are to choose from."""
-    if not rules:
-        return np.frombuffer(text, np.uint8), BYTES
-    tokenizer = load_tokenizer(rules)
-    try:
-        decoded = text.decode()
-    except UnicodeDecodeError as error:
-        raise Invalid(Reason.BAD_DATA, "the text is not UTF-8", byte=error.start) from error
-    lines = decoded.splitlines(keepends=True)
-    encoded = tokenizer.encode_batch(lines, add_special_tokens=False)
-    return np.array([token for line in encoded for token in line.ids], np.int64), tokenizer.get_vocab_size()
+def split_text(fitted: TextPreprocessing, tokens: Array, share: float, *, most: int) -> tuple[Array, Array]:
+    """Return the public tokens and the hidden end, which has at most `most` sequences. Raises Invalid(BAD_DATA)."""
+    rows = count_hidden_rows((tokens.size - 1) // fitted.length, share, most=min(most, MAX_HIDDEN_SEQUENCES), spare=0)
+    cut = tokens.size - rows * fitted.length - 1
+    return tokens[:cut], tokens[cut:]
+
+
+def encode_text(fitted: TextPreprocessing, tokens: Array, tokenizer: bytes = b"") -> DataFile:
+    """Return a data set of whole sequences. Of more tokens than it can hold, the last ones are used."""
+    token_bytes = apply_preprocessing(fitted, {TEXT: tokens[:1]}).itemsize
+    most = (MAX_DATA_BYTES - HEADER_BYTES - len(tokenizer)) // token_bytes
+    stream = apply_preprocessing(fitted, {TEXT: tokens[-most:]})
+    beside = {TOKENIZER: np.frombuffer(tokenizer, np.uint8)} if tokenizer else {}
+    return DataFile(save({INPUT: stream, **beside}), (stream.size - 1) // fitted.length)
+
+
+def _choose_length(text: Corpus, share: float, *, sequences: int) -> TextPreprocessing:
+    """Return the longest sequences of which that `share` of the text has enough."""
+    longest = min(LENGTH, BATCH_ELEMENTS // 2 // text.vocabulary)
+    if longest < SHORTEST:
+        limit = BATCH_ELEMENTS // 2 // SHORTEST
+        raise Invalid(Reason.BAD_DATA, "the vocabulary is too large", vocabulary=text.vocabulary, limit=limit)
+    length = min(longest, int(share * (text.tokens.size - 1)) // sequences)
+    if length < SHORTEST:
+        needed = int(SHORTEST * sequences / share) + 2
+        raise Invalid(
+            Reason.BAD_DATA, f"the text is too short: it has {text.tokens.size:,} tokens and needs {needed:,}"
+        )
+    return TextPreprocessing(length, text.vocabulary, has_tokenizer=bool(text.tokenizer))
+
+
+def _describe_text(text: Corpus) -> Mapping[str, str]:
+    size = f"{text.text_bytes:,} bytes, {text.tokens.size:,} tokens, vocabulary of {text.vocabulary:,}"
+    return {"text": size, **text.notes}
+
+
+def _describe_project(corpus: Path) -> bytes:
+    title = clean_text(f"The next token of {corpus.stem}")[:MAX_TITLE]
+    return encode_document({"format": METADATA_FORMAT, "title": title})
 
 
 def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
@@ -132,30 +175,18 @@ def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
     return {"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]}
 
 
-def _describe_score(data: str, rows: int, density: float) -> Mapping[str, Any]:
-    """Describe the score in bits a byte. `density`: the bytes that a token stands for."""
-    density = round(density, 4)
+def _describe_goal(text: Corpus) -> Mapping[str, Any]:
+    """Describe the score in bits per byte."""
+    return {"target": NEXT, "metric": NEXT_TOKEN, "bytes_per_token": round(text.text_bytes / text.tokens.size, 4)}
+
+
+def _describe_score(data: DataFile, goal: Mapping[str, Any]) -> Mapping[str, Any]:
     return {
         "format": EVALUATOR_FORMAT,
-        "data": {"cid": data, "rows": rows, "stream": True},
+        "data": {"cid": compute_cid(data.content), "rows": data.rows, "stream": True},
         "inputs": {INPUT: {"generator": "data"}},
-        "target": NEXT,
-        "metric": NEXT_TOKEN,
-        "bytes_per_token": density,
+        **goal,
         "loss_range": 20,
-        "difference_range": round(DIFFERENCE * LOG_2_E / density, 3),
-        "samples": min(SAMPLES[1], rows // MIN_ROUNDS),
+        "difference_range": round(DIFFERENCE * LOG_2_E / goal["bytes_per_token"], 3),
+        "samples": min(SAMPLES[1], data.rows // MIN_ROUNDS),
     }
-
-
-def _predict_frequencies(parameters: bytes, stream: Tokens, vocabulary: int) -> bytes:
-    """Let the last layer answer how frequent each token is: no untrained model is better, or is paid."""
-    tensors = load(parameters)
-    tensors[f"{OUTPUT}.weight"][:] = 0
-    counts = np.bincount(stream, minlength=vocabulary) + 1
-    tensors[f"{OUTPUT}.bias"][:] = np.log(counts / counts.sum())
-    return bytes(save(tensors))
-
-
-def _encode(document: Mapping[str, Any]) -> bytes:
-    return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()

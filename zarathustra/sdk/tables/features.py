@@ -31,14 +31,18 @@ from zarathustra.formats.preprocessing import (
     fold_text,
     is_present,
     list_features,
+    match_categories,
 )
-from zarathustra.sdk.tables.csv_file import find_column
 from zarathustra.sdk.tables.sources import Table
+from zarathustra.sdk.tables.table import find_column
 
 MAX_VALUES: Final = 32  # categories of a column
+MAX_FREQUENT: Final = 100  # categories that are kept of a column with more than MAX_VALUES
+MIN_FREQUENCY: Final = 5  # rows of each
 MAX_CLASSES: Final = 1_000
 MAX_SHOWN: Final = 12  # classes in a line
-MIN_LIMIT: Final = 10  # standard deviations at which new values are clipped, unless training rows go further
+MIN_LIMIT: Final = 5  # standard deviations at which values are clipped, unless training rows go further
+UNCLIPPED: Final = 0.999  # the share of a competition's training values that the limit must cover
 PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
 ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", "column 1", "unnamed: 0"})
 HEADER_BYTES: Final = 4_096  # upper bound for a data set's header
@@ -74,6 +78,12 @@ class Features:
         else:
             inputs = {column.name: _describe_column(column) for column in fitted.columns}
         return {**inputs, fitted.target.name: _describe_target(fitted.target)}
+
+
+@dataclass(frozen=True)
+class _Rules:
+    counters: set[str]  # the columns that number the rows
+    is_competition: bool
 
 
 def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
@@ -112,21 +122,24 @@ def drop_columns(table: Table, names: Sequence[str]) -> Table:
     return replace(table, columns={name: values for name, values in table.columns.items() if name not in dropped})
 
 
-def fit_features(table: Table, rows: Rows, *, has_classes: bool) -> Features:
+def fit_features(table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False) -> Features:
     """Fit the preprocessing on these rows alone, and encode them. Of too many rows, the last ones are used.
 
-    Raises Invalid(BAD_DATA) if nothing can be learned from them.
+    For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
+    in a hidden row could otherwise decide the score.
+    Raises Invalid(BAD_DATA) if nothing can be learned from the rows.
     """
     notes = dict(table.notes)
     if unlabelled := int((~is_present(table.columns[table.target])).sum()):
         notes["without target"] = f"{unlabelled:,} rows left out"
     counters = {name for name, values in table.columns.items() if name != table.target and _is_counter(name, values)}
+    rules = _Rules(counters, is_competition)
     kept = rows
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
-        kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], counters) :]
+        kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
     columns = take_rows(table.columns, kept)
     target = _fit_target(table.target, columns[table.target], has_classes=has_classes)
-    fitted = _fit_inputs(table, columns, target, counters=counters, notes=notes)
+    fitted = _fit_inputs(table, columns, target, rules=rules, notes=notes)
     most = _count_fitting_rows(fitted)
     if min(most, len(kept)) < len(rows):
         notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
@@ -139,10 +152,10 @@ def take_rows(columns: Columns, rows: Rows) -> Columns:
     return {name: values[rows] for name, values in columns.items()}
 
 
-def _count_max_rows(table: Table, probe: Rows, counters: set[str]) -> int:
+def _count_max_rows(table: Table, probe: Rows, rules: _Rules) -> int:
     """Estimate from a sample how many rows fit into a data set."""
     try:
-        fitted = _fit_inputs(table, take_rows(table.columns, probe), Target(""), counters=counters, notes={})
+        fitted = _fit_inputs(table, take_rows(table.columns, probe), Target(""), rules=rules, notes={})
     except Invalid:  # the columns may vary in other rows only
         return len(table.columns[table.target])
     return _count_fitting_rows(fitted)
@@ -161,7 +174,7 @@ def _is_counter(name: str, values: Array) -> bool:
     return bool(is_suspect) and len(np.unique(values)) == len(values)
 
 
-def _fit_inputs(table: Table, columns: Columns, target: Target, *, counters: set[str], notes: dict[str, str]) -> Fitted:
+def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules, notes: dict[str, str]) -> Fitted:
     _validate_names(list(columns))
     inputs = {name: values for name, values in columns.items() if name != table.target}
     if any(values.ndim > 2 for values in inputs.values()):
@@ -170,18 +183,20 @@ def _fit_inputs(table: Table, columns: Columns, target: Target, *, counters: set
     left_out: list[str] = []
     for raw_name, values in inputs.items():
         name = clean_text(raw_name)
-        found = "row numbers" if raw_name in counters else _fit_column(name, values)
+        found = "row numbers" if raw_name in rules.counters else _fit_column(name, values, rules)
         if isinstance(found, str):
             left_out.append(f"{name} ({found})")
             continue
         fitted += found
+        if raw_name in table.dates and isinstance(fitted[-1], NumberColumn):
+            fitted[-1] = replace(fitted[-1], date_order=table.dates[raw_name])
         if values.dtype != object and (missing := int((~np.isfinite(values)).sum())):
             notes[f"filled {name}"] = f"{missing:,} missing values with the median"
     if left_out:
         notes["left out"] = ", ".join(left_out)
     if not fitted:
         raise _refuse("no column is left to learn from", **notes)
-    return TablePreprocessing(tuple(fitted), target)
+    return TablePreprocessing(tuple(fitted), target, table.decimal)
 
 
 def _validate_names(names: Sequence[str]) -> None:
@@ -190,14 +205,19 @@ def _validate_names(names: Sequence[str]) -> None:
         raise _refuse(f"two columns are named {name!r} once white space and control characters are removed: rename one")
 
 
-def _fit_column(name: str, values: Array) -> Sequence[NumberColumn | CategoryColumn] | str:
+def _fit_column(name: str, values: Array, rules: _Rules) -> Sequence[NumberColumn | CategoryColumn] | str:
     """Return the encoding of a column, or the reason for leaving it out."""
     if values.ndim > 1:
-        return [replace(_fit_number(name, values[:, index]), index=index) for index in range(values.shape[1])]
+        return [replace(_fit_number(name, values[:, index], rules), index=index) for index in range(values.shape[1])]
     known = values[is_present(values)]
     if values.dtype != object:
-        return [_fit_number(name, values)] if len(known) and known.min() < known.max() else "constant"
+        return [_fit_number(name, values, rules)] if len(known) and known.min() < known.max() else "constant"
     categories = list_categories(known)
+    if len(categories) > MAX_VALUES and rules.is_competition:
+        sizes = np.bincount(match_categories(categories, known))
+        frequent = [one for one in np.argsort(-sizes, kind="stable")[:MAX_FREQUENT] if sizes[one] >= MIN_FREQUENCY]
+        if 2 * sizes[frequent].sum() >= len(known):  # otherwise it is free text or an id
+            return [CategoryColumn(name, tuple(categories[one] for one in sorted(frequent)))]
     if not 2 <= len(categories) <= MAX_VALUES:
         return "constant" if len(categories) < 2 else f"text with {len(categories):,} distinct values"
     if len(categories) == 2 and len(known) == len(values):
@@ -215,13 +235,14 @@ def list_categories(values: Array) -> tuple[str, ...]:
     return tuple(sorted(clean_text(min(found)[1]) for found in spellings.values()))
 
 
-def _fit_number(name: str, values: Array) -> NumberColumn:
+def _fit_number(name: str, values: Array, rules: _Rules) -> NumberColumn:
     values = values.astype(np.float64, copy=False)
     is_known = np.isfinite(values)
     median = float(np.median(values[is_known])) if is_known.any() else 0.0
     filled = np.where(is_known, values, median)
     mean, scale = _measure(name, filled)
-    return NumberColumn(name, median, mean, scale, max(MIN_LIMIT, ceil(np.abs(filled - mean).max() / scale)))
+    reach = np.quantile(np.abs(filled - mean), UNCLIPPED if rules.is_competition else 1)
+    return NumberColumn(name, median, mean, scale, max(MIN_LIMIT, ceil(reach / scale)))
 
 
 def _measure(name: str, values: Array) -> tuple[float, float]:

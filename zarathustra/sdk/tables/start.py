@@ -1,10 +1,11 @@
-"""The files of a project that begins with data: a network that fits it, what a score is, and the first champion."""
+"""The network and metadata for a table or images, and the project that scores models on public rows."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from dataclasses import dataclass
 from itertools import pairwise
 from math import ceil
+from pathlib import Path
 from typing import Any, Final
 
 import numpy as np
@@ -23,12 +24,14 @@ from zarathustra.sdk.arrays import encode_data_set
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Artefacts
 from zarathustra.sdk.tables.features import Features
+from zarathustra.sdk.tables.sources import Table
 from zarathustra.sdk.trying.recall import MAX_GAIN, measure_recall
 from zarathustra.store.unixfs import compute_cid
 
 ROUNDS: Final = (32, 16)  # of a task; a small table has rows for the second only
 HIDDEN: Final = 64
-MAX_LOSS: Final = 16  # what a row can lose: less for a target that is never four spreads from its mean
+COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
+MAX_LOSS: Final = 16  # the squared error at which a row's loss is clipped
 NOISE: Final = (0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1.0)
 CHANNELS: Final = (16, 32)  # of the convolutions
 MIX: Final = {"change": "mix", "share": 0.2}
@@ -39,7 +42,7 @@ Layer = tuple[str, Mapping[str, int]]
 
 @dataclass(frozen=True)
 class Start:
-    """The artefacts, the rounds of a task that the data suffices for, and what a person should know of both."""
+    """A project with public test rows, the rounds that its data suffices for, and notes for the owner."""
 
     artefacts: Artefacts
     rounds: int
@@ -47,71 +50,95 @@ class Start:
 
 
 def build_start(features: Features, title: str) -> Start:
-    """Build a project. Its evaluator adds as much noise to the rows as makes it useless to know them by heart.
+    """Build a project whose test rows are public. Its evaluator adds enough noise that memorizing them earns nothing.
 
-    Raises Invalid(BAD_DATA) if there are too few rows for that, or for a task, which uses none twice.
+    Raises Invalid(BAD_DATA) if there are too few rows for that, or for an evaluation, which uses no row twice.
     """
     rows = len(features.targets)
     paired = 2 if features.inputs.ndim > 2 else 1
     rounds = next((one for one in ROUNDS if one * MIN_DEALT_SAMPLES * paired <= rows), None)
     if rounds is None:
         least = ROUNDS[-1] * MIN_DEALT_SAMPLES * paired
-        raise Invalid(Reason.BAD_DATA, f"too few rows: a task needs {least} and uses none twice", rows=rows)
+        raise Invalid(Reason.BAD_DATA, f"too few rows: an evaluation needs at least {least}", rows=rows)
     data = encode_data_set({INPUT: features.inputs, TARGET: features.targets})
-    architecture = _encode(_describe_network(features.inputs.shape[1:], len(features.classes) or 1))
+    architecture = describe_network(features)
     preprocessing = encode_preprocessing(features.preprocessing)
-    metadata = link_preprocessing(_encode(_describe_project(features, title)), compute_cid(preprocessing))
+    metadata = link_preprocessing(describe_project(features, title), compute_cid(preprocessing))
     parameters = _predict_mean(build_random_parameters(architecture, seed=0), features)
     for noise in NOISE:
-        evaluator = _encode(_describe_score(features, compute_cid(data), noise))
+        evaluator = encode_document(_describe_score(features, compute_cid(data), noise))
         artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
         recall = measure_recall(artefacts, rounds=rounds)
         if recall is None or recall.gain <= MAX_GAIN:
             return Start(artefacts, rounds, _describe_start(features, noise))
-    raise Invalid(Reason.BAD_DATA, "models could learn so few rows by heart: add more", rows=rows)
+    raise Invalid(Reason.BAD_DATA, "models could memorize so few rows: add more", rows=rows)
 
 
 def _describe_start(features: Features, noise: float) -> Mapping[str, str]:
-    shape = features.inputs.shape[1:]
     score = (
-        f"the share of right classes, of {len(features.classes)}"
-        if features.classes
-        else "the squared error with a minus before it: −1 knows only the mean, 0 is perfect. --classes for names"
+        "accuracy" if features.classes else "negative MSE of the standardized target: the mean scores −1, the best 0"
     )
     known = "the most frequent class" if features.classes else "the mean"
     return {
-        "rows": f"{len(features.targets)}, in random order",
-        "inputs": f"{' × '.join(map(str, shape))} numbers",
+        "rows": f"{len(features.targets):,}, shuffled, all public",
+        **describe_inputs(features),
         "score": score,
         **features.notes,
-        "noise": f"{noise:g} on each number, so that knowing the rows by heart wins nothing",
-        "first model": f"knows {known} only: start from a better one (train.py), or pay for what a straight line finds",
+        "noise": f"standard deviation {noise:g} is added to every input, so that memorizing rows earns nothing",
+        "first model": f"predicts {known}. Run train.py before you publish, or even a linear model wins a reward",
     }
 
 
-def _describe_network(shape: Sequence[int], outputs: int) -> Mapping[str, Any]:
-    """Describe a chain of layers: two hidden ones for columns, two convolutions for images."""
-    layers = _list_dense(*shape) if len(shape) == 1 else _list_convolutions(*shape)
-    layers = [*layers, ("Linear", {"in_features": HIDDEN, "out_features": outputs})]
+def describe_inputs(features: Features) -> dict[str, str]:
+    """Return notes on the shape of the inputs and the kind of target."""
+    shape, target = features.inputs.shape[1:], features.preprocessing.target
+    kind = f"{len(target.classes)} classes" if target.classes else "numeric (add --classes if the numbers are labels)"
+    inputs = f"{shape[0]:,} features" if len(shape) == 1 else f"{' × '.join(map(str, shape))} (channels, height, width)"
+    return {"inputs": inputs, "target": f"{target.name}, {kind}"}
+
+
+def name_project(table: Table, data: Path) -> str:
+    """Return a default title."""
+    return f"{table.target} of {data.stem}"
+
+
+def describe_project(features: Features, title: str, *, preface: str = "") -> bytes:
+    """Return metadata that summarizes the columns. The exact values are in the preprocessing file."""
+    lines = [preface, *(f"{name}: {meaning}" for name, meaning in features.meanings.items())]
+    description = "\n".join(map(clean_text, filter(None, lines)))
+    if len(encoded := description.encode()) > MAX_TEXT:  # cut whole lines: half a formula would be a wrong one
+        description = encoded[: MAX_TEXT - 40].decode(errors="ignore").rpartition("\n")[0]
+        description += "\n… see preprocessing.json for all columns"
+    title = clean_text(title)[:MAX_TITLE]
+    return encode_document({"format": METADATA_FORMAT, "title": title, "description": description[:MAX_TEXT]})
+
+
+def describe_network(features: Features, *, is_competition: bool = False) -> bytes:
+    """Return an architecture: an MLP with two hidden layers for a table, a CNN with two convolutions for images."""
+    shape, outputs = features.inputs.shape[1:], len(features.classes) or 1
+    hidden, activation = HIDDEN, "SiLU"
+    if is_competition:  # scikit-learn can train ReLU, and two such units for each output can hold a linear model
+        hidden, activation = max(COMPETITION_HIDDEN if len(shape) == 1 else HIDDEN, 2 * outputs), "ReLU"
+    layers = _list_dense(shape[0], hidden, activation) if len(shape) == 1 else _list_convolutions(*shape, hidden=hidden)
+    layers = [*layers, ("Linear", {"in_features": hidden, "out_features": outputs})]
     names = [INPUT, *(f"{op.lower()}{place}" for place, (op, _) in enumerate(layers[:-1], start=1)), OUTPUT]
     nodes = [
         {"id": names[place], "op": op, "in": [names[place - 1]], "args": arguments}
         for place, (op, arguments) in enumerate(layers, start=1)
     ]
     inputs = [{"id": INPUT, "shape": list(shape)}]
-    return {"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]}
+    return encode_document({"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]})
 
 
-def _list_dense(columns: int) -> list[Layer]:
-    widths = (columns, HIDDEN, HIDDEN)
+def _list_dense(columns: int, hidden: int, activation: str) -> list[Layer]:
     return [
         layer
-        for before, after in pairwise(widths)
-        for layer in (("Linear", {"in_features": before, "out_features": after}), ("SiLU", {}))
+        for before, after in pairwise((columns, hidden, hidden))
+        for layer in (("Linear", {"in_features": before, "out_features": after}), (activation, {}))
     ]
 
 
-def _list_convolutions(channels: int, height: int, width: int) -> list[Layer]:
+def _list_convolutions(channels: int, height: int, width: int, *, hidden: int) -> list[Layer]:
     layers: list[Layer] = []
     for after in CHANNELS:
         layers += [("Conv2d", {"in_channels": channels, "out_channels": after, "kernel_size": 3, "padding": 1})]
@@ -121,11 +148,11 @@ def _list_convolutions(channels: int, height: int, width: int) -> list[Layer]:
             layers += [("MaxPool2d", {"kernel_size": 2})]
             height, width = height // 2, width // 2
     size = channels * height * width
-    return [*layers, ("Flatten", {}), ("Linear", {"in_features": size, "out_features": HIDDEN}), ("ReLU", {})]
+    return [*layers, ("Flatten", {}), ("Linear", {"in_features": size, "out_features": hidden}), ("ReLU", {})]
 
 
 def _describe_score(features: Features, data: Cid, noise: float) -> Mapping[str, Any]:
-    """Describe the score: the share of right classes, or the mean squared error, where 1 is that of the mean."""
+    """Describe the score: accuracy, or the mean squared error of the standardized target."""
     changes: list[Mapping[str, Any]] = [{"change": "noise", "std": noise}]
     if features.inputs.ndim > 2:
         changes = [{"change": "shift", "by": ceil(max(features.inputs.shape[2:]) / 16)}, MIX, *changes]
@@ -139,13 +166,8 @@ def _describe_score(features: Features, data: Cid, noise: float) -> Mapping[str,
     }
 
 
-def _describe_project(features: Features, title: str) -> Mapping[str, Any]:
-    columns = "\n".join(f"{name}: {meaning}" for name, meaning in features.meanings.items())
-    return {"format": METADATA_FORMAT, "title": clean_text(title)[:MAX_TITLE], "description": columns[:MAX_TEXT]}
-
-
 def _predict_mean(parameters: bytes, features: Features) -> bytes:
-    """Return parameters whose last layer answers the mean, or the most frequent class, whatever comes in."""
+    """Return parameters that always predict the mean, or the most frequent class."""
     tensors = load(parameters)
     tensors[f"{OUTPUT}.weight"][:] = 0
     if features.classes:
@@ -154,5 +176,6 @@ def _predict_mean(parameters: bytes, features: Features) -> bytes:
     return bytes(save(tensors))
 
 
-def _encode(document: Mapping[str, Any]) -> bytes:
+def encode_document(document: Mapping[str, Any]) -> bytes:
+    """Return a JSON file that is easy to read and edit."""
     return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()

@@ -1,0 +1,210 @@
+"""A competition before it is published: the owner's options, the files, and what the prize is likely to buy."""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field
+from math import sqrt
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import mean_score
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
+from zarathustra.formats.metadata import link_preprocessing
+from zarathustra.formats.preprocessing import Array, Preprocessing, encode_preprocessing
+from zarathustra.formats.work import count_max_rows
+from zarathustra.kit.measures import Measure, describe_evaluator
+from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
+from zarathustra.sdk.owning.initial import count_attempt_blocks
+from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize, choose_prize, write_terms
+from zarathustra.sdk.tables.start import encode_document
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.unixfs import compute_cid
+
+# The values of --metric, and their names in an evaluator.
+METRICS: Final = {
+    "accuracy": "accuracy",
+    "log-loss": "cross_entropy",
+    "auc": "auroc",
+    "f1": "f1",
+    "rmse": "rmse",
+    "mae": "mae",
+    "r2": "r2",
+}
+BASELINES: Final = ("best", "linear")
+CONSTANT: Final = "constant"
+FEW_ROWS: Final = 5_000  # with fewer hidden rows, many real improvements cannot be proven
+
+Progress = Callable[[str], None]  # receives a short description of each step
+PseudoValues = Sequence[Micro]
+
+
+@dataclass(frozen=True, kw_only=True)
+class Options:
+    """The options of `project init` for a competition. `deadline` is in Unix seconds.
+
+    `holdout` is the share of rows to hide; 1 is allowed only in a further round. `metric` is a key of METRICS, and is
+    chosen from the target by default. `baseline` is "best" or "linear".
+    """
+
+    deadline: int
+    holdout: float = 0.3
+    target: str | None = None
+    group: str | None = None
+    time: str | None = None
+    metric: str | None = None
+    baseline: str = "best"
+    has_classes: bool = False
+    dropped: Sequence[str] = ()
+    decimal: str | None = None
+    tokenizer: Path | None = None
+    drop_box: str = ""
+    progress: Progress = lambda _step: None
+
+    def __post_init__(self) -> None:
+        rules = (
+            (0 < self.holdout <= 1, "--holdout is the share of rows to hide, such as 0.3"),
+            (self.deadline > 0, "a competition needs a --deadline"),
+            (self.group is None or self.time is None, "--group and --time cannot be combined"),
+            (self.metric in (None, *METRICS), f"--metric must be one of {', '.join(METRICS)}"),
+            (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
+        )
+        if problems := [problem for is_fine, problem in rules if not is_fine]:
+            raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
+
+
+@dataclass(frozen=True)
+class Validation:
+    """The pseudo-values of several models on the same public `rows`. `baseline` names one of them."""
+
+    rows: int
+    runs: Mapping[str, PseudoValues]
+    baseline: str
+    remark: str = ""
+
+
+@dataclass(frozen=True)
+class Estimate:
+    """A model's validation score, and what an entrant with this gain can expect to earn on the test set."""
+
+    model: str
+    score: Micro
+    reward: Wei
+
+
+@dataclass(frozen=True)
+class Draft:
+    """The files of a competition, and what its owner should know before paying.
+
+    `provable_gain` estimates the smallest gain whose lower bound is positive on a test set of this size.
+    """
+
+    artefacts: Artefacts
+    test_set: bytes = field(repr=False)
+    terms: bytes
+    measure: Measure
+    validation: Validation
+    estimates: Sequence[Estimate]
+    provable_gain: Micro
+    prize: Prize
+    notes: Mapping[str, str]
+    warnings: Sequence[str]
+
+
+@dataclass(frozen=True)
+class DataFile:
+    """A training file or a test set, and its number of rows."""
+
+    content: bytes = field(repr=False)
+    rows: int
+
+
+@dataclass(frozen=True, kw_only=True)
+class Parts:
+    """The parts of a competition that depend on the kind of data. `evaluator` is a result of `describe_scoring`."""
+
+    architecture: bytes
+    baseline: bytes
+    evaluator: Mapping[str, Any]
+    metadata: bytes
+    preprocessing: Preprocessing
+    training: DataFile
+    test_set: DataFile
+    validation: Validation
+    notes: Mapping[str, str]
+    warnings: Sequence[str] = ()
+    base: bytes = b""
+
+
+def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:
+    """Describe an `evaluator/2` for the input `name`, with placeholders for what only the finished files can tell."""
+    return {
+        "format": FORMAT,
+        "data": {"cid": compute_cid(b""), "rows": MIN_ROWS, **data},
+        "holdout": {"rows": MIN_ROWS, "codec": "raw"},
+        "inputs": {name: {"generator": "data"}},
+        **goal,
+    }
+
+
+def count_scorable_rows(architecture: bytes, evaluator: Mapping[str, Any], *, rows: int, row_bytes: int) -> int:
+    """Return how many hidden rows the limits on size and work allow, beside a training file of `rows`."""
+    described = {**evaluator, "data": {**evaluator["data"], "rows": max(rows, MIN_ROWS)}}
+    return count_max_rows(architecture, encode_document(described), row_bytes=row_bytes)
+
+
+def score_outputs(metric: str, outputs: Array, targets: Array, where: str) -> PseudoValues:
+    """Return a model's pseudo-values. Raises Invalid(BAD_DATA) if the metric is undefined on the rows `where`."""
+    try:
+        return compute_pseudo_values(metric, outputs, targets.astype(np.float64).reshape(len(targets), 1))
+    except Invalid as error:
+        why = f"the {where} are too few or their target varies too little for this metric: add rows, or change --metric"
+        raise Invalid(Reason.BAD_DATA, why, cause=error.message) from error
+
+
+def build_draft(parts: Parts, deadline: int) -> Draft:
+    """Complete the evaluator and the metadata, and derive the terms from the baseline's validation score."""
+    training, hidden, validation = parts.training, parts.test_set, parts.validation
+    if tuple(validation.runs[validation.baseline]) == OUT_OF_RANGE:
+        raise Invalid(Reason.BAD_DATA, "the baseline's validation score is out of range: check the data for outliers")
+    data = {**parts.evaluator["data"], "cid": compute_cid(training.content), "rows": training.rows}
+    holdout = {"rows": hidden.rows, "codec": parse_cid(compute_cid(hidden.content)).codec.label}
+    evaluator = encode_document({**parts.evaluator, "data": data, "holdout": holdout})
+    preprocessing = encode_preprocessing(parts.preprocessing)
+    metadata = link_preprocessing(parts.metadata, compute_cid(preprocessing))
+    artefacts = Artefacts(
+        parts.architecture, parts.baseline, evaluator, metadata, training.content, parts.base, preprocessing
+    )
+
+    measure = describe_evaluator(evaluator, preprocessing)
+    baseline = mean_score(validation.runs[validation.baseline])
+    prize = choose_prize(measure, baseline)
+    blocks = count_attempt_blocks(parts.architecture, samples=-(-hidden.rows // BLOCKS), rounds=BLOCKS)
+    terms = write_terms(prize, measure, baseline=baseline, deadline=deadline, attempt_blocks=blocks)
+    estimates, provable = _estimate(validation, prize, hidden.rows)
+    warnings = list(parts.warnings)
+    if prize.full_gain == MIN_FULL_GAIN:
+        warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
+    return Draft(
+        artefacts, hidden.content, terms, measure, validation, estimates, provable, prize, parts.notes, warnings
+    )
+
+
+def _estimate(validation: Validation, prize: Prize, hidden_rows: int) -> tuple[list[Estimate], Micro]:
+    """Return each model's estimate, and the smallest provable gain.
+
+    The margin between a gain and its lower bound shrinks with the square root of the rows. The best other model stands
+    in for a serious entrant.
+    """
+    baseline = validation.runs[validation.baseline]
+    estimates, margins = [], {}
+    for name, run in validation.runs.items():
+        gain = mean_score(run) - mean_score(baseline)
+        margins[name] = round((gain - compute_lower_bound(baseline, run)) * sqrt(validation.rows / hidden_rows))
+        estimates.append(Estimate(name, mean_score(run), prize.compute_reward(gain - margins[name])))
+    rival = max((one for one in estimates if one.model != validation.baseline), key=lambda one: one.score)
+    return estimates, Micro(margins[rival.model])

@@ -1,0 +1,294 @@
+"""Builds a competition on a hidden test set from a table, images or a text."""
+
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.holdout import MIN_ROWS
+from zarathustra.formats.preprocessing import (
+    Array,
+    Columns,
+    TablePreprocessing,
+    Target,
+    apply_preprocessing,
+    count_unseen,
+    encode_target,
+    is_present,
+    match_categories,
+)
+from zarathustra.scoring.holdout import OUT_OF_RANGE
+from zarathustra.scoring.metrics import REGRESSION
+from zarathustra.sdk.arrays import encode_data_set
+from zarathustra.sdk.owning.drafts import (
+    METRICS,
+    DataFile,
+    Draft,
+    Options,
+    Parts,
+    build_draft,
+    count_scorable_rows,
+    describe_scoring,
+    score_outputs,
+)
+from zarathustra.sdk.owning.folder import create_competition, require_empty
+from zarathustra.sdk.owning.texts import build_text_parts
+from zarathustra.sdk.tables.baselines import Problem, train_baseline
+from zarathustra.sdk.tables.columns import encode_texts
+from zarathustra.sdk.tables.features import (
+    Features,
+    Fitted,
+    Rows,
+    drop_columns,
+    find_labelled_rows,
+    fit_features,
+    is_classification,
+    list_categories,
+    take_rows,
+)
+from zarathustra.sdk.tables.sources import Table, load_table
+from zarathustra.sdk.tables.splits import (
+    MAX_HIDDEN_ROWS,
+    MIN_TRAINING_ROWS,
+    Split,
+    count_hidden_rows,
+    list_folds,
+    split_at_random,
+    split_by_group,
+    split_by_time,
+)
+from zarathustra.sdk.tables.start import (
+    INPUT,
+    TARGET,
+    describe_inputs,
+    describe_network,
+    describe_project,
+    name_project,
+)
+from zarathustra.sdk.tables.table import find_column
+from zarathustra.sdk.tables.tokens import is_text_file
+
+__all__ = ["Draft", "Options", "build_competition", "init_competition"]
+
+IMBALANCE: Final = 1.5  # of the largest class to the smallest; beyond it, accuracy rewards ignoring the small one
+MIN_AUC_ROWS: Final = 100  # public rows of the smaller class, for AUC to be the default
+RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
+MANY_DUPLICATES: Final = 0.01  # of the hidden rows
+
+
+@dataclass(frozen=True)
+class Encoded:
+    """Rows as a data set stores them."""
+
+    inputs: Array
+    targets: Array
+
+    def to_file(self) -> DataFile:
+        return DataFile(encode_data_set({INPUT: self.inputs, TARGET: self.targets}), len(self.targets))
+
+    @property
+    def row_bytes(self) -> int:
+        return int(self.inputs[0].nbytes + self.targets.itemsize)
+
+
+def init_competition(folder: Path, data: Path, options: Options) -> Draft:
+    """Write a competition into a new folder, and its test set beside it. This is `project init --holdout`.
+
+    Raises as `build_competition` and `create_competition`.
+    """
+    require_empty(folder)  # before a large file is read
+    draft = build_competition(data, options)
+    create_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
+    return draft
+
+
+def build_competition(data: Path, options: Options) -> Draft:
+    """Split the data, fit the preprocessing and a baseline on the public part, and propose terms.
+
+    The result depends only on the data and the options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
+    """
+    if options.holdout == 1:
+        raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
+    options.progress(f"reading {data.name}")
+    if options.tokenizer or (is_text_file(data) and options.target is None):
+        return build_draft(build_text_parts(data, options), options.deadline)
+    table, keys = _load(data, options)
+    return build_draft(_build_parts(table, keys, options, title=name_project(table, data)), options.deadline)
+
+
+def _load(data: Path, options: Options) -> tuple[Table, Array | None]:
+    """Return the table and each row's group or time. A group is no feature: hidden groups never occur in training."""
+    key = options.group or options.time
+    early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]
+    texts, kept = ([] if name is None else [name] for name in (options.group, key))
+    table = load_table(data, options.target, decimal=options.decimal, dropped=early, texts=texts, kept=kept)
+    keys = find_keys(table.columns, table.target, options)
+    is_feature = key is None or (options.time is not None and len(early) == len(options.dropped))
+    return (table if is_feature else drop_columns(table, kept)), keys
+
+
+def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
+    """Return the --group or --time column as numbers, with NaN for missing values; None for a random split."""
+    if (wanted := options.group or options.time) is None:
+        return None
+    name = find_column(wanted, list(columns))
+    values, flag = columns[name], "--group" if options.group else "--time"
+    if name == target or values.ndim > 1:
+        raise Invalid(Reason.BAD_SETTING, f"{flag} needs a plain column other than the target, not {name!r}")
+    if values.dtype != object:
+        return values
+    if options.time:
+        raise Invalid(Reason.BAD_DATA, f"--time needs dates or numbers, but {name!r} holds text")
+    codes, _ = encode_texts(values)
+    return np.where(codes < 0, np.nan, codes)
+
+
+def _build_parts(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
+    rows = find_labelled_rows(table)
+    has_classes = is_classification(table, forced=options.has_classes)
+    labels = table.columns[table.target][rows]
+    classes = match_categories(list_categories(labels), labels) if has_classes else None
+    most = MAX_HIDDEN_ROWS
+    while True:  # the limits depend on the features, and those on the split
+        split = split_rows(rows, keys, options, classes=classes, most=most)
+        _require_training_rows(split)
+        features = fit_features(table, split.public, has_classes=has_classes, is_competition=True)
+        training = Encoded(features.inputs, features.targets)
+        architecture = describe_network(features, is_competition=True)
+        metric = _choose_metric(features, options.metric)
+        evaluator = describe_scoring(INPUT, {"labels": {TARGET: 1}}, {"target": TARGET, "metric": metric})
+        allowed = count_scorable_rows(architecture, evaluator, rows=len(training.targets), row_bytes=training.row_bytes)
+        if len(split.hidden) <= allowed:
+            break
+        most = min(allowed, most - 1)
+    notes = {**describe_inputs(features), **features.notes, **split.notes}
+    hidden = encode_rows(features.preprocessing, take_rows(table.columns, split.hidden), table.target, notes)
+    warnings = check_test_set(training, hidden, features.preprocessing.target, metric=metric, notes=notes)
+    public_keys = None if keys is None else keys[split.public[-len(training.targets) :]]
+    folds = list_folds(len(training.targets), public_keys, is_by_time=options.time is not None)
+    problem = Problem(architecture, training.inputs, training.targets, metric, folds)
+    baseline, validation = train_baseline(problem, is_linear=options.baseline == "linear", progress=options.progress)
+    return Parts(
+        architecture=architecture,
+        baseline=baseline,
+        evaluator=evaluator,
+        metadata=describe_project(features, title, preface=f"The hidden test set is {_describe_split(options)}."),
+        preprocessing=features.preprocessing,
+        training=training.to_file(),
+        test_set=hidden.to_file(),
+        validation=validation,
+        notes=describe_rows(training, hidden, options) | notes,
+        warnings=warnings,
+    )
+
+
+def split_rows(
+    rows: Rows, keys: Array | None, options: Options, *, classes: Array | None, most: int, is_first: bool = True
+) -> Split:
+    """Split the rows as the options say, and hide at most `most`. Rows without a group or time are left out."""
+    known = rows if keys is None else rows[is_present(keys[rows])]
+    count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)
+    if keys is None:
+        split = split_at_random(rows, classes, count)
+    elif options.group:
+        split = split_by_group(known, keys[known], count)
+    else:
+        split = split_by_time(known, keys[known], count, most=most)
+    notes = dict(split.notes)
+    if len(known) < len(rows):
+        notes[f"without {options.group or options.time}"] = f"{len(rows) - len(known):,} rows left out"
+    if count != round(options.holdout * len(known)):
+        limit = f"at least {MIN_ROWS}" if count == MIN_ROWS else f"at most {most:,}"
+        notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because the test set has {limit} rows"
+    return replace(split, notes=notes)
+
+
+def _require_training_rows(split: Split) -> None:
+    if len(split.public) < MIN_TRAINING_ROWS:
+        why = f"the split leaves {len(split.public):,} rows for training, which needs at least {MIN_TRAINING_ROWS}"
+        raise Invalid(Reason.BAD_DATA, why)
+
+
+def _choose_metric(features: Features, wanted: str | None) -> str:
+    """Return the evaluator's name for the metric. Raises Invalid(BAD_SETTING) if it does not fit the target."""
+    name, classes = features.preprocessing.target.name, len(features.classes)
+    if wanted is None:
+        if not classes:
+            return METRICS["rmse"]
+        sizes = np.bincount(features.targets, minlength=classes)
+        if sizes.max() <= IMBALANCE * sizes.min():
+            return METRICS["accuracy"]
+        return METRICS["auc" if classes == 2 and sizes.min() >= MIN_AUC_ROWS else "log-loss"]
+    if classes and wanted in REGRESSION:
+        why = f"is for a numeric target, but {name!r} has {classes} classes: use accuracy, log-loss, f1 or auc"
+    elif not classes and wanted not in REGRESSION:
+        why = f"is for classes, but {name!r} is numeric: use rmse, mae or r2, or add --classes"
+    elif wanted == "auc" and classes > 2:
+        why = f"is for two classes, but {name!r} has {classes}: use log-loss or f1"
+    else:
+        return METRICS[wanted]
+    raise Invalid(Reason.BAD_SETTING, f"--metric {wanted} {why}")
+
+
+def encode_rows(fitted: Fitted, columns: Columns, target: str, notes: dict[str, str]) -> Encoded:
+    """Encode rows that the preprocessing was not fitted on. Rows of a class that it does not know are left out."""
+    if fitted.target.classes:
+        known = np.flatnonzero(match_categories(fitted.target.classes, columns[target]) >= 0)
+        if unknown := len(columns[target]) - len(known):
+            notes["new classes"] = f"{unknown:,} rows left out, because the training rows lack their class"
+            columns = take_rows(columns, known)
+    if isinstance(fitted, TablePreprocessing) and (unseen := count_unseen(fitted, columns)):
+        counts = ", ".join(f"{name} ({count:,} rows)" for name, count in unseen.items())
+        notes["other values"] = f"new or rare categories in the test set are encoded as zeros: {counts}"
+    return Encoded(apply_preprocessing(fitted, columns), encode_target(fitted.target, columns[target]))
+
+
+def check_test_set(
+    training: Encoded, hidden: Encoded, target: Target, *, metric: str, notes: dict[str, str]
+) -> list[str]:
+    """Raise Invalid(BAD_DATA) if the test set cannot be scored. Add notes on it, and return warnings."""
+    rows = len(hidden.targets)
+    if rows < MIN_ROWS:
+        raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {MIN_ROWS} are needed")
+    # Operators also score the baseline on the first training rows, when the project opens.
+    for where, targets in (("hidden rows", hidden.targets), ("first training rows", training.targets[:rows])):
+        if score_outputs(metric, np.zeros((len(targets), len(target.classes) or 1)), targets, where) == OUT_OF_RANGE:
+            extreme = targets[np.abs(targets).argmax()] * target.scale + target.mean
+            why = f"{target.name!r} has outliers too extreme to score, such as {extreme:.6g}: remove or transform them"
+            raise Invalid(Reason.BAD_DATA, why)
+    if target.classes:
+        sizes = np.bincount(hidden.targets, minlength=len(target.classes))
+        rare = [f"{name} ({size})" for name, size in zip(target.classes, sizes, strict=True) if size < RARE_ROWS]
+        if rare:
+            shown = ", ".join(rare[:8]) + (f" and {len(rare) - 8} more" if len(rare) > 8 else "")
+            notes["rare classes"] = f"too few hidden rows to judge {shown}"
+    if duplicates := count_duplicates(training, hidden):
+        notes["duplicates"] = f"{duplicates:,} hidden rows equal a training row in all inputs and the target"
+    if duplicates < MANY_DUPLICATES * rows:
+        return []
+    return [
+        f"{duplicates / rows:.0%} of the hidden rows are duplicates of training rows, so memorizing earns a gain. "
+        "Unless new data repeats rows as often, remove the duplicates or use --group."
+    ]
+
+
+def count_duplicates(training: Encoded, hidden: Encoded) -> int:
+    """Count the hidden rows that equal a training row."""
+    seen = {hash((row.tobytes(), label)) for row, label in zip(training.inputs, training.targets.tolist(), strict=True)}
+    pairs = zip(hidden.inputs, hidden.targets.tolist(), strict=True)
+    return sum(hash((row.tobytes(), label)) in seen for row, label in pairs)
+
+
+def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[str, str]:
+    """Return the first notes of a competition."""
+    rows = f"{len(training.targets):,} public, {len(hidden.targets):,} hidden"
+    return {"rows": rows, "test set": _describe_split(options)}
+
+
+def _describe_split(options: Options) -> str:
+    if options.time:
+        return f"the latest rows by {options.time}"
+    return f"whole groups by {options.group}" if options.group else "a random sample of the rows"

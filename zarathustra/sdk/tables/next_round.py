@@ -1,0 +1,246 @@
+"""Builds a further round of a finished competition: its winner is the baseline, and its test set is training data."""
+
+import json
+from collections.abc import Mapping
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from tempfile import TemporaryDirectory
+from typing import Any, Final
+
+import numpy as np
+from safetensors.numpy import load
+
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.competition import Phase
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.architecture import EXACT, parse_architecture
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.holdout import BLOCKS
+from zarathustra.formats.evaluators.token_stream import TOKENIZER
+from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.preprocessing import (
+    TEXT,
+    Columns,
+    ImagePreprocessing,
+    NumberColumn,
+    TextPreprocessing,
+    is_present,
+    parse_preprocessing,
+)
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.holdout import score_blocks
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.owning import folder as files
+from zarathustra.sdk.owning.bigrams import validate_counts
+from zarathustra.sdk.owning.drafts import (
+    Draft,
+    Options,
+    Parts,
+    PseudoValues,
+    Validation,
+    build_draft,
+    count_scorable_rows,
+)
+from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.owning.texts import encode_text, split_text
+from zarathustra.sdk.reading.competitions import fetch_test_set
+from zarathustra.sdk.tables.baselines import Problem, validate_references
+from zarathustra.sdk.tables.competition import (
+    Encoded,
+    check_test_set,
+    count_duplicates,
+    describe_rows,
+    encode_rows,
+    find_keys,
+    split_rows,
+)
+from zarathustra.sdk.tables.features import HEADER_BYTES, Features, Fitted, take_rows
+from zarathustra.sdk.tables.images import load_images
+from zarathustra.sdk.tables.sources import is_image_folder, load_rows
+from zarathustra.sdk.tables.splits import MAX_HIDDEN_ROWS
+from zarathustra.sdk.tables.start import INPUT, TARGET, describe_network
+from zarathustra.sdk.tables.tokens import load_tokens
+
+MAX_EXTRA_DUPLICATES: Final = 0.2  # share of hidden rows, beyond the share that the last round had
+REMARK: Final = "The validation rows are the last round's test set."
+
+
+@dataclass(frozen=True)
+class FinishedRound:
+    """A finished competition. `artefacts.parameters` is its winner, or its baseline if nobody won."""
+
+    artefacts: Artefacts
+    test_set: bytes
+    has_winner: bool
+
+    @property
+    def evaluator(self) -> Mapping[str, Any]:
+        return dict(json.loads(self.artefacts.evaluator))
+
+
+async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> FinishedRound:
+    """Download a competition. Raises Invalid(WRONG_PHASE) unless it is over and its test set is released."""
+    competition = await reader.holdout.fetch_competition(project_id)
+    if competition.phase is Phase.NONE:
+        raise Invalid(Reason.WRONG_PHASE, f"project {project_id} is not a competition on a hidden test set")
+    if not competition.phase.is_over:
+        raise Invalid(Reason.WRONG_PHASE, f"competition {project_id} is not over yet, so its winner is not known")
+    test_set = await fetch_test_set(reader, project_id)
+    found = await files.fetch_files(reader, project_id)
+    names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
+    artefacts = Artefacts(*(found.get(name, b"") for name in (*names, files.PREPROCESSING)))
+    return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
+
+
+def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
+    """Write the next round into a new folder, and its test set beside it. This is `project init --after`.
+
+    The architecture, preprocessing and metric stay the same. `options.holdout` is the share of the new data to hide,
+    and the rest is added to the training data. Raises as `init_competition`.
+    """
+    files.require_empty(folder)
+    if not last.artefacts.preprocessing:
+        raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
+    fitted = parse_preprocessing(last.artefacts.preprocessing)
+    options.progress(f"reading {data.name}")
+    if isinstance(fitted, TextPreprocessing):
+        parts = _continue_text(last, fitted, data, options)
+    else:
+        parts = _continue_rows(last, fitted, data, options)
+    draft = build_draft(parts, options.deadline)
+    files.create_competition(
+        folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box
+    )
+    return draft
+
+
+def _continue_rows(last: FinishedRound, fitted: Fitted, data: Path, options: Options) -> Parts:
+    old, released = (_decode(content) for content in (last.artefacts.data, last.test_set))
+    known, target, metric = _join(old, released), fitted.target.name, last.evaluator["metric"]
+    columns = _load_columns(fitted, data, options)
+    rows = np.flatnonzero(is_present(columns[target]))
+    capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
+    allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=capacity, row_bytes=old.row_bytes)
+    keys = find_keys(columns, target, options)
+    split = split_rows(rows, keys, options, classes=None, most=min(MAX_HIDDEN_ROWS, allowed), is_first=False)
+    notes = dict(split.notes)
+    hidden = encode_rows(fitted, take_rows(columns, split.hidden), target, notes)
+    training = _join(known, encode_rows(fitted, take_rows(columns, split.public[-capacity:]), target, {}))
+    if len(training.targets) > capacity:
+        notes["too large"] = f"using the last {capacity:,} training rows, the most that a data set can hold"
+        training = Encoded(training.inputs[-capacity:], training.targets[-capacity:])
+    warnings = check_test_set(training, hidden, fitted.target, metric=metric, notes=notes)
+    repeated = count_duplicates(known, hidden) / len(hidden.targets)
+    if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
+        raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
+
+    network = describe_network(Features(known.inputs, known.targets, fitted, {}), is_competition=True)
+    earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
+    problem = Problem(network, known.inputs, known.targets, metric, [(earlier, later)])
+    return Parts(
+        **_inherit(last),
+        preprocessing=fitted,
+        training=training.to_file(),
+        test_set=hidden.to_file(),
+        validation=_validate(last, validate_references(problem, options.progress), options),
+        notes=describe_rows(training, hidden, options) | notes,
+        warnings=warnings,
+    )
+
+
+def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:
+    if options.group or options.time:
+        raise Invalid(Reason.BAD_SETTING, "a text takes no --group or --time: its end is hidden")
+    old, released = load(last.artefacts.data), load(last.test_set)
+    if TEXT not in old:
+        raise _refuse_foreign()
+    tokenizer = old[TOKENIZER].tobytes() if TOKENIZER in old else b""
+    with TemporaryDirectory() as scratch:
+        (path := Path(scratch, "tokenizer.json")).write_bytes(tokenizer)
+        text = load_tokens(data, path if tokenizer else None)
+    allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=0, row_bytes=4 * fitted.length)
+    public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
+    training = encode_text(fitted, np.concatenate([old[TEXT], released[TEXT], public]), tokenizer)
+    test_set = encode_text(fitted, hidden)
+    unit = parse_evaluator(last.artefacts.evaluator, EXACT).goals[0].unit
+    references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
+    return Parts(
+        **_inherit(last),
+        preprocessing=fitted,
+        training=training,
+        test_set=test_set,
+        validation=_validate(last, references, options),
+        notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **text.notes},
+    )
+
+
+def _inherit(last: FinishedRound) -> dict[str, Any]:
+    old = last.artefacts
+    return {
+        "architecture": old.architecture,
+        "base": old.base,
+        "baseline": old.parameters,
+        "evaluator": last.evaluator,
+        "metadata": old.metadata,
+    }
+
+
+def _validate(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> Validation:
+    """Score the last round's best model on its test set, beside the reference models."""
+    name, old = "last winner" if last.has_winner else "last baseline", last.artefacts
+    options.progress(f"validating: {name}")
+    architecture = parse_architecture(old.architecture)
+    graph = Graph(architecture, parse_model(architecture, old.base, old.parameters))
+    run = score_blocks(architecture, graph, prepare_evaluator(architecture, old.evaluator, last.test_set, BLOCKS))
+    return Validation(last.evaluator["holdout"]["rows"], {**references, name: run.scores}, name, REMARK)
+
+
+def _decode(content: bytes) -> Encoded:
+    tensors = load(content)
+    if tensors.keys() != {INPUT, TARGET}:
+        raise _refuse_foreign()
+    return Encoded(tensors[INPUT], tensors[TARGET])
+
+
+def _join(first: Encoded, second: Encoded) -> Encoded:
+    return Encoded(np.concatenate([first.inputs, second.inputs]), np.concatenate([first.targets, second.targets]))
+
+
+def _refuse_foreign() -> Invalid:
+    return Invalid(Reason.BAD_DATA, "the last round's data set was not written by `project init`")
+
+
+def _load_columns(fitted: Fitted, data: Path, options: Options) -> Columns:
+    """Read the inputs, the target and the --group or --time column, with the types that they had in training."""
+    target = fitted.target
+    kinds = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}
+    if isinstance(fitted, ImagePreprocessing):
+        if not is_image_folder(data):
+            return load_rows(data, {**kinds, fitted.name: "number"})
+        channels, height, width = fitted.shape
+        pixels, names = load_images(data, (width, height), "L" if channels == 1 else "RGB")
+        return {fitted.name: pixels, target.name: np.array([(data / name).parent.name for name in names], object)}
+    dates = {one.name: one.date_order for one in fitted.columns if isinstance(one, NumberColumn) and one.date_order}
+    for column in fitted.columns:
+        kinds[column.name] = (
+            "date" if column.name in dates else "number" if isinstance(column, NumberColumn) else "text"
+        )
+
+    def read(extra: Mapping[str, str]) -> Columns:
+        return load_rows(data, {**extra, **kinds}, decimal=options.decimal or fitted.decimal or ".", dates=dates)
+
+    key = options.group or options.time
+    if key is None or key.casefold() in map(str.casefold, kinds):
+        return read({})
+    if options.time:
+        with suppress(Invalid):
+            return read({key: "number"})
+    return read({key: "date" if options.time else "text"})
+
+
+def _is_number(text: str) -> bool:
+    return text.lstrip("-").replace(".", "", 1).isdecimal()

@@ -11,6 +11,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, TaskId
 from zarathustra.formats import receipt
+from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.report import conclude
 from zarathustra.sdk.contributing.tickets import SALT_LENGTH, Ticket, encode_ticket
 from zarathustra.store.unixfs import compute_cid
@@ -20,6 +21,7 @@ from zarathustra.wire.evaluator import EvaluateResult
 MORE: Final[Mapping[str, str]] = {
     "architecture": "[models](../../evaluation/models.md) has the rules, [ops](../../ops.md) the ops.",
     "evaluator": "[evaluators](../../evaluation/evaluators.md) explains generators, targets and metrics.",
+    "evaluator-2": "[hidden test sets](../../evaluation/hidden-test-sets.md) explains score, bound and limits.",
     "metadata": "`zarathustra project init` writes one; `zarathustra project check` reads it.",
     "report": "[reports](../../evaluation/reports.md) says how it is checked.",
     "receipt": "`zarathustra verify` writes and checks it.",
@@ -51,10 +53,23 @@ def build_examples(root: Path) -> Mapping[str, str]:
         "ipfs_gateway_urls": ["https://ipfs.example.org"],
         "deployment": "deployment.json",
     }
+    hidden = {
+        "format": holdout.FORMAT,
+        "data": {"cid": compute_cid(b"training rows"), "rows": 7000, "labels": {"target": 1}},
+        "holdout": {"rows": 3000, "codec": "raw"},
+        "inputs": {"x": {"generator": "data"}},
+        "target": "target",
+        "metric": "rmse",
+    }
     result = EvaluateResult(Code.INVALID, Reason.NOT_FINITE, (), (), engine="torch 2.15.0+cpu, numpy 2.4.6, x86_64")
     report = conclude(result, task_id=TaskId(b"\x01" * 32), input_hash=b"\x02" * 32).report
     files = {name: (folder / f"{name}.json").read_text() for name in ("architecture", "evaluator", "metadata")}
-    written = {"report": json.loads(report), "receipt": _build_receipt(report), "network": network}
+    written = {
+        "report": json.loads(report),
+        "receipt": _build_receipt(report),
+        "network": network,
+        "evaluator-2": hidden,
+    }
     return {**files, "ticket": encode_ticket(ticket), **{name: _dump(one) for name, one in written.items()}}
 
 

@@ -13,7 +13,7 @@ from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats import architecture, metadata, receipt, report
-from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals
+from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.ops.operations import (
     MAX_DIMENSION,
@@ -37,6 +37,12 @@ ADDRESS: Final = r"://[A-Za-z0-9\[][!#$%&()*+,\-./0-9:;=?@A-Z\[\]_a-z~]*$"  # as
 PRINTABLE: Final = "^[^\\u0000-\\u001f\\u007f-\\u009f]*$"
 ANY_HEX: Final = "^0x([0-9a-f]{2})*$"
 CID: Final[Schema] = {"type": "string", "minLength": 1}
+BYTES_PER_TOKEN: Final[Schema] = {
+    "type": "number",
+    "exclusiveMinimum": 0,
+    "maximum": goals.MAX_TOKEN_BYTES,
+    "description": "of the text: `next_token` is then in bits a byte",
+}
 
 
 def build_schemas() -> Mapping[str, Schema]:
@@ -44,6 +50,7 @@ def build_schemas() -> Mapping[str, Schema]:
     return {
         "architecture": build_architecture(),
         "evaluator": build_evaluator(),
+        "evaluator-2": build_holdout_evaluator(),
         "metadata": build_metadata(),
         "report": build_report(),
         "receipt": build_receipt(),
@@ -140,12 +147,7 @@ def build_evaluator() -> Schema:
             "loss_range": loss_range
             | {"default": goals.MAX_LOSS, "description": "the most that one sample can lose; not for `f1` and `auroc`"},
             "difference_range": loss_range | {"description": "the most by which two models may differ on one sample"},
-            "bytes_per_token": {
-                "type": "number",
-                "exclusiveMinimum": 0,
-                "maximum": goals.MAX_TOKEN_BYTES,
-                "description": "of the text: `next_token` is then in bits a byte",
-            },
+            "bytes_per_token": BYTES_PER_TOKEN,
             "outputs": outputs
             | {"description": "in place of these three, for an architecture with several outputs: the same for each"},
             "samples": samples | {"description": "how many samples a round has"},
@@ -154,6 +156,33 @@ def build_evaluator() -> Schema:
         required=("format", "inputs"),
     )
     return {**schema, "oneOf": [{"required": ["target", "metric"]}, {"required": ["outputs"]}]}
+
+
+def build_holdout_evaluator() -> Schema:
+    """`evaluator/2`."""
+    hidden = {"rows": _whole(holdout.MIN_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
+    return _document(
+        holdout.FORMAT,
+        "The evaluator of a competition, which scores models on a hidden test set.",
+        {
+            "format": {"const": holdout.FORMAT},
+            "data": _build_data() | {"description": "the public training file"},
+            "holdout": _object(hidden) | {"description": "the hidden file's `rows`, and the `codec` of its CID"},
+            "inputs": {
+                "type": "object",
+                "additionalProperties": _object({"generator": {"const": "data"}}),
+                "description": "each input of the architecture, by its id; all come from the file",
+            },
+            "target": {
+                "type": "string",
+                "maxLength": expression.MAX_LENGTH,
+                "description": "the right answer: a label, or an expression over labels and inputs",
+            },
+            "metric": {"enum": list(goals.HOLDOUT_METRICS), "description": "computed over the whole test set"},
+            "bytes_per_token": BYTES_PER_TOKEN,
+        },
+        required=("format", "data", "holdout", "inputs", "target", "metric"),
+    )
 
 
 def _build_changes(bound: Schema) -> Schema:
@@ -234,7 +263,7 @@ def build_report() -> Schema:
             "challengerScore": score | {"description": "the same for the challenger"},
             "gainLowerBound": {"type": "integer", "description": "by how much the challenger is better at least"},
             "bound": {
-                "enum": ["", "robust", "limited", "approximate"],
+                "enum": ["", *report.BOUNDS],
                 "description": "how far the bound can be trusted",
             },
             "championRounds": rounds | {"description": "its score in each round"},
@@ -264,7 +293,8 @@ def build_receipt() -> Schema:
         "report_hash": _hex(32),
     }
     votes = {"approved": {"type": "boolean"}, "bitmap": _text("^0x[0-9a-f]+$"), "signature": _text(ANY_HEX)}
-    return _document(
+    claim = {"number": count, "gain": count, "test_set": _hex(32), "reward": _text("^[0-9]+$")}
+    schema = _document(
         "receipt/1",
         "What a verdict stands on, for anyone to check with a chain node of their own.",
         {
@@ -280,9 +310,12 @@ def build_receipt() -> Schema:
             "report_cid": CID | {"description": "the CID of the report"},
             "report": {"type": "string", "description": "the report itself, as `report/1`"},
             "outcome": {"enum": [one.name for one in Outcome], "description": "what it meant for the submission"},
+            "claim": _object(claim)
+            | {"description": "in a competition: the claim, its gain in 10⁻⁶, the test set's digest, and the reward"},
         },
         is_open=True,
     )
+    return {**schema, "required": [name for name in schema["required"] if name != "claim"]}
 
 
 def build_ticket() -> Schema:
@@ -312,7 +345,7 @@ def build_network() -> Schema:
     document = {
         "type": "object",
         "required": list(deployment.FIELDS),
-        "properties": {"format": {"enum": [deployment.FORMAT, deployment.MARKETS_FORMAT]}},
+        "properties": {"format": {"enum": list(deployment.FORMATS)}},
     }
     schema = _document(
         "network file",
@@ -328,6 +361,12 @@ def build_network() -> Schema:
                 "default": list(network.DEFAULT_ENGINES),
                 "description": "the engines that the operators have; others' projects are not evaluated",
             },
+            "formats": {
+                "type": "array",
+                "items": {"type": "string", "minLength": 1},
+                "description": "the new formats that the operators have enabled; competitions need `evaluator/2`",
+            },
+            "upload_url": url | {"description": "the operators' upload service, for test sets and winning models"},
             "deployment": {
                 "anyOf": [{"type": "string"}, document],
                 "description": "the deployment file, or its name, relative to this one",

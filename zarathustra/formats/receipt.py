@@ -5,7 +5,8 @@
  "evaluation": {"task_id": "0x…", "challenger_score": …, …},  what the operators signed
  "votes": {"approved": true, "bitmap": "0x7", "signature": "0x…"},
  "seed_header": "0x…",                                        of the block whose randomness drew the data
- "report_cid": "bafk…", "report": "…", "outcome": "IMPROVED"}
+ "report_cid": "bafk…", "report": "…", "outcome": "IMPROVED",
+ "claim": {"number": 2, "gain": 40000, "test_set": "0x…", "reward": "40000000000000000"}}      only in a competition
 """
 
 import json
@@ -14,9 +15,19 @@ from dataclasses import asdict, dataclass
 from typing import Any, Final
 
 from zarathustra.core.outcomes import Outcome
-from zarathustra.core.types import Address, Cid, Evaluation, ProjectId, SubmissionIndex
+from zarathustra.core.types import Address, Cid, Evaluation, Micro, ProjectId, SubmissionIndex, Wei
 
 FORMAT: Final = "receipt/1"
+
+
+@dataclass(frozen=True)
+class ReceiptClaim:
+    """The competition claim that a verdict was about. `test_set` is the digest in the test set's CID."""
+
+    number: int
+    gain: Micro
+    test_set: bytes
+    reward: Wei
 
 
 @dataclass(frozen=True)
@@ -36,11 +47,13 @@ class Receipt:
     report_cid: Cid
     report: bytes
     outcome: Outcome
+    claim: ReceiptClaim | None = None
 
 
 def encode_receipt(receipt: Receipt) -> bytes:
     """Build the file. Equal values give equal bytes."""
     plain = ("chain_id", "attestation_center", "project_id", "submission", "transaction", "seed_header", "report_cid")
+    claim = receipt.claim  # its reward is text: JSON readers lose digits of an amount in wei
     return encode_document(
         {
             "format": FORMAT,
@@ -53,6 +66,7 @@ def encode_receipt(receipt: Receipt) -> bytes:
             },
             "report": receipt.report.decode("latin-1"),
             "outcome": receipt.outcome.name,
+            **({} if claim is None else {"claim": asdict(claim) | {"reward": str(claim.reward)}}),
         }
     )
 

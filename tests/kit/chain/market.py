@@ -6,7 +6,7 @@ from typing import Any
 
 from devnet.parts.anvil import DEFAULT_CHAIN_ID
 from devnet.token import MIN_FEE, PLAIN, DevelopmentToken, deploy_token
-from tests.kit.chain.first_release import deploy_first
+from tests.kit.chain.earlier_releases import deploy_earlier
 from tests.kit.chain.intents import record_into
 from tests.kit.chain.projects import build_params
 from tests.kit.signing.operators import OperatorKeys
@@ -21,6 +21,7 @@ from zarathustra.chain.contracts import (
 )
 from zarathustra.chain.deployments.deploy import DeploymentParameters, deploy
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.releases import FIRST, Release
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment, Receipt
@@ -229,7 +230,7 @@ class TestMarket:
             champion_score=Micro(verdict.champion_score),
             challenger_score=Micro(verdict.challenger_score),
             gain_lower_bound=Micro(verdict.gain_lower_bound),
-            report_hash=report_hash(REPORT_CID),
+            report_hash=report_hash(verdict.report_cid),
         )
         return self._sign(evaluation, verdict, operators, task.set_version)
 
@@ -241,7 +242,7 @@ class TestMarket:
         return CertificateIssued(
             proposal=EvaluationProposed(
                 evaluation=evaluation,
-                proof_of_task=REPORT_CID,
+                proof_of_task=verdict.report_cid,
                 performer_signature=sign_digest(performer.ecdsa, evaluation_digest(self.domain, evaluation)),
             ),
             approved=verdict.is_approved,
@@ -289,6 +290,9 @@ def encode_key(keys: OperatorKeys) -> bytes:
     return backend.g1_to_eip2537(backend.public_key(keys.bls))
 
 
+REPORT_CID = Cid("bafkreport")
+
+
 @dataclass(frozen=True)
 class Verdict:
     """What the operators sign."""
@@ -298,11 +302,11 @@ class Verdict:
     challenger_score: int = 900_000
     gain_lower_bound: int = 0
     is_approved: bool = True
+    report_cid: Cid = REPORT_CID
 
 
 IMPROVED = Verdict(challenger_score=950_000, gain_lower_bound=40_000)
 WORSE = Verdict(challenger_score=500_000, gain_lower_bound=-500_000)
-REPORT_CID = Cid("bafkreport")
 
 
 def build_parameters(admin: Address, **changes: Any) -> DeploymentParameters:
@@ -332,8 +336,13 @@ async def deploy_record(rpc: Rpc) -> DeploymentRecord:
 
 async def deploy_first_release(rpc: Rpc) -> DeploymentRecord:
     """Deploy the contracts of the first release, as `deploy_record` deploys the newest."""
+    return await deploy_release(rpc, FIRST)
+
+
+async def deploy_release(rpc: Rpc, release: Release) -> DeploymentRecord:
+    """Deploy the contracts of an earlier release."""
     owner = make_sender(rpc, DEV_KEYS[OWNER])
-    return await deploy_first(owner, rpc, build_parameters(owner.address), chain_id=DEFAULT_CHAIN_ID)
+    return await deploy_earlier(owner, rpc, build_parameters(owner.address), chain_id=DEFAULT_CHAIN_ID, release=release)
 
 
 async def deploy_market(rpc: Rpc) -> TestMarket:

@@ -36,6 +36,7 @@ EXAMPLES = {name: json.loads(text) for name, text in build_examples(ROOT).items(
 PARSERS: Mapping[str, Callable[[str], object]] = {
     "architecture": lambda text: parse_architecture(text.encode()),
     "evaluator": lambda text: parse_evaluator(text.encode()),
+    "evaluator-2": lambda text: parse_evaluator(text.encode(), "exact"),
     "metadata": lambda text: parse_metadata(text.encode()),
     "ticket": parse_ticket,
     "network": lambda text: parse_network_file(text, ROOT),

@@ -13,10 +13,19 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import task_id
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.canonical import Header
-from zarathustra.core.facts.events import Credited, Fact, MetadataChanged, SubmissionCommitted, TaskSubmitted
+from zarathustra.core.facts.events import (
+    ClaimEntered,
+    Credited,
+    Fact,
+    MetadataChanged,
+    RewardPaid,
+    RewardWithheld,
+    SubmissionCommitted,
+    TaskSubmitted,
+)
 from zarathustra.core.facts.timeline import Seen
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex
+from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
 
 OPENINGS: Final = (0, 1)  # a submission has at most two tasks
 WORD: Final = 32
@@ -56,6 +65,22 @@ class EventSearch:
         for task in tasks:
             logs += await self._scan(self._center, OF_TASK, first, (task,))
         return await self._read(logs)
+
+    async def find_claim(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> int | None:
+        """Return the number of the competition claim that entered the market as this submission, if there is one."""
+        holdout = self._deployment.find_holdout(project_id)
+        if holdout is None:
+            return None
+        logs = await self._scan(holdout, ("ClaimEntered",), first, (_to_topic(project_id),))
+        entered = (_decode_as(ClaimEntered, holdout, log) for log in logs)
+        return next((fact.number for fact in entered if fact.index == index), None)
+
+    async def find_reward(self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber) -> Wei:
+        """Return the reward that was paid or withheld for a submission in the block that settled it; 0 if none was."""
+        market, topics = self._deployment.get_market(project_id), (_to_topic(project_id), _to_topic(index))
+        logs = await self._scan(market, ("RewardWithheld", "RewardPaid"), block, topics, last=block)
+        facts = map(self._decode, logs)
+        return next((fact.amount for fact in facts if isinstance(fact, RewardWithheld | RewardPaid)), Wei(0))
 
     async def find_commits(self, contributor: Address, first: BlockNumber) -> Sequence[SubmissionCommitted]:
         """Return an account's commits from block `first` on."""

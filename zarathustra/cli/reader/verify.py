@@ -27,7 +27,8 @@ def verify(network: Network, subject: str, submission: int | None, save: Path | 
     """Check what the operators certified of a submission: seed, votes, report, scores and outcome.
 
     Name a project and a submission, or the file of a receipt. The same models are scored again, on the same data, with
-    the operators' own code. The exit status is 1 if a check fails.
+    the operators' own code. In a competition, the claim and the reward are checked too. The exit status is 1 if a check
+    fails.
     """
     if submission is None:
         if save is not None:

@@ -11,7 +11,7 @@ from typing import Any, Final
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, TaskId
-from zarathustra.formats.receipt import FORMAT, Receipt, encode_document, encode_receipt
+from zarathustra.formats.receipt import FORMAT, Receipt, ReceiptClaim, encode_document, encode_receipt
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.reading.verdicts import Evidence, check_evidence, collect_evidence
@@ -24,7 +24,7 @@ TASK_ID_LENGTH: Final = 32
 
 def build_receipt(evidence: Evidence) -> bytes:
     """Build the file. Equal evidence gives equal bytes."""
-    posted, task = evidence.posted, evidence.task
+    posted, task, claimed = evidence.posted, evidence.task, evidence.claimed
     return encode_receipt(
         Receipt(
             chain_id=evidence.deployment.chain_id,
@@ -40,6 +40,7 @@ def build_receipt(evidence: Evidence) -> bytes:
             report_cid=posted.report_cid,
             report=evidence.report,
             outcome=evidence.outcome,
+            claim=claimed and ReceiptClaim(claimed.number, claimed.claim.gain, task.input.data, claimed.reward),
         )
     )
 

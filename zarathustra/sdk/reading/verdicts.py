@@ -5,23 +5,32 @@ votes      the signature holds for the keys of the sealed set, and their stake i
 report     the file that the certificate names says the same as the evaluation
 scores     this machine finds the same numbers, by the operators' own code
 outcome    the contract concluded what follows from the numbers
+
+A claim in a competition must reach its claimed gain to be IMPROVED, and has two more checks:
+
+claim      the model was registered before the deadline, and scored on the test set that was sealed and released
+reward     the market granted what the project's terms give for the lower bound
 """
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass
 from typing import Final
 
+from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.port import Deployment, SeedHeader
 from zarathustra.chain.sending.posted import PostedCertificate, fetch_posted
+from zarathustra.chain.stored import StoredProject
+from zarathustra.core.competition import Claim, Competition
 from zarathustra.core.digests import Domain, evaluation_hash, input_hash, report_hash, vote_digest
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.events import TaskSubmitted
+from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.promotion import Scores, scores_agree
 from zarathustra.core.quorum import is_approved
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import OperatorSet, Task
-from zarathustra.core.types import Cid, Micro, ProjectId, Seed, SubmissionIndex, Wei
+from zarathustra.core.types import BlockNumber, Cid, Micro, ProjectId, Seed, SubmissionIndex, Wei
 from zarathustra.core.vote import Vote
 from zarathustra.formats.limits import (
     MAX_ARCHITECTURE_BYTES,
@@ -32,12 +41,25 @@ from zarathustra.formats.limits import (
 from zarathustra.formats.report import check_report, compute_scores
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.owning.folder import fetch_named
+from zarathustra.sdk.quotes import compute_reward
+from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import fetch_events
 from zarathustra.sdk.trying.trials import Evaluate, evaluate_jailed, judge
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.wire.evaluator import EvaluateRequest
 
 NO_REPORTS: Final[Mapping[Cid, bytes]] = {}
+
+
+@dataclass(frozen=True)
+class ClaimEvidence:
+    """What the verdict on a competition claim also stands on. `reward` is what the market granted when it settled."""
+
+    project: StoredProject
+    competition: Competition
+    number: int
+    claim: Claim
+    reward: Wei
 
 
 @dataclass(frozen=True)
@@ -55,6 +77,7 @@ class Evidence:
     min_gain: Micro
     worse_tolerance: Micro
     outcome: Outcome
+    claimed: ClaimEvidence | None = None
 
     @property
     def seed(self) -> Seed:
@@ -64,7 +87,10 @@ class Evidence:
 
 def check_evidence(evidence: Evidence) -> Mapping[str, str]:
     """Return each check with its problem, or with "" if it holds."""
-    return {name: _find_problem(check, evidence) for name, check in CHECKS.items()}
+    problems = {name: _find_problem(check, evidence) for name, check in CHECKS.items()}
+    if evidence.claimed is not None:
+        problems |= {name: _find_problem(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
+    return problems
 
 
 async def collect_evidence(
@@ -105,6 +131,26 @@ async def collect_evidence(
         min_gain=project.min_gain,
         worse_tolerance=project.worse_tolerance,
         outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
+        claimed=await _fetch_claimed(reader, project, task, last.block_number),
+    )
+
+
+async def _fetch_claimed(
+    reader: Reader, project: StoredProject, task: Task, settled_at: BlockNumber
+) -> ClaimEvidence | None:
+    project_id, index = task.project_id, task.submission_index
+    if not task.input.data or not await is_in_competition(reader, project_id):  # a baseline has no gate data
+        return None
+    search = EventSearch(reader.rpc, reader.deployment)
+    number = await search.find_claim(project_id, index, project.created_at)
+    if number is None:
+        raise Retry(Reason.RPC_ERROR, "the node lacks the event that entered the claim", submission=index)
+    return ClaimEvidence(
+        project=project,
+        competition=await reader.holdout.fetch_competition(project_id),
+        number=number,
+        claim=await reader.holdout.fetch_claim(project_id, number),
+        reward=await search.find_reward(project_id, index, settled_at),
     )
 
 
@@ -166,9 +212,25 @@ def _check_scores(evidence: Evidence) -> None:
 
 def _check_outcome(evidence: Evidence) -> None:
     scores = Scores.of(evidence.posted.evaluation)
-    expected = judge(scores, min_gain=evidence.min_gain, worse_tolerance=evidence.worse_tolerance)
+    required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
+    expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance)
     if evidence.outcome is not expected:
         raise _refuse("the contract concluded something else", expected=expected.name, found=evidence.outcome.name)
+
+
+def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:
+    competition, data = claimed.competition, evidence.task.input.data
+    if claimed.claim.registered_at >= competition.deadline:
+        raise _refuse("the model was registered after the deadline", registered_at=claimed.claim.registered_at)
+    if data != competition.data or (any(competition.seal) and keccak(data) != competition.seal):
+        raise _refuse("the model was not scored on the sealed test set", scored_on=data.hex())
+
+
+def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:
+    bound = evidence.posted.evaluation.gain_lower_bound
+    expected = compute_reward(claimed.project, bound) if evidence.outcome is Outcome.IMPROVED else 0
+    if claimed.reward != expected:
+        raise _refuse("the market granted another reward", expected=expected, found=claimed.reward)
 
 
 CHECKS: Mapping[str, Callable[[Evidence], None]] = {
@@ -178,11 +240,12 @@ CHECKS: Mapping[str, Callable[[Evidence], None]] = {
     "scores": _check_scores,
     "outcome": _check_outcome,
 }
+CLAIM_CHECKS: Mapping[str, Callable[[Evidence, ClaimEvidence], None]] = {"claim": _check_claim, "reward": _check_reward}
 
 
-def _find_problem(check: Callable[[Evidence], None], evidence: Evidence) -> str:
+def _find_problem(check: Callable[..., None], *evidence: Evidence | ClaimEvidence) -> str:
     try:
-        check(evidence)
+        check(*evidence)
     except Invalid as error:
         return str(error)
     return ""

@@ -3,9 +3,10 @@
 `advance` opens the next revealed submission and finalises those whose time ran out; `expireTask` ends a task at its
 deadline; `release` credits a reward that can no longer be disputed; `closeProject` and `withdrawEscrow` end a project
 whose owner is gone; `sealOperatorSet` lets operators join, change and leave, after `readBacking` where votes follow
-stake that is held elsewhere. Every operator may run a keeper. They take turns, so that only one of them sends a
-transaction: the operator whose turn it is acts at once, the next one some blocks later, and so on. A simulation shows
-first whether anything is left to do. Transactions of several projects are in flight together.
+stake that is held elsewhere; `competitions` finds the calls on Holdout. Every operator may run a keeper. They take
+turns, so that only one of them sends a transaction: the operator whose turn it is acts at once, the next one some
+blocks later, and so on. A simulation shows first whether anything is left to do. Transactions of several projects are
+in flight together.
 
 It asks its own node alone what happened, and not the bus: the bus splits the projects between an operator's replicas,
 and one of them keeps all projects.
@@ -17,10 +18,12 @@ from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple, Protocol, TypeVar
 
+from services.performer.competitions import CompetitionWatcher
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.chain.stored import StoredProject, WithheldPlace
 from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.task import Operator, Task, next_look, turn_of
@@ -76,6 +79,7 @@ class KeeperPorts:
     sender: TaskSender
     operator_id: OperatorId
     artefacts: ArtefactSource
+    competitions: CompetitionWatcher | None = None
 
 
 @dataclass(frozen=True)
@@ -125,6 +129,7 @@ class Keeper:
                         last_sweep = last_look = head
                 elif await self._attempt(self._look(last_look, head)):
                     last_look = head
+                await self._attempt(self._watch_competitions(head))
                 await self._attempt(self._keep_due(head))
 
     async def _attempt(self, work: Awaitable[None]) -> bool:
@@ -144,6 +149,20 @@ class Keeper:
         for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_look + 1), head):
             self._looks.pop(project_id, None)
             self.poke(project_id)
+
+    async def _watch_competitions(self, head: BlockNumber) -> None:
+        watcher = self._ports.competitions
+        if watcher is None:
+            return
+        phases = await watcher.poll(head)
+        for project_id in [one for one, phase in phases.items() if phase is Phase.VERIFICATION]:
+            self.poke(project_id)  # only `advance` ends a claim that is entered and never revealed
+        for call in await watcher.find_due(phases):
+            self._plan_call(call.function, partial(watcher.sender.send, call), market=call.market, args=call.arguments)
+            if call.function == "settle":  # it releases the reward, so a `release` in the same block would revert
+                self._due_calls = {
+                    key: due for key, due in self._due_calls.items() if key[:2] != ("release", *call.arguments)
+                }
 
     async def _keep_due(self, head: BlockNumber) -> None:
         if not self._due and not self._due_calls and self._outdated_since is None:
@@ -200,6 +219,8 @@ class Keeper:
         await self._attempt_all(lambda task_id: self._expire_if_overdue(task_id, head), overdue)
         await self._attempt(self._note_outdated_set(head))
         projects = await self._ports.market.fetch_project_ids()
+        if self._ports.competitions is not None:
+            await self._attempt(self._ports.competitions.discover(projects, head))
         due = [one for one in projects if one not in self._looks or head >= self._looks[one].next_look]
         await self._attempt_all(lambda project_id: self._check(project_id, head), due)
         for place in await self._ports.market.fetch_withheld_rewards():

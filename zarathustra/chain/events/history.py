@@ -16,6 +16,7 @@ from zarathustra.core.bounds.newest import Newest
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.events import (
+    ClaimMade,
     ProjectCreated,
     RewardWithheld,
     SubmissionCommitted,
@@ -110,6 +111,11 @@ class ChainHistory:
             async for log in self._scan_logs(market, hashes, first, last):
                 moved.add(ProjectId(int.from_bytes(log.topics[1], "big")))
         return moved
+
+    async def fetch_claimed_between(self, first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
+        """Return the project of each claim that was made in the blocks first … last."""
+        holdouts = self._deployment.holdouts.values()
+        return [fact.project_id for one in holdouts async for fact in self._scan(one, ClaimMade, first, last)]
 
     async def _scan(
         self,

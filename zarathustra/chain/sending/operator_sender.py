@@ -80,11 +80,40 @@ class _Ready(NamedTuple):
     header: SeedHeader
 
 
+class HoldoutCall(NamedTuple):
+    """A call that anybody may make on a market's Holdout: `skip`, `settle`, `refund` or `sweep`."""
+
+    market: int
+    function: str
+    arguments: tuple[object, ...]
+
+
+class HoldoutSender:
+    """A keeper's calls on Holdout. None of them runs an entrant's code, so entrants cannot raise their gas."""
+
+    def __init__(self, sender: Sender, deployment: Deployment) -> None:
+        self._holdouts = {number: SendingContract(sender, one) for number, one in deployment.holdouts.items()}
+
+    async def is_due(self, call: HoldoutCall) -> bool:
+        """Return whether the call would do something now. `sweep` returns 0 if not, and the others revert."""
+        try:
+            return await self._holdouts[call.market].simulate(call.function, *call.arguments) != (0,)
+        except Invalid:
+            return False
+
+    async def send(self, call: HoldoutCall) -> Receipt | None:
+        """Make the call; return None if it is no longer due, because another account made it."""
+        if not await self.is_due(call):
+            return None
+        return (await self._holdouts[call.market].send(call.function, *call.arguments)).receipt
+
+
 class ChainTaskSender:
     """See `port.TaskSender`."""
 
     def __init__(self, sender: Sender, deployment: Deployment, *, curve: Curve) -> None:
         center = deployment.get_contract(abi.ATTESTATION_CENTER)
+        self.holdout = HoldoutSender(sender, deployment)
         self._sender = sender
         self._curve = curve
         self._center = SendingContract(sender, center)

@@ -1,0 +1,123 @@
+"""The keeper's work on `Holdout`: finds the `skip`, `settle`, `refund` and `sweep` calls that would succeed now.
+
+Only competitions with claims need a keeper. They are polled round-robin, and a simulation decides whether a call is
+due, so pauses, disputes and reorganisations need no logic here. All state is read again from the node after a restart.
+"""
+
+import asyncio
+from collections.abc import Sequence
+from itertools import islice
+from typing import Final, NamedTuple
+
+from zarathustra.chain.events.history import ChainHistory
+from zarathustra.chain.holdout import HoldoutReader
+from zarathustra.chain.market import MarketReader
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.chain.sending.operator_sender import HoldoutCall, HoldoutSender
+from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.project import market_of
+from zarathustra.core.types import BlockNumber, ProjectId
+
+# Both bound the work of one block. Users decide how many competitions and claims there are, and other projects wait.
+MAX_POLLED: Final = 32
+MAX_REFUNDS: Final = 32
+REORG_BLOCKS: Final = 64  # a reorganisation of this depth neither hides a claim nor undoes a competition's end
+
+
+class _Seen(NamedTuple):
+    """A competition's phase and best claim, and the block in which they were first seen."""
+
+    phase: Phase = Phase.NONE
+    best: int = 0
+    since: BlockNumber = BlockNumber(0)
+
+
+class CompetitionWatcher:
+    """Watches the competitions of all markets. Its methods raise Retry when no node answers; call them again later."""
+
+    def __init__(self, rpc: Rpc, deployment: Deployment, sender: HoldoutSender) -> None:
+        self.sender = sender
+        self._deployment = deployment
+        self._holdout = HoldoutReader(rpc, deployment)
+        self._market = MarketReader(rpc, deployment)
+        self._history = ChainHistory(rpc, deployment)
+        self._watched: dict[ProjectId, _Seen] = {}  # in polling order
+        self._refunding: dict[ProjectId, int] = {}  # the next claim to check, in polling order
+        self._scanned: BlockNumber | None = None
+
+    async def discover(self, projects: Sequence[ProjectId], head: BlockNumber) -> None:
+        """Watch the competitions with new claims. The first call checks all `projects`, so it needs no old logs."""
+        if self._scanned is None:
+            found = [one for one in reversed(projects) if market_of(one) in self._deployment.holdouts]
+        else:
+            first = BlockNumber(max(min(self._scanned, head) - REORG_BLOCKS, self._deployment.deployed_at))
+            found = await self._history.fetch_claimed_between(first, head)
+        for project_id in found:
+            self._watched.setdefault(project_id, _Seen())
+        self._scanned = head
+
+    async def poll(self, head: BlockNumber) -> dict[ProjectId, Phase]:
+        """Read the next MAX_POLLED competitions, and return their phases."""
+        batch = list(islice(self._watched, MAX_POLLED))
+        for project_id in batch:
+            self._watched[project_id] = self._watched.pop(project_id)
+        competitions = await asyncio.gather(*map(self._holdout.fetch_competition, batch))
+        for project_id, competition in zip(batch, competitions, strict=True):
+            if competition.claims:
+                self._note(project_id, _Seen(competition.phase, competition.best, head))
+            else:
+                del self._watched[project_id]
+        return {project_id: competition.phase for project_id, competition in zip(batch, competitions, strict=True)}
+
+    async def find_due(self, phases: dict[ProjectId, Phase]) -> list[HoldoutCall]:
+        """Return the calls that would succeed now: for the competitions just polled, and for one page of claims."""
+        functions = {Phase.TURN: "skip", Phase.VERIFICATION: "settle"}
+        calls = [
+            HoldoutCall(market_of(project_id), functions[phase], (project_id,))
+            for project_id, phase in phases.items()
+            if phase in functions
+        ]
+        return [*await self._select_due(calls), *await self._find_payments()]
+
+    def _note(self, project_id: ProjectId, now: _Seen) -> None:
+        before = self._watched[project_id]
+        if (now.phase, now.best) != (before.phase, before.best):
+            self._watched[project_id] = now
+            if now.phase > Phase.CLAIMS:
+                self._refunding[project_id] = 1  # a claim or the competition may have ended
+        elif now.phase.is_over and now.since - before.since >= REORG_BLOCKS:
+            del self._watched[project_id]
+            self._refunding[project_id] = 1  # once more, in case a refund was undone
+
+    async def _find_payments(self) -> list[HoldoutCall]:
+        """Return the refunds that are due on the next page of claims; after the last page, the sweep.
+
+        A page is repeated until nothing on it is due, so a refund that failed is tried again. The sweep is not
+        repeated: an attacker could keep it due by sending dust to the contract.
+        """
+        project_id = next(iter(self._refunding), None)
+        if project_id is None:
+            return []
+        first = self._refunding[project_id] = self._refunding.pop(project_id)
+        claims = await self._holdout.fetch_claim_page(project_id, first, MAX_REFUNDS)
+        seen, market = self._watched.get(project_id), market_of(project_id)
+        is_over = seen is None or seen.phase.is_over
+        calls = [
+            HoldoutCall(market, "refund", (project_id, number))
+            for number, claim in enumerate(claims, first)
+            if claim.bond and (is_over or claim.status is not ClaimStatus.STANDING)
+        ]
+        if due := await self._select_due(calls):
+            return due
+        if len(claims) == MAX_REFUNDS:
+            self._refunding[project_id] = first + MAX_REFUNDS
+            return []
+        token = (await self._market.fetch_stored_project(project_id)).token
+        due = await self._select_due([HoldoutCall(market, "sweep", (token,))])
+        del self._refunding[project_id]
+        return due
+
+    async def _select_due(self, calls: Sequence[HoldoutCall]) -> list[HoldoutCall]:
+        answers = await asyncio.gather(*map(self.sender.is_due, calls))
+        return [call for call, is_due in zip(calls, answers, strict=True) if is_due]

@@ -1,0 +1,205 @@
+"""The keeper on the real Holdout: it ends every claim and pays every bond, and sends nothing that does nothing."""
+
+import asyncio
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, replace
+
+from services.performer.competitions import MAX_REFUNDS, REORG_BLOCKS, CompetitionWatcher
+from services.performer.keeper import Keeper, KeeperPorts
+from tests.kit.chain.anvil import mine, reorganise
+from tests.kit.chain.holdout import BareCompetition, open_competition
+from tests.kit.chain.market import BOND, IMPROVED, TestMarket, make_params
+from tests.kit.metrics import count
+from tests.kit.waiting import until
+from zarathustra.chain.events.scan import ChainScanner
+from zarathustra.chain.nodes.quantities import format_data
+from zarathustra.chain.sealing import SealReader
+from zarathustra.chain.sending.operator_sender import HoldoutCall
+from zarathustra.core.competition import Phase
+from zarathustra.core.facts import events
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import ProjectStatus
+from zarathustra.core.types import BlockNumber, OperatorId
+from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.telemetry.metrics import Metrics
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+KEEPER = 3  # an operator's key that sends nothing else here
+TRUE_GAIN = IMPROVED.gain_lower_bound
+
+
+@dataclass
+class Watch:
+    """A watcher that the test steps through the blocks, as the keeper does."""
+
+    market: TestMarket
+    watcher: CompetitionWatcher
+
+    @classmethod
+    def start(cls, market: TestMarket) -> "Watch":
+        return cls(market, CompetitionWatcher(market.rpc, market.deployment, market.task_sender(KEEPER).holdout))
+
+    async def find_due(self) -> list[HoldoutCall]:
+        head = await self.market.tasks.fetch_block_number()
+        await self.watcher.discover(await self.market.reader.fetch_project_ids(), head)
+        return await self.watcher.find_due(await self.watcher.poll(head))
+
+    async def step(self) -> list[str]:
+        """Make the calls that are due, and return their functions."""
+        calls = await self.find_due()
+        for call in calls:
+            assert await self.watcher.sender.send(call) is not None
+        return [call.function for call in calls]
+
+
+@asynccontextmanager
+async def run_keeper(market: TestMarket) -> AsyncIterator[Metrics]:
+    clock, stop, metrics = BlockClock(market.tasks.fetch_block_number, poll_seconds=0.01), asyncio.Event(), Metrics("k")
+    sender = market.task_sender(KEEPER)
+    ports = KeeperPorts(
+        reader=market.tasks,
+        market=market.reader,
+        sets=SealReader(market.rpc, market.deployment),
+        clock=clock,
+        sender=sender,
+        operator_id=OperatorId(bytes(20)),  # not in the set, so it waits for nobody's turn
+        artefacts=market.artefacts,
+        competitions=CompetitionWatcher(market.rpc, market.deployment, sender.holdout),
+    )
+    running = asyncio.gather(clock.run(stop), Keeper(ports, metrics).run(stop, sweep_blocks=5))
+    try:
+        yield metrics
+    finally:
+        stop.set()
+        await running
+
+
+async def mine_until(market: TestMarket, condition: Callable[[], Awaitable[bool]]) -> None:
+    async def mine_and_check() -> bool:
+        await mine(market.rpc)
+        return await condition()
+
+    await until(mine_and_check)
+
+
+async def claim_all(market: TestMarket, *gains: int) -> BareCompetition:
+    """Open a competition in which claim n is the contributor's `bafkn`."""
+    competition = await open_competition(market, replace(make_params(), dispute_blocks=5, reveal_blocks=30))
+    for number in range(1, len(gains) + 1):
+        await competition.register(market.contributor, f"bafk{number}")
+    await competition.release()
+    for number, gain in enumerate(gains, start=1):
+        await competition.claim(market.contributor, f"bafk{number}", gain)
+    return competition
+
+
+async def read_facts(market: TestMarket) -> list[events.Fact]:
+    """Return all facts as the indexer reads them."""
+    head = await market.tasks.fetch_block_number()
+    spans = ChainScanner(market.rpc, market.deployment).scan_final(BlockNumber(0), head)
+    records = [timed.record async for span in spans for timed in span.records]
+    return [record.fact for record in records if isinstance(record, events.ChainEvent)]
+
+
+async def test_keeper__silent_hidden_false_and_true_claim__ends_all_and_pays_all(market: TestMarket) -> None:
+    competition = await claim_all(market, TRUE_GAIN + 3, TRUE_GAIN + 2, TRUE_GAIN + 1, TRUE_GAIN, TRUE_GAIN - 1)
+    author, holdout = market.contributor, market.deployment.holdouts[0].address
+
+    async def reach_turn(number: int) -> None:
+        async def is_reached() -> bool:
+            return (await competition.fetch()).best == number
+
+        async with run_keeper(market):  # a new process each time
+            await mine_until(market, is_reached)
+
+    async def is_paid() -> bool:
+        return await market.reader.fetch_balance(holdout) == 0
+
+    await competition.end_claim_period()
+    await competition.skip_to((await competition.fetch()).turn_until)
+    await reach_turn(2)
+    await competition.enter(author, None)
+    await reach_turn(3)
+    await competition.enter(author, "bafk3")
+    await market.certify(IMPROVED)
+    await reach_turn(4)
+    await competition.enter(author, "bafk4")
+    await market.certify(IMPROVED)
+    async with run_keeper(market) as metrics:
+        await mine_until(market, is_paid)
+
+    facts = await read_facts(market)
+    ended = [(fact.outcome, fact.lost) for fact in facts if isinstance(fact, events.ClaimEnded)]
+    assert ended == [*[(Outcome.UNREVEALED, BOND)] * 2, (Outcome.NOT_IMPROVED, BOND), (Outcome.IMPROVED, 0)]
+    assert {(fact.number, fact.amount) for fact in facts if isinstance(fact, events.ClaimRefunded)} == {
+        (4, BOND),
+        (5, BOND),
+    }
+    assert [fact.contributor for fact in facts if isinstance(fact, events.RewardPaid)] == [author.address]
+    assert count(metrics, "keeper_transactions_total", call="settle") == 1
+    assert (await competition.fetch()).phase is Phase.WON
+
+
+async def test_keeper__nobody_claims__closes_the_project_at_its_end(market: TestMarket) -> None:
+    end = BlockNumber(await market.tasks.fetch_block_number() + 30)
+    competition = await open_competition(market, replace(make_params(), open_until=end))
+
+    async def is_closed() -> bool:
+        return (await market.reader.fetch_stored_project(competition.project_id)).status is ProjectStatus.CLOSED
+
+    async with run_keeper(market):
+        await mine_until(market, is_closed)
+    assert await market.operators[KEEPER].fetch_next_nonce() == 1
+
+
+async def test_find_due__claim_made_after_the_start__is_skipped_once_and_only_after_its_turn(
+    market: TestMarket,
+) -> None:
+    watch = Watch.start(market)
+    assert await watch.step() == []
+    competition = await claim_all(market, TRUE_GAIN)
+    assert await watch.step() == []
+    await competition.end_claim_period()
+    assert await watch.step() == []
+
+    await competition.skip_to((await competition.fetch()).turn_until)
+    [skip] = await watch.find_due()
+    assert await Watch.start(market).step() == ["skip"]
+    assert await watch.watcher.sender.send(skip) is None
+    assert await watch.step() == ["sweep"]
+
+    await market.rpc.call("anvil_setBalance", format_data(market.deployment.holdouts[0].address), "0x1")
+    assert await watch.step() == []  # dust alone causes no transaction
+
+
+async def test_find_due__the_end_is_reorganised_away__is_made_again(market: TestMarket) -> None:
+    competition, watch = await claim_all(market, TRUE_GAIN), Watch.start(market)
+    await competition.end_claim_period()
+    await competition.skip_to((await competition.fetch()).turn_until)
+    assert [await watch.step(), await watch.step()] == [["skip"], ["sweep"]]
+    await reorganise(market.rpc, 2)
+    assert [await watch.step(), await watch.step()] == [["skip"], ["sweep"]]
+
+    await mine(market.rpc, REORG_BLOCKS + 2)
+    assert [await watch.step(), await watch.step()] == [[], []]
+    assert await watch.watcher.poll(await market.tasks.fetch_block_number()) == {}
+
+
+async def test_find_due__many_claims_and_an_author_that_burns_gas__refunds_the_others_page_by_page(
+    market: TestMarket,
+) -> None:
+    competition, burner = await open_competition(market), market.operators[1]
+    claims = [(burner, "bafk"), *((market.contributor, f"bafk{number}") for number in range(MAX_REFUNDS + 1))]
+    await asyncio.gather(*(competition.register(*claim) for claim in claims))
+    await competition.release()
+    await competition.claim(*claims[0], TRUE_GAIN)
+    await asyncio.gather(*(competition.claim(*claim, TRUE_GAIN) for claim in claims[1:]))
+    await market.rpc.call("anvil_setCode", format_data(burner.address), "0x5b600056")  # an endless loop
+    await market.owner_market.close_project(competition.project_id)
+
+    watch = Watch.start(market)
+    assert [len(await watch.step()) for _ in range(5)] == [MAX_REFUNDS - 1, 0, 2, 0, 0]
+    bonds = [claim.bond for claim in await competition.reader.fetch_claims(competition.project_id)]
+    assert bonds == [BOND, *[0] * (MAX_REFUNDS + 1)]

@@ -1,5 +1,6 @@
 """Read and write what a person names as a file. It is measured before it is read."""
 
+import os
 import re
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -33,8 +34,9 @@ OTHER_FILES: Final = (
     (rb"\s*[\[{]", "a JSON file"),
     (rb"[^\0]{0,400}[,;\t|][^\0]{0,400}[\n\r]", "a text, such as a CSV table"),
 )
+PRETRAINED_FILES: Final = ("model.safetensors", "model.safetensors.index.json", "adapter_model.safetensors")
 
-WriteFile = Callable[[str], None]
+WriteFile = Callable[[str | bytes], None]
 
 
 def read_file(path: Path, *, max_bytes: int) -> bytes:
@@ -75,9 +77,14 @@ def read_text(path: Path, *, max_bytes: int) -> str:
 
 
 def read_parameters(path: Path) -> bytes:
-    """Return the parameters in a model's file as safetensors. Raises as `read_file` and `models.decode_model`."""
+    """Return the parameters in a model's file, or in a folder that `save_pretrained` wrote, as safetensors.
+
+    Raises as `read_file` and `models.decode_model`.
+    """
     from zarathustra.sdk.models import decode_model  # with numpy: commands that read no model start sooner
 
+    if os.path.isdir(path):  # unlike Path.is_dir, it raises nothing
+        path = next((path / name for name in PRETRAINED_FILES if os.path.exists(path / name)), path)
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     try:
         return decode_model(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))
@@ -130,9 +137,9 @@ def reserve_file(path: Path, *, is_overwriting: bool = False) -> Iterator[WriteF
     with _explain(path):
         TemporaryFile(dir=path.parent).close()
 
-    def write(text: str) -> None:
+    def write(text: str | bytes) -> None:
         with _explain(path):
-            put(path, text.encode(), mode=SHARED)
+            put(path, text.encode() if isinstance(text, str) else text, mode=SHARED)
 
     yield write
 

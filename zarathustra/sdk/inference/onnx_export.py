@@ -1,15 +1,39 @@
-"""Export of a model to ONNX. Needs the extra `data`."""
+"""Export of a model to ONNX, with or without its preprocessing. Needs the extra `data`.
+
+The preprocessing nodes mirror `formats.preprocessing`; tests compare the two in ONNX Runtime.
+"""
+
+import json
+from collections.abc import Sequence
+from itertools import groupby
+from math import prod
+from typing import Final
+from unicodedata import normalize
 
 import numpy as np
 
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
+from zarathustra.formats.preprocessing import (
+    DATE_ORIGIN,
+    CategoryColumn,
+    ImagePreprocessing,
+    NumberColumn,
+    TablePreprocessing,
+    Target,
+    fold_text,
+)
 from zarathustra.sdk.inference.onnx_graph import GraphBuilder
-from zarathustra.sdk.inference.onnx_ops import add_network
+from zarathustra.sdk.inference.onnx_ops import SAME, add_network
+
+DAY_SECONDS: Final = np.array(86_400.0)
+ORIGIN_SECONDS: Final = np.array(np.datetime64(DATE_ORIGIN, "s"), np.float64)
+# RE2 syntax for what `clean_text` treats as white space: separators, controls and changes of direction.
+SPACE: Final = r"[\p{Z}\p{Cc}\x{202a}-\x{202e}\x{2066}-\x{2069}]"
 
 
 def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
-    """Return the bare network as ONNX, with the architecture's own inputs and outputs."""
+    """Return the bare network, with the architecture's own inputs and outputs."""
     graph = GraphBuilder()
     inputs = [
         graph.add_input(one.id, np.int64 if one.is_integer else np.float32, one.shape) for one in architecture.inputs
@@ -18,3 +42,113 @@ def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
     for name, value, shape in zip(architecture.outputs, outputs, architecture.output_shapes, strict=True):
         graph.add_output(name, value, np.float32, shape)
     return graph.serialize({})
+
+
+def export_pipeline(
+    architecture: Architecture, tensors: Tensors, preprocessing: TablePreprocessing | ImagePreprocessing
+) -> bytes:
+    """Return a model that takes raw columns or pixels, and returns the target in its own unit or as a class name.
+
+    A classifier also returns `probabilities`. The metadata property `classes` lists their order as JSON.
+    """
+    graph = GraphBuilder()
+    graph.scope = "preprocessing"
+    if isinstance(preprocessing, TablePreprocessing):
+        features = _add_table(graph, preprocessing)
+    else:
+        features = _add_images(graph, preprocessing)
+    (output,) = add_network(graph, architecture, tensors, [features])
+
+    graph.scope = "postprocessing"
+    target, size = preprocessing.target, prod(architecture.output_shapes[0])
+    if not target.classes:
+        _add_regression(graph, target, output)
+        return graph.serialize({})
+    logits = graph.add("Reshape", output, [SAME, size])
+    _add_classes(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
+    return graph.serialize({"classes": json.dumps(target.classes, ensure_ascii=False)})
+
+
+def _add_table(graph: GraphBuilder, table: TablePreprocessing) -> str:
+    inputs: dict[str, str] = {}
+    for column in table.columns:
+        if column.name not in inputs:
+            inputs[column.name] = _add_column(graph, column)
+    features: list[str] = []
+    for name, group in groupby(table.columns, lambda column: column.name):  # an array column is scaled in one step
+        columns = list(group)
+        if numbers := [one for one in columns if isinstance(one, NumberColumn)]:
+            features.append(_add_numbers(graph, inputs[name], numbers))
+        features += [_add_one_hot(graph, inputs[name], one) for one in columns if isinstance(one, CategoryColumn)]
+    return graph.add("Concat", *features, axis=1)
+
+
+def _add_column(graph: GraphBuilder, column: NumberColumn | CategoryColumn) -> str:
+    """Declare the input for a raw column. Return it as rows × values, with dates as days since DATE_ORIGIN."""
+    if isinstance(column, CategoryColumn):
+        return graph.add("Unsqueeze", graph.add_input(column.name, object, doc="category, empty if missing"), [1])
+    if column.index is not None:
+        return graph.add_input(column.name, np.float64, [None], doc="array of numbers, NaN if missing")
+    doc = "number, NaN if missing" if column.date_order is None else "Unix time in seconds, NaN if missing"
+    values = graph.add("Unsqueeze", graph.add_input(column.name, np.float64, doc=doc), [1])
+    if column.date_order is None:
+        return values
+    return graph.add("Div", graph.add("Sub", values, ORIGIN_SECONDS), DAY_SECONDS)
+
+
+def _add_numbers(graph: GraphBuilder, values: str, columns: Sequence[NumberColumn]) -> str:
+    """Impute, standardize and clip in float64, where a large mean does not swallow small differences."""
+    median, mean, scale, limit = np.array([(one.median, one.mean, one.scale, one.limit) for one in columns], float).T
+    chosen = graph.add("Gather", values, [one.index or 0 for one in columns], axis=1)
+    is_finite = graph.add("Less", graph.add("Abs", chosen), np.array(np.inf))
+    scaled = graph.add("Div", graph.add("Sub", graph.add("Where", is_finite, chosen, median), mean), scale)
+    return graph.cast(graph.add("Min", graph.add("Max", scaled, -limit), limit), np.float32)
+
+
+def _add_one_hot(graph: GraphBuilder, values: str, column: CategoryColumn) -> str:
+    matches = [graph.add("RegexFullMatch", values, pattern=_build_pattern(one)) for one in column.categories]
+    return graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
+
+
+def _build_pattern(category: str) -> str:
+    """Return an RE2 pattern for the spellings that `fold_text` maps to this category."""
+    key = fold_text(category)
+    if not key:
+        return rf"{SPACE}*\.+{SPACE}*"
+    # RE2 ignores case one character at a time, and does not normalize: the other equivalents are spelled out.
+    spellings = {normalize(form, text) for form in ("NFC", "NFD") for text in (key, category.rstrip("."))}
+    alternatives = ("".join(map(_escape, text)).replace("ss", "(?:ss|ß)") for text in sorted(spellings))
+    return rf"(?i){SPACE}*(?:{'|'.join(alternatives)})\.*{SPACE}*"
+
+
+def _escape(character: str) -> str:
+    if character == " ":
+        return f"{SPACE}+"
+    return character if character.isalnum() else rf"\x{{{ord(character):x}}}"
+
+
+def _add_images(graph: GraphBuilder, images: ImagePreprocessing) -> str:
+    channels, height, width = images.shape
+    doc = f"pixels from {images.low:g} to {images.high:g}"
+    if channels == 1:
+        pixels = graph.add("Unsqueeze", graph.add_input(images.name, np.float32, [height, width], doc=doc), [1])
+    elif images.channels_last:
+        pixels = graph.add_input(images.name, np.float32, [height, width, channels], doc=doc)
+        pixels = graph.add("Transpose", pixels, perm=[0, 3, 1, 2])
+    else:
+        pixels = graph.add_input(images.name, np.float32, images.shape, doc=doc)
+    scaled = graph.add("Div", graph.add("Sub", pixels, images.low), images.high - images.low)
+    return graph.cast(graph.cast(graph.add("Clip", scaled, 0.0, 1.0), np.float16), np.float32)
+
+
+def _add_regression(graph: GraphBuilder, target: Target, output: str) -> None:
+    values = graph.cast(graph.add("Reshape", output, [-1]), np.float64)
+    scaled = graph.add("Mul", values, np.array(target.scale, float))
+    graph.add_output(target.name, graph.add("Add", scaled, np.array(target.mean, float)), np.float64, doc="prediction")
+
+
+def _add_classes(graph: GraphBuilder, target: Target, logits: str) -> None:
+    names = graph.add("Gather", np.array(target.classes, object), graph.add("ArgMax", logits, axis=1, keepdims=0))
+    graph.add_output(target.name, names, object, doc="most likely class")
+    probabilities = graph.add("Softmax", logits, axis=1)
+    graph.add_output("probabilities", probabilities, np.float32, [len(target.classes)], doc="one for each class")

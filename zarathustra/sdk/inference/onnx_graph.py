@@ -33,7 +33,7 @@ class GraphBuilder:
         self._constants: dict[object, TensorProto] = {}
         self._names: set[str] = set()
 
-    def add_input(self, name: str, dtype: DTypeLike, shape: Sequence[int] = (), *, doc: str = "") -> str:
+    def add_input(self, name: str, dtype: DTypeLike, shape: Sequence[int | None] = (), *, doc: str = "") -> str:
         """Declare an input and return its name. `shape` is that of one row; the dtype `object` means strings."""
         self._inputs.append(_describe(self._claim(name), dtype, shape, doc))
         return self._inputs[-1].name
@@ -84,5 +84,5 @@ class GraphBuilder:
         return name
 
 
-def _describe(name: str, dtype: DTypeLike, shape: Sequence[int], doc: str) -> ValueInfoProto:
+def _describe(name: str, dtype: DTypeLike, shape: Sequence[int | None], doc: str) -> ValueInfoProto:
     return helper.make_tensor_value_info(name, helper.np_dtype_to_tensor_dtype(np.dtype(dtype)), [BATCH, *shape], doc)

@@ -1,0 +1,90 @@
+"""`zarathustra project predict` and `export`: use a project's model on new rows, here or in ONNX Runtime."""
+
+from contextlib import AbstractContextManager, nullcontext
+from functools import partial
+from pathlib import Path
+from typing import Final
+
+import click
+
+from zarathustra.cli.context import ID, NEW_FILE, optional_network_option
+from zarathustra.cli.extras import require_package
+from zarathustra.cli.running import read
+from zarathustra.core.errors import Invalid, escape
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.preprocessing import ImagePreprocessing, TablePreprocessing
+from zarathustra.sdk.files import WriteFile, reserve_file
+from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
+from zarathustra.sdk.inference.predictor import Predictor
+from zarathustra.sdk.network import Network
+
+force_option: Final = click.option("--force", is_flag=True, help="Overwrite the output file if it exists.")
+
+
+@click.command()
+@click.argument("project")
+@click.argument("data", type=click.Path(exists=True, path_type=Path))
+@click.option("--output", type=NEW_FILE, help="The CSV file to write. By default, standard output.")
+@force_option
+@optional_network_option
+def predict(network: Network | None, project: str, data: Path, output: Path | None, force: bool) -> None:
+    """Predict the target for each row of DATA with a project's champion.
+
+    PROJECT is a project's id or a local project folder. DATA is a table, an image or a folder of images. The result is
+    CSV, with one row for each input row, in the same order.
+    """
+    with _reserve(output, force) if output else nullcontext(partial(click.echo, nl=False)) as write:
+        predictions = _open_model(network, project).predict(data)
+        for column, count in predictions.unseen.items():
+            rows = f"{count} of {len(predictions.values)} rows"
+            _tell("warning", f"{column}: {rows} have a category that was not seen in training; treated as missing")
+        write(predictions.to_csv())
+    if output:
+        _tell("wrote", f"{output}, {len(predictions.values)} rows")
+
+
+@click.command()
+@click.argument("project")
+@click.argument("output", type=NEW_FILE)
+@force_option
+@optional_network_option
+def export(network: Network | None, project: str, output: Path, force: bool) -> None:
+    """Write a project's champion to OUTPUT as ONNX, with the preprocessing inside.
+
+    PROJECT is a project's id or a local project folder.
+    """
+    require_package("onnx")
+    with _reserve(output, force) as write:
+        predictor = _open_model(network, project)
+        write(predictor.to_onnx())
+    if isinstance(predictor.preprocessing, TablePreprocessing | ImagePreprocessing):
+        _tell("wrote", f"{output}, which takes raw inputs and predicts {predictor.preprocessing.target.name}")
+    else:
+        _tell("wrote", f"{output}, the network alone, without preprocessing")
+
+
+def _reserve(path: Path, force: bool) -> AbstractContextManager[WriteFile]:
+    if path.exists() and not force:
+        raise Invalid(Reason.FILE_EXISTS, "the output file exists; add --force to overwrite it", path=path)
+    return reserve_file(path, is_overwriting=force)
+
+
+def _open_model(network: Network | None, project: str) -> Predictor:
+    """Load the model and say which one it is. A number is always an id; write a folder named 7 as ./7."""
+    if not project.isdigit():
+        if not Path(project).is_dir():
+            raise click.BadParameter(f"{project!r} is neither a project id nor a folder", param_hint="PROJECT")
+        predictor = load_predictor(Path(project))
+    elif network is None:
+        raise click.UsageError("a project id needs a network: name --network, or run `zarathustra config init`")
+    else:
+        project_id = ProjectId(ID.convert(project, None, None))
+        predictor = read(network, lambda reader: fetch_predictor(reader, project_id))
+    _tell("model", predictor.description)
+    return predictor
+
+
+def _tell(label: str, text: str) -> None:
+    """Print to standard error, so that standard output holds nothing but CSV."""
+    click.echo(escape(f"{label:<8} {text}"), err=True)

@@ -1,0 +1,75 @@
+"""Load a project's model as a `Predictor`, from the network or from a local folder."""
+
+from pathlib import Path
+
+from zarathustra.chain.market import BASELINE_INDEX
+from zarathustra.chain.stored import RewardStatus
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
+from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.files import read_parameters, read_text
+from zarathustra.sdk.inference.predictor import Predictor
+from zarathustra.sdk.models import fit_parameters
+from zarathustra.sdk.owning.documents import read_document
+from zarathustra.sdk.owning.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, fetch_named
+from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
+
+
+async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
+    """Return the project's current champion, which is the baseline until a submission has won.
+
+    Raises Retry(UNAVAILABLE) when no node serves a file, and Invalid when a file is malformed.
+    """
+    project = await reader.market.fetch_project(project_id)
+    parameters_cid = await reader.market.fetch_parameters_cid(project_id, project.champion_index)
+    document = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+    architecture = parse_architecture(document)
+    parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+    preprocessing = await fetch_preprocessing(reader, project_id)
+    return Predictor(
+        architecture,
+        parse_model(architecture, await fetch_named(reader, document), parameters),
+        parse_preprocessing(preprocessing) if preprocessing else None,
+        await _fetch_description(reader, project_id, project.champion_index),
+    )
+
+
+async def _fetch_description(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> str:
+    if index == BASELINE_INDEX:
+        return f"the baseline of project {project_id}; no submission has beaten it"
+    reward = await reader.market.fetch_withheld(project_id, index)
+    caveats = {
+        RewardStatus.WITHHELD: f"; its reward is withheld, and can be disputed until block {reward.until}",
+        RewardStatus.DISPUTED: "; its result is disputed, and may be overturned",
+    }
+    return f"submission {index}, the champion of project {project_id}{caveats.get(reward.status, '')}"
+
+
+def load_predictor(folder: Path) -> Predictor:
+    """Return the model in a folder: the champion in a pulled one, the baseline in an owner's. Needs no network.
+
+    Raises Invalid(UNREADABLE) when a file is missing, and Invalid when one is malformed.
+    """
+    is_pulled = (folder / CHAMPION).exists()
+    path = folder / (CHAMPION if is_pulled else INITIAL)
+    if not path.exists():
+        raise Invalid(Reason.UNREADABLE, f"the folder has neither {CHAMPION} nor {INITIAL}", path=folder)
+    architecture = parse_architecture(read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES))
+    base = read_parameters(folder / BASE) if architecture.frozen else b""
+    preprocessing = None
+    if (folder / PREPROCESSING).exists():
+        preprocessing = parse_preprocessing(
+            read_text(folder / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
+        )
+    return Predictor(
+        architecture,
+        parse_model(architecture, base, fit_parameters(read_parameters(path), architecture)),
+        preprocessing,
+        f"the champion when the folder was pulled, {path}" if is_pulled else f"the baseline, {path}",
+    )

@@ -1,0 +1,173 @@
+"""A project's model together with its preprocessing: raw rows in, predictions out."""
+
+import csv
+import io
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, field
+from math import prod
+from os import PathLike
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.exact.rows import compute_shares
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.parameters import Tensors
+from zarathustra.formats.preprocessing import (
+    Columns,
+    ImagePreprocessing,
+    NumberColumn,
+    Preprocessing,
+    TablePreprocessing,
+    TextPreprocessing,
+    apply_preprocessing,
+    count_unseen,
+    decode_target,
+    list_features,
+)
+from zarathustra.scoring.exact.graph import Graph
+from zarathustra.sdk.tables.images import load_images
+from zarathustra.sdk.tables.sources import load_rows
+
+ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
+IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
+
+
+@dataclass(frozen=True)
+class Predictions:
+    """One prediction for each input row, in the input's order.
+
+    `values` holds class names, or numbers in the target's own unit. `probabilities` has an array for each class.
+    `files` names the images, if files were given. `unseen` counts, by column, the values that were not among the
+    training categories; the model treats them as missing.
+    """
+
+    target: str
+    values: NDArray[Any]
+    probabilities: Mapping[str, NDArray[np.float64]] = field(default_factory=dict)
+    files: Sequence[str] = ()
+    unseen: Mapping[str, int] = field(default_factory=dict)
+
+    def to_csv(self) -> str:
+        """Return the predictions as CSV with a header."""
+        values = self.values.tolist() if self.probabilities else _format(self.values, digits=10)
+        columns = [("file", self.files)] if self.files else []
+        columns += [(self.target, values)]
+        columns += [(f"probability_{name}", _format(one, digits=6)) for name, one in self.probabilities.items()]
+        text = io.StringIO()
+        csv.writer(text, lineterminator="\n").writerows(zip(*([name, *cells] for name, cells in columns), strict=True))
+        return text.getvalue()
+
+
+def _format(numbers: NDArray[Any], *, digits: int) -> list[str]:
+    return [f"{number:.{digits}g}" for number in numbers.tolist()]
+
+
+@dataclass(frozen=True, eq=False)
+class Predictor:
+    """A model that is ready to run. `description` says which one it is, such as the baseline or a winner.
+
+    Raises Invalid(BAD_SHAPE) if the preprocessing does not fit the architecture.
+    """
+
+    architecture: Architecture = field(repr=False)
+    tensors: Tensors = field(repr=False)
+    preprocessing: Preprocessing | None = field(repr=False)
+    description: str
+
+    def __post_init__(self) -> None:
+        if isinstance(self.preprocessing, TablePreprocessing | ImagePreprocessing):
+            _validate_fit(self.architecture, self.preprocessing)
+
+    def predict(self, rows: Any) -> Predictions:
+        """Predict the target for raw rows, with the exact engine. Needs neither torch nor onnx.
+
+        `rows` is the path of a table, a mapping of columns, a pandas DataFrame or a pyarrow Table. An image model
+        takes the path of an image or a folder, a list of paths, or an array of pixels. Other columns are ignored.
+
+        Raises Invalid(BAD_DATA) for a missing column, an unreadable value, a language model, and a project without a
+        preprocessing file.
+        """
+        preprocessing = self._require_preprocessing()
+        source = Path(rows) if isinstance(rows, str | PathLike) else rows
+        files: Sequence[str] = ()
+        unseen: Mapping[str, int] = {}
+        if isinstance(preprocessing, TablePreprocessing):
+            columns = _read_table(preprocessing, source)
+            unseen = count_unseen(preprocessing, columns)
+        else:
+            columns, files = _read_images(preprocessing, source)
+
+        outputs, target = self._run(apply_preprocessing(preprocessing, columns)), preprocessing.target
+        if not target.classes:
+            return Predictions(target.name, decode_target(target, outputs), files=files, unseen=unseen)
+        logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
+        probabilities = dict(zip(target.classes, compute_shares(np, logits, 1).T, strict=True))
+        return Predictions(target.name, decode_target(target, logits), probabilities, files, unseen)
+
+    def to_onnx(self) -> bytes:
+        """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`."""
+        from zarathustra.sdk.inference.onnx_export import export_network, export_pipeline
+
+        if isinstance(self.preprocessing, TablePreprocessing | ImagePreprocessing):
+            return export_pipeline(self.architecture, self.tensors, self.preprocessing)
+        return export_network(self.architecture, self.tensors)
+
+    def _require_preprocessing(self) -> TablePreprocessing | ImagePreprocessing:
+        if isinstance(self.preprocessing, TablePreprocessing | ImagePreprocessing):
+            return self.preprocessing
+        if isinstance(self.preprocessing, TextPreprocessing):
+            cause = "this is a language model, which has no target column to predict"
+        else:
+            cause = "this project has no preprocessing.json, so raw rows cannot be turned into the model's inputs"
+        raise Invalid(Reason.BAD_DATA, f"{cause}; `zarathustra project export` writes its network as ONNX")
+
+    def _run(self, inputs: NDArray[Any]) -> NDArray[np.float64]:
+        if not len(inputs):
+            raise Invalid(Reason.BAD_DATA, "the data has no rows")
+        samples = {self.architecture.inputs[0].id: inputs.astype(np.float64)}
+        (outputs,) = Graph(self.architecture, self.tensors).run(samples).values()
+        return outputs
+
+
+def _validate_fit(architecture: Architecture, preprocessing: TablePreprocessing | ImagePreprocessing) -> None:
+    shape = (
+        preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (len(list_features(preprocessing)),)
+    )
+    if [(one.shape, one.is_integer) for one in architecture.inputs] != [(shape, False)]:
+        message = "the architecture does not take the input that preprocessing.json describes"
+        raise Invalid(Reason.BAD_SHAPE, message, found=[one.shape for one in architecture.inputs], expected=shape)
+    classes = len(preprocessing.target.classes)
+    sizes = [prod(one) for one in architecture.output_shapes]
+    if sizes != [classes or 1] and (sizes, classes) != ([1], 2):  # as in the metrics, two classes may share one logit
+        message = "the architecture's output does not fit the target that preprocessing.json describes"
+        raise Invalid(Reason.BAD_SHAPE, message, found=sizes, expected=classes or 1)
+
+
+def _read_table(table: TablePreprocessing, source: Any) -> Columns:
+    numbers = [column for column in table.columns if isinstance(column, NumberColumn)]
+    kinds = {column.name: "text" for column in table.columns}
+    kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}
+    dates = {column.name: column.date_order for column in numbers if column.date_order}
+    return load_rows(source, kinds, decimal=table.decimal or ".", dates=dates)
+
+
+def _read_images(images: ImagePreprocessing, source: Any) -> tuple[Columns, Sequence[str]]:
+    """Return the pixels as the only column, and the names of the files that they were read from."""
+    if isinstance(source, np.ndarray):
+        return {images.name: source}, ()
+    if isinstance(source, list | tuple):
+        source = [Path(one) for one in source]
+    elif not isinstance(source, Path) or source.suffix.lower() in ARRAY_FILES:
+        return load_rows(source, {images.name: "number"}), ()
+    channels, height, width = images.shape
+    if (images.low, images.high) != (0, 255) or channels not in IMAGE_MODES:
+        message = f"the model was trained on arrays from {images.low:g} to {images.high:g}, not on image files"
+        raise Invalid(Reason.BAD_DATA, f"{message}: give it an .npz file with the array {images.name!r}")
+    pixels, files = load_images(source, (width, height), IMAGE_MODES[channels])
+    is_channels_first = pixels.ndim == 4 and not images.channels_last
+    return {images.name: pixels.transpose(0, 3, 1, 2) if is_channels_first else pixels}, files

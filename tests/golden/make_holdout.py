@@ -1,0 +1,70 @@
+"""Write `holdout.json`: the pseudo-values and the bound that every release must find on a hidden test set.
+
+    python -m tests.golden.make_holdout
+
+Entrants stake their bond on these integers. A change of this file needs a new version of the evaluator format.
+"""
+
+import json
+from dataclasses import replace
+from pathlib import Path
+from typing import Any
+
+import numpy as np
+from safetensors.numpy import save
+
+from tests.kit.scoring.artefacts import architecture, encode_tensors, node
+from tests.kit.scoring.holdout import HIDDEN_ROWS, holdout_evaluator, holdout_job
+from zarathustra.core.promotion import compute_gain
+from zarathustra.core.types import Ppm
+from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
+from zarathustra.scoring import worker
+from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.jobs import ScoringJob
+
+GOLDEN_FILE = Path(__file__).parent / "holdout.json"
+LENGTH, VOCABULARY = 3, 5
+
+
+def main() -> None:
+    lines = [f" {json.dumps(metric)}: {json.dumps(build_case(metric))}" for metric in HOLDOUT_METRICS]
+    GOLDEN_FILE.write_text("{\n" + ",\n".join(lines) + "\n}\n")
+
+
+def build_case(metric: str) -> dict[str, Any]:
+    baseline, challenger = map(Desk(worker.ENGINE).score, build_jobs(metric))
+    gain = compute_gain(baseline, challenger, k=0, alpha_ppm=Ppm(1))
+    return {"baseline": list(baseline.scores), "challenger": list(challenger.scores), "bound": gain.lower_bound}
+
+
+def build_jobs(metric: str) -> list[ScoringJob]:
+    """Return the jobs of a baseline and a challenger."""
+    if metric == NEXT_TOKEN:
+        return [build_bigram_job(strength) for strength in (0.25, 1.5)]
+    line = encode_tensors(
+        {"h.weight": np.eye(8, 1), "h.bias": np.zeros(8), "y.weight": np.eye(1, 8), "y.bias": np.full(1, -0.5)}
+    )
+    return [replace(holdout_job(metric), parameters=line), holdout_job(metric)]
+
+
+def build_bigram_job(strength: float) -> ScoringJob:
+    """Return the job of a model that expects each token again, on a stream in which tokens often repeat."""
+    model = architecture(
+        [node("y", "Embedding", "text", num_embeddings=VOCABULARY, embedding_dim=VOCABULARY)],
+        inputs=[{"id": "text", "shape": [LENGTH], "dtype": "int64"}],
+    )
+    tokens = np.cumsum(np.random.Philox(3).random_raw(HIDDEN_ROWS * LENGTH + 1) % 3 == 0) % VOCABULARY
+    evaluator = holdout_evaluator(
+        NEXT_TOKEN,
+        data={"cid": "bafk", "rows": 1000, "stream": True},
+        inputs={"text": {"generator": "data"}},
+        target="next",
+        bytes_per_token=1.5,
+    )
+    parameters = encode_tensors({"y.weight": strength * np.eye(VOCABULARY)})
+    data = save({"text": tokens.astype(np.uint16)})
+    return replace(holdout_job(), architecture=model, evaluator=evaluator, parameters=parameters, data=data)
+
+
+if __name__ == "__main__":
+    main()

@@ -1,0 +1,13 @@
+"""Scores on a hidden test set are the recorded integers."""
+
+import json
+
+import pytest
+
+from tests.golden.make_holdout import GOLDEN_FILE, build_case
+from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS
+
+
+@pytest.mark.parametrize("metric", HOLDOUT_METRICS)
+def test_holdout__any_metric__has_the_golden_pseudo_values_and_bound(metric: str) -> None:
+    assert build_case(metric) == json.loads(GOLDEN_FILE.read_text())[metric]

@@ -1,0 +1,54 @@
+"""Rules that hold for the jackknife on any hidden test set."""
+
+from fractions import Fraction
+
+import numpy as np
+from hypothesis import given, settings
+from hypothesis import strategies as st
+
+from zarathustra.core.promotion import mean_score
+from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
+from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
+
+ROWS = st.integers(BLOCKS, 700)
+SEEDS = st.integers(0, 2**32)
+REGRESSION = st.sampled_from(["mse", "rmse", "mae", "r2"])
+
+
+@given(st.integers(BLOCKS, 5000))
+def test_split_blocks__any_row_count__puts_each_row_in_its_block_once(rows: int) -> None:
+    found = [(row, number) for number, block in enumerate(split_blocks(rows)) for row in range(rows)[block]]
+    assert found == [(row, row * BLOCKS // rows) for row in range(rows)]
+
+
+@settings(max_examples=50)
+@given(ROWS, SEEDS)
+def test_pseudo_values__any_row_count__have_the_score_as_their_exact_mean(rows: int, seed: int) -> None:
+    outputs, labels = np.random.default_rng(seed).integers(0, 2, (2, rows, 1)).astype(float)
+    correct = Fraction(int((outputs == labels).sum()), rows)
+    assert sum(compute_pseudo_values("accuracy", outputs, labels)) == BLOCKS * round(correct * 10**6)
+
+
+@settings(max_examples=50)
+@given(ROWS, SEEDS, st.sampled_from(["mse", "rmse", "mae"]))
+def test_pseudo_values__rows_shuffled_within_their_blocks__are_the_same(rows: int, seed: int, metric: str) -> None:
+    random = np.random.default_rng(seed)
+    outputs, targets = random.standard_normal((2, rows, 1))
+    order = np.concatenate([random.permutation(np.arange(rows)[block]) for block in split_blocks(rows)])
+    shuffled = compute_pseudo_values(metric, outputs[order], targets[order])
+    assert shuffled == compute_pseudo_values(metric, outputs, targets)
+
+
+@settings(max_examples=100)
+@given(ROWS, SEEDS, REGRESSION, st.floats(allow_nan=False, allow_infinity=False))
+def test_lower_bound__one_output_of_any_size__never_overstates_the_gain(
+    rows: int, seed: int, metric: str, outlier: float
+) -> None:
+    targets, noise = np.random.default_rng(seed).standard_normal((2, rows, 1))
+    outputs = targets.copy()
+    outputs[seed % rows] = outlier
+    baseline, challenger = (compute_pseudo_values(metric, one, targets) for one in (targets + noise, outputs))
+    bound = compute_lower_bound(baseline, challenger)
+    assert bound <= mean_score(challenger) - mean_score(baseline)
+    assert bound < 0 or (challenger != OUT_OF_RANGE and abs(outlier) < 10_000)
+    assert compute_lower_bound(baseline, baseline) == 0

@@ -11,7 +11,7 @@ import shutil
 import sys
 from collections.abc import Awaitable, Callable
 from contextlib import AsyncExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
@@ -24,6 +24,7 @@ from zarathustra.bus.kafka.admin import fetch_broker_count
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.errors import Retry
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
 
@@ -40,6 +41,7 @@ class Parts:
     bootstrap_servers: str
     ipfs_url: str
     operators: int
+    upload_url: str = ""
 
 
 def main() -> int:
@@ -47,11 +49,14 @@ def main() -> int:
     parser.add_argument("--rpc-url", required=True, help="an anvil with the default chain id")
     parser.add_argument("--bootstrap-servers", required=True, help="Kafka's brokers")
     parser.add_argument("--ipfs-url", required=True, help="the content store, as contributors reach it")
+    parser.add_argument("--upload-url", default="", help="the upload service; with it, the network offers competitions")
     parser.add_argument("--operators", type=int, default=3)
     parser.add_argument("--directory", type=Path, required=True, help="an existing folder")
     parser.add_argument("--release", help="publish to the cluster this runs in, under names that begin so")
     arguments = parser.parse_args()
-    parts = Parts(arguments.rpc_url, arguments.bootstrap_servers, arguments.ipfs_url, arguments.operators)
+    parts = Parts(
+        arguments.rpc_url, arguments.bootstrap_servers, arguments.ipfs_url, arguments.operators, arguments.upload_url
+    )
     configure_logging("testnet", stream=sys.stdout)
     asyncio.run(run(parts, arguments.directory, arguments.release))
     return 0
@@ -85,6 +90,8 @@ async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
         file = NetworkFile((parts.rpc_url,), parts.ipfs_url, record, engines=PROCESSOR_ENGINES)
         await register_operators(chain, rpc, file.network, operators)
     await create_all_topics(parts.bootstrap_servers, file.network.deployment, operators)
+    if parts.upload_url:
+        file = replace(file, formats=OPT_IN_FORMATS, upload_url=parts.upload_url)
     save_network(file, directory / "network.json")
     (directory / DEPLOYMENT).write_text(dump_record(record), encoding="utf-8")
 

@@ -146,6 +146,7 @@ services:
       - --rpc-url=http://chain:8545
       - --bootstrap-servers=kafka:9092
       - --ipfs-url=http://127.0.0.1:5001
+      - --upload-url=http://127.0.0.1:9108
       - --directory=/var/lib/zarathustra
     volumes: ["network:/var/lib/zarathustra"]
 
@@ -162,7 +163,7 @@ services:
     environment: {<<: *demo-settings, DATABASE_URL: "sqlite:////tmp/portal.sqlite"} # it reads the bus again after a start
     ports: ["127.0.0.1:9107:9100"]
 
-  dropbox: # for contributors who have no IPFS node; a project's metadata names its address
+  dropbox: # the upload service, for competitions and for contributors who have no IPFS node
     <<: *demo
     command: [services.dropbox]
     environment: *demo-settings
@@ -177,6 +178,7 @@ services:
     command: [services.performer]
     environment:
       <<: *demo-settings
+      FORMATS: evaluator/2
       KEEPER_KEY_FILE: /run/operator/development-keeper.json
       KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
       KEEPER_SWEEP_BLOCKS: "5"

@@ -11,7 +11,6 @@ from services.performer.keeper import Keeper, KeeperPorts
 from services.performer.pins import release_pins
 from services.performer.settings import Settings
 from services.performer.web_api import build_routes
-from zarathustra.chain.deployments.releases import FIRST
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.sealing import SealReader
 from zarathustra.core.digests import Domain
@@ -56,7 +55,7 @@ def build_jobs_with(
 ) -> dict[str, Job]:
     """Build the jobs with the given writer, which receives reports and pins."""
     keeper = build_keeper(settings, runtime, parts, signer)
-    may_lack_exact = parts.chain.deployment.release is FIRST
+    may_lack_exact = not parts.chain.deployment.release.has_exact_operators
     performer = Performer(
         Ports(
             reader=parts.chain.reader,

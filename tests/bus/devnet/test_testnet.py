@@ -8,6 +8,7 @@ from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.types import SetVersion
+from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.network import load_network
 
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
@@ -16,10 +17,13 @@ pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 async def test_run__interrupted_then_repeated__founds_one_network(kafka_bootstrap: str, tmp_path: Path) -> None:
     (tmp_path / "operator-1").mkdir()  # what an interrupted run leaves
     async with Anvil() as chain, HttpRpc([chain.url]) as rpc:
-        parts = Parts(chain.url, kafka_bootstrap, "http://127.0.0.1:5001", operators=2)
+        parts = Parts(
+            chain.url, kafka_bootstrap, "http://127.0.0.1:5001", operators=2, upload_url="http://127.0.0.1:9108"
+        )
         await run(parts, tmp_path, None)
         deployment = load_record(tmp_path / "deployment.json").deployment
-        assert load_network(tmp_path / "network.json").deployment == deployment
+        network = load_network(tmp_path / "network.json")
+        assert (network.deployment, network.formats, network.upload_url) == (deployment, (FORMAT,), parts.upload_url)
         sealed = await ChainTaskReader(rpc, deployment).fetch_operator_set(SetVersion(1))
         assert len(sealed.operators) == 2
 

@@ -17,6 +17,7 @@ services:
   indexer: {enabled: true, settings: {CONFIRMATIONS: "0"}}
   notifier: {enabled: true}
   portal: {enabled: true}
+  dropbox: {enabled: true}
   store: {enabled: true, disk: {size: 4Gi}}
-  performer: {settings: {SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}}
+  performer: {settings: {FORMATS: evaluator/2, SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}}
   aggregator: {settings: {COLLECT_BLOCKS: "0", TAKEOVER_BLOCKS: "3"}}

@@ -69,7 +69,7 @@ services:
     settings:
       DATABASE_URL: "sqlite:////var/lib/zarathustra/portal.sqlite"
       CLIENT_ADDRESS_HEADER: X-Forwarded-For # else the Ingress is one reader, and all share what one may ask
-  dropbox: # for project owners whose contributors have no IPFS node; give it an Ingress of your own
+  dropbox: # the upload service, for competitions and contributors without an IPFS node; give it an Ingress
     enabled: false
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
     resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 1Gi}} # the largest artefact has 256 MiB

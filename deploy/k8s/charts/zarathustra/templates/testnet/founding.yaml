@@ -29,6 +29,9 @@ spec:
             - --rpc-url=http://{{ .Release.Name }}-chain:8545
             - --bootstrap-servers={{ .Release.Name }}-kafka:9092
             - --ipfs-url=http://{{ .Release.Name }}-store:9100
+            {{- if .Values.services.dropbox.enabled }}
+            - --upload-url=http://{{ .Release.Name }}-dropbox:9100
+            {{- end }}
             - --operators={{ .Values.testnet.operators }}
             - --directory=/var/lib/founding
             - --release={{ .Release.Name }}

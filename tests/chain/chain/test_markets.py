@@ -2,11 +2,13 @@
 
 from collections.abc import Sequence
 from dataclasses import replace
+from pathlib import Path
 
 import pytest
 
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account, publish
+from tests.kit.chain.competition import BEST, prepare_contest
 from tests.kit.chain.market import (
     ACCOUNTS,
     CONTRIBUTOR,
@@ -19,6 +21,7 @@ from tests.kit.chain.market import (
     Verdict,
     deploy_first_release,
     deploy_record,
+    deploy_release,
     make_sender,
     open_market,
 )
@@ -26,12 +29,14 @@ from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deploy import deploy_market
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, parse_record
+from zarathustra.chain.deployments.releases import SECOND
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.governing.administration import admit_market
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.standing import fetch_standing
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.events import ChainEvent, SubmissionSettled
 from zarathustra.core.outcomes import Outcome
@@ -90,6 +95,27 @@ async def test_two_markets__old_project_ends_there__new_one_begins_in_the_new_ma
     settled = [event for event in await read_events(rpc, record) if isinstance(event.fact, SubmissionSettled)]
     assert [event.project_id for event in settled] == [old, new, old, new, old]
     await claim_all(rpc, record, owner)
+
+
+async def test_competition__new_market_beside_one_of_the_second_release__is_won(rpc: HttpRpc, tmp_path: Path) -> None:
+    market = open_market(rpc, await deploy_release(rpc, SECOND))
+    await market.register_operators()
+    old = await publish(market)
+    market = replace(market, record=await deploy_market(make_sender(rpc, DEV_KEYS[OWNER]), rpc, market.record, NUMBER))
+    call = admit_market(NUMBER, market.record.markets[0].addresses[abi.AVS_LOGIC])
+    await SendingContract(market.owner, market.record.get_contract(call.contract)).send(call.function, *call.arguments)
+
+    async with prepare_contest(market, tmp_path) as prepared:
+        contest = await prepared.publish()
+        await contest.register(0, BEST)
+        await contest.release()
+        await contest.resume(0)
+        await contest.end_claims()
+        await contest.resume(0)
+        await contest.verify()
+        await contest.keep("settle")
+        assert (contest.project_id, (await contest.fetch()).phase) == (FIRST_OF_NEW, Phase.WON)
+    assert await enter(market, open_account(market, ACCOUNTS[CONTRIBUTOR]), old, IMPROVED) is Outcome.IMPROVED
 
 
 async def claim_all(rpc: HttpRpc, record: DeploymentRecord, client: Client) -> None:

@@ -18,6 +18,7 @@ from tests.kit.chain.market import (
     OPERATOR_KEYS,
     OWNER,
     Verdict,
+    deploy_release,
     make_params,
     make_sender,
     open_market,
@@ -29,6 +30,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import parse_parameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, load_record, to_document
+from zarathustra.chain.deployments.releases import SECOND
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.stored import OperatorStatus
@@ -221,8 +223,11 @@ def count_transactions(shell: Shell) -> int:
 
 def test_deploy__with_a_timelock__files_hold_what_is_on_chain(bare: Shell) -> None:
     outputs = ("--network-out", str(bare.network), "--ipfs-api-url", IPFS_API_URL)
-    ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), *outputs))
+    competitions = ("--format", "evaluator/2", "--upload-url", "https://upload.example")
+    ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), *outputs, *competitions))
     assert ended.status == 0, ended.err
+    network = load_network_file(bare.network).network
+    assert (network.formats, network.upload_url) == (("evaluator/2",), "https://upload.example")
     record = load_record(bare.folder / "deployment.json")
     assert bare.record == record
     assert record.deployed_at == 1
@@ -366,6 +371,21 @@ def test_admit_market__deployed_by_anyone__opens_after_the_delay(shell: Shell) -
     shell.carry_out("admit-market", "2")
     assert shell.read("AttestationCenter", "marketOf", first_project) == market.addresses["ModelSubmission"]
     assert shell.show("check").status == 0
+
+
+def test_deploy_market__beside_contracts_of_the_second_release__has_a_holdout(bare: Shell) -> None:
+    old = bare.on_chain(lambda rpc: deploy_release(rpc, SECOND))
+    save_network(NetworkFile((bare.url,), IPFS_API_URL, old), bare.network)
+    assert "Holdout" not in bare.show("check", "--json").document["contracts"]
+
+    extended = bare.folder / "extended.json"
+    assert bare.act(STRANGER, "deploy-market", "1", "--out", str(extended)).status == 0
+    extended.replace(bare.network)
+    assert bare.act(ACCOUNTS[OWNER], "admit-market", "1").status == 0
+    deployment = bare.record.deployment
+    assert (deployment.release, list(deployment.holdouts)) == (SECOND, [1])
+    checked = bare.show("check", "--json").document["contracts"]
+    assert checked["Holdout of market 1"] == format_address(deployment.holdouts[1].address)
 
 
 def test_eject__registered_operator__leaves_and_strangers_address_is_refused_when_scheduled(shell: Shell) -> None:

@@ -27,6 +27,7 @@ class Release:
     has_resolver_role: bool  # the timelock can replace who rules on disputes
     reveals_in_turn: bool  # a model is revealed by the call that opens its task, and not before
     takes_unfinished: bool  # operators can certify that nobody finished a task
+    has_exact_operators: bool = True  # every operator that can serve it has the engine `exact`
     has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
 
     @property
@@ -45,6 +46,7 @@ FIRST: Final = Release(
     has_resolver_role=False,
     reveals_in_turn=False,
     takes_unfinished=False,
+    has_exact_operators=False,
 )
 SECOND: Final = Release(
     "0.2.0",
@@ -68,7 +70,7 @@ def find_release(
     parameters: DeploymentParameters,
 ) -> Release:
     """Return the release whose code contracts have: those of `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT)."""
-    for release in reversed(RELEASES):
+    for release in RELEASES:
         if release.has_holdout != (abi.HOLDOUT in code_hashes):
             continue
         codes = compute_codes(release, chain_id, addresses, parameters)

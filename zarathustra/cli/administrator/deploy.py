@@ -3,7 +3,7 @@
 import asyncio
 from collections.abc import Callable
 from contextlib import ExitStack
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any
 
@@ -18,6 +18,7 @@ from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import FILE, NEW_FILE, Account, WholeRange, account_options, echo_answer, json_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators import holdout
 from zarathustra.sdk.files import WriteFile, reserve_file
 from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, dump_network
 from zarathustra.sdk.operating.deployer import deploy_contracts
@@ -33,10 +34,14 @@ class Outputs:
     network: Path | None
     rpc_urls: tuple[str, ...]
     ipfs_api_url: str | None
+    formats: tuple[str, ...] = ()
+    upload_url: str = ""
 
     def __post_init__(self) -> None:
         if (self.network is None) != (self.ipfs_api_url is None):
             raise click.UsageError("--network-out and --ipfs-api-url need each other")
+        if self.network is None and (self.formats or self.upload_url):
+            raise click.UsageError("--format and --upload-url are written to the network file: add --network-out")
         if self.network == self.deployment:
             raise click.UsageError("--out and --network-out name one file")
 
@@ -50,9 +55,8 @@ class Outputs:
         def write(record: DeploymentRecord) -> None:
             write_deployment(dump_record(record))
             if write_network is not None:
-                write_network(
-                    dump_network(NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=PROCESSOR_ENGINES))
-                )
+                file = NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=PROCESSOR_ENGINES)
+                write_network(dump_network(replace(file, formats=self.formats, upload_url=self.upload_url)))
 
         return write
 
@@ -66,6 +70,14 @@ class Outputs:
 @click.option("--out", type=NEW_FILE, required=True, help="The deployment file to write.")
 @click.option("--network-out", type=NEW_FILE, help="Also write a network file, for --network. Needs --ipfs-api-url.")
 @click.option("--ipfs-api-url", help="The IPFS node of the network file.")
+@click.option(
+    "--format",
+    "formats",
+    type=click.Choice([holdout.FORMAT]),
+    multiple=True,
+    help="A format that all operators have enabled in FORMATS, for the network file. Hidden test sets need it.",
+)
+@click.option("--upload-url", default="", help="The operators' upload service, for the network file.")
 @click.option("--force", is_flag=True, help="Overwrite existing files.")
 @json_option
 @account_options
@@ -76,7 +88,14 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     no role. Send nothing else with it meanwhile. If the command fails, no file is written, and what was deployed until
     then is without use: run it again.
     """
-    outputs = Outputs(options["out"], options["network_out"], options["rpc_urls"], options["ipfs_api_url"])
+    outputs = Outputs(
+        deployment=options["out"],
+        network=options["network_out"],
+        rpc_urls=options["rpc_urls"],
+        ipfs_api_url=options["ipfs_api_url"],
+        formats=options["formats"],
+        upload_url=options["upload_url"],
+    )
     chosen = load_parameters(parameters)
     key = account.unlock()
 

@@ -4,7 +4,7 @@ import click
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
-from zarathustra.chain.deployments.wiring import Change, fetch_changes, format_value
+from zarathustra.chain.deployments.wiring import Change, fetch_changes, format_value, list_contracts
 from zarathustra.chain.governing.roles import Role, RoleHolders, fetch_role_holders
 from zarathustra.cli.administrator.calls import read_checked
 from zarathustra.cli.administrator.results import format_holders
@@ -33,9 +33,10 @@ def check(network: NetworkFile, as_json: bool) -> None:
     """
     record = network.record
     changes = read_checked(network, lambda rpc: fetch_changes(rpc, record))
-    rows = {name: f"{format_address(address)}  as in the file" for name, address in record.addresses.items()}
+    addresses = {name: contract.address for name, contract in list_contracts(record)}
+    rows = {name: f"{format_address(address)}  as in the file" for name, address in addresses.items()}
     rows |= {f"{change.contract}.{change.getter}": _describe_change(change) for change in changes}
-    document = {"contracts": record.addresses, "changes": [_change_to_document(change) for change in changes]}
+    document = {"contracts": addresses, "changes": [_change_to_document(change) for change in changes]}
     echo_answer(document, rows, as_json=as_json)
 
 

@@ -1,16 +1,23 @@
-"""A deployment file that the first release wrote: the hashes are those of a node, not of our own computation."""
+"""Deployment files that earlier releases wrote: the hashes are those of a node, not of our own computation."""
 
-from pathlib import Path
+import pytest
 
+from tests.kit.paths import GOLDEN
 from zarathustra.chain.abi import MODEL_SUBMISSION, PROJECT_DESK, load_abi
-from zarathustra.chain.deployments.deployment import load_deployment
-from zarathustra.chain.deployments.releases import FIRST
-
-SAVED = Path(__file__).parents[2] / "first_release.json"
+from zarathustra.chain.deployments.deployment import dump_record, load_record
+from zarathustra.chain.deployments.releases import FIRST, SECOND, Release
 
 
-def test_load_deployment__file_of_the_first_release__is_of_that_release() -> None:
-    assert load_deployment(SAVED).release is FIRST
+@pytest.mark.parametrize("name, release, later_markets", [("first", FIRST, 0), ("second", SECOND, 1)])
+def test_load_record__file_of_an_earlier_release__is_recognised_and_written_back_unchanged(
+    name: str, release: Release, later_markets: int
+) -> None:
+    path = GOLDEN / f"{name}_release.json"
+    record = load_record(path)
+    deployment = record.deployment
+    assert (deployment.release, deployment.holdouts) == (release, {})
+    assert [market.release for market in deployment.later_markets] == [release] * later_markets
+    assert dump_record(record) == path.read_text()
 
 
 def test_project_desk__committed_code__is_what_model_submission_creates() -> None:

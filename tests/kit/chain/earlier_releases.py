@@ -1,4 +1,4 @@
-"""Deploy the contracts of the first release: networks that have them go on, and nobody else deploys them any more."""
+"""Deploy the contracts of an earlier release: networks that have them go on, and nobody else deploys them any more."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -8,8 +8,8 @@ from zarathustra.chain.abi import encode_arguments
 from zarathustra.chain.deployments.addresses import compute_contract_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
-from zarathustra.chain.deployments.releases import FIRST
-from zarathustra.chain.deployments.wiring import fetch_contracts
+from zarathustra.chain.deployments.releases import FIRST, Release
+from zarathustra.chain.deployments.wiring import build_center_parameters, build_market_limits, fetch_contracts
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.types import Address
@@ -17,16 +17,16 @@ from zarathustra.core.types import Address
 ORDER: Final = (abi.ADMINISTRATION, abi.GOVERNANCE, abi.AVS_LOGIC, abi.ATTESTATION_CENTER, abi.MODEL_SUBMISSION)
 
 
-async def deploy_first(
-    sender: Sender, rpc: Rpc, parameters: DeploymentParameters, *, chain_id: int
+async def deploy_earlier(
+    sender: Sender, rpc: Rpc, parameters: DeploymentParameters, *, chain_id: int, release: Release
 ) -> DeploymentRecord:
     """Deploy them with an account as the admin, as `chain.deployments.deploy.deploy` deploys the newest release."""
     nonce = await sender.fetch_next_nonce()
     addresses = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(ORDER)}
-    arguments = list_arguments(addresses, parameters)
+    arguments = (list_first_arguments if release is FIRST else list_second_arguments)(addresses, parameters)
     blocks = []
     for name in ORDER:
-        contract = FIRST.load_abi(name)
+        contract = release.load_abi(name)
         code = contract.bytecode + encode_arguments(contract.constructor_inputs, arguments[name])
         blocks.append((await sender.send(Transaction(None, code))).receipt.block_number)
     return DeploymentRecord(
@@ -38,10 +38,33 @@ async def deploy_first(
     )
 
 
-def list_arguments(
+def list_second_arguments(
     addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> Mapping[str, tuple[object, ...]]:
-    """Return what each constructor takes, in the order of its source."""
+    """Return each constructor's arguments in 0.2.0, where the resolver is a role and markets have numbers."""
+    administration, governance, logic, center, market = (addresses[name] for name in ORDER)
+    treasury = parameters.treasury
+    return {
+        **list_first_arguments(addresses, parameters),
+        abi.ADMINISTRATION: (
+            parameters.admin,
+            parameters.guardian,
+            parameters.resolver,
+            parameters.admin_delay_s,
+            center,
+        ),
+        abi.ATTESTATION_CENTER: (
+            (administration, governance, logic, market, treasury),
+            build_center_parameters(parameters),
+        ),
+        abi.MODEL_SUBMISSION: (administration, governance, center, logic, treasury, build_market_limits(parameters)),
+    }
+
+
+def list_first_arguments(
+    addresses: Mapping[str, Address], parameters: DeploymentParameters
+) -> Mapping[str, tuple[object, ...]]:
+    """Return each constructor's arguments in 0.1.0, in the order of its source."""
     administration, governance, logic, center, market = (addresses[name] for name in ORDER)
     return {
         abi.ADMINISTRATION: (parameters.admin, parameters.guardian, parameters.admin_delay_s, center),

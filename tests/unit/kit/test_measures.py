@@ -5,8 +5,11 @@ import json
 import pytest
 
 from tests.kit.paths import ROOT
+from tests.kit.scoring.artefacts import data_evaluator, evaluator
+from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra.formats.evaluators.goals import METRIC_NAMES
-from zarathustra.kit.measures import describe_evaluator
+from zarathustra.formats.preprocessing import NumberColumn, TablePreprocessing, Target, encode_preprocessing
+from zarathustra.kit.measures import describe_evaluator, describe_test_data
 
 LANGUAGE = json.loads((ROOT / "examples" / "language" / "evaluator.json").read_text(encoding="utf-8"))
 DRAWN = {
@@ -18,8 +21,8 @@ DRAWN = {
 
 @pytest.mark.parametrize("metric", METRIC_NAMES)
 def test_describe_evaluator__each_metric__has_words(metric: str) -> None:
-    evaluator = LANGUAGE if metric == LANGUAGE["metric"] else {**DRAWN, "metric": metric}
-    measure = describe_evaluator(json.dumps(evaluator).encode())
+    document = LANGUAGE if metric == LANGUAGE["metric"] else {**DRAWN, "metric": metric}
+    measure = describe_evaluator(json.dumps(document).encode())
     assert (measure.metric, bool(measure.words), measure.best in (0, 1_000_000)) == (metric, True, True)
 
 
@@ -45,3 +48,17 @@ def test_measure__on_chain_score__is_shown_as_the_usual_number_in_the_targets_un
 ) -> None:
     measure = describe_evaluator(json.dumps({**DRAWN, "metric": metric}).encode()).in_target_unit(80_000)
     assert (measure.format_score(score), measure.format_gain(10_000)) == (shown, gain)
+
+
+@pytest.mark.parametrize(("scale", "shown"), [(80_000.0, "RMSE 20,000"), (1e308, "RMSE 0.2500"), (-1.0, "RMSE 0.2500")])
+def test_describe_evaluator__preprocessing__gives_the_unit_unless_it_is_absurd(scale: float, shown: str) -> None:
+    table = TablePreprocessing((NumberColumn("x", 0, 0, 1, 10),), Target("price", scale=scale))
+    assert describe_evaluator(holdout_evaluator(), encode_preprocessing(table)).format_score(-250_000) == shown
+
+
+def test_describe_test_data__each_source__claims_secrecy_only_where_it_holds() -> None:
+    hidden, public, generated = map(describe_evaluator, (holdout_evaluator(), data_evaluator(b"rows"), evaluator()))
+    assert "hidden test set of 501 rows" in describe_test_data(hidden, is_gated=True)
+    assert "public rows; contributors can train on all of" in describe_test_data(public)
+    assert "gate" in describe_test_data(public, is_gated=True)
+    assert "generated" in describe_test_data(generated)

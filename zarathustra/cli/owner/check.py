@@ -259,7 +259,7 @@ def _describe_public_rows(findings: Findings) -> dict[str, str]:
         rows["memorizing"] = f"nearest neighbours score {seen} on rows that they saw, and {other} on others"
     if reversal is not None:
         rows["warning"] = (
-            f"the augmentation reverses the ranking of models: a linear model that is tuned to it gains "
+            f"the augmentation reverses the ranking of models: a small model that is tuned to it gains "
             f"{reversal.paid_gain / ONE:.3f} in {reversal.metric} by your evaluator, but loses "
             f"{reversal.real_loss / ONE:.3f} on held-out rows. You would pay for worse models. "
             "Hide a test set with `project init --holdout` instead"

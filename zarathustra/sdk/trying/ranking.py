@@ -1,7 +1,8 @@
 """Detects augmentation that reverses the ranking of models on a project's public rows.
 
-Two linear models are cross-validated: one is fitted to the rows as they are, the other to the evaluator's augmented
-samples. If the evaluator prefers the second while held-out rows prefer the first, the project pays for worse models.
+Two ridge regressions on random features are cross-validated, as quick stand-ins for neural networks. One is fitted to
+the rows as they are, the other to the evaluator's augmented samples. If the evaluator prefers the second while held-out
+rows prefer the first, the project pays for worse models.
 """
 
 from dataclasses import dataclass, replace
@@ -25,6 +26,7 @@ MAX_ROWS: Final = 6_000
 MAX_COLUMNS: Final = 1_024  # of a row; with these limits the check takes seconds
 MAX_CLASSES: Final = 256
 SAMPLES: Final = 10_000  # augmented ones for each fit, and as many to score it
+HIDDEN: Final = 128  # random ReLU features
 MIN_DIFFERENCE: Final = 0.005  # of accuracy or R²; smaller reversals are not worth a warning
 STANDARD_ERRORS: Final = 2
 RIDGE: Final = 1e-3  # one-hot columns are collinear
@@ -103,7 +105,9 @@ def _to_rows(architecture: Architecture, evaluator: Evaluator, samples: Samples)
     if evaluator.goals[0].metric not in REGRESSION:
         classes = max(2, int(np.prod(architecture.output_shapes[0])))
         targets = (targets == np.arange(classes)).astype(np.float64)
-    return np.hstack([*inputs, np.ones((len(targets), 1))], dtype=np.float64), targets
+    linear = np.hstack([*inputs, np.ones((len(targets), 1))], dtype=np.float64)
+    projection = np.random.default_rng(0).standard_normal((linear.shape[1], HIDDEN)) / np.sqrt(linear.shape[1])
+    return np.hstack([linear, np.maximum(linear @ projection, 0)]), targets
 
 
 def _fit(rows: Rows) -> Columns:

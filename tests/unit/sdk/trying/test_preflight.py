@@ -121,7 +121,7 @@ async def test_try__another_process_finds_something_else__is_refused(change: Cal
 
 
 async def test_try__attempt_is_too_short__says_how_many_blocks_it_needs() -> None:
-    with pytest.raises(Invalid) as caught:
+    with pytest.raises(Invalid, match=r"^bad_terms: attempt_blocks in terms.toml") as caught:
         await try_evaluator(ARTEFACTS, replace(TERMS, attempt_blocks=1), open_with(score_by_seed))
     assert caught.value.details["needed_blocks"] == 6
 

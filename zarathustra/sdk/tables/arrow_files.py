@@ -1,6 +1,7 @@
 """Reads sources that declare their column types: Parquet, Feather, numpy's archives, and tables in memory."""
 
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from io import BytesIO
@@ -13,7 +14,7 @@ import pyarrow as pa
 from pyarrow import feather, parquet
 
 from zarathustra.sdk.tables.arrow_types import build_column, flatten_columns
-from zarathustra.sdk.tables.table import MAX_CELLS, RawTable, Request, clean_names, fold_name, refuse
+from zarathustra.sdk.tables.table import MAX_CELLS, RawTable, Request, clean_names, draw_rows, fold_name, refuse
 
 PARQUET_ENDINGS: Final = frozenset({".parquet", ".parq", ".pq"})
 BATCH_ROWS: Final = 1 << 14
@@ -29,23 +30,23 @@ def list_parquet_parts(folder: Path) -> list[Path]:
 def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     """Read a file or a folder of parts. A large table is sampled batch by batch, so it need not fit in memory."""
     parts = _list_parts(source)
-    total = sum(_open(part).metadata.num_rows for part, _ in parts)
+    footers = (_open(part).metadata for part, _ in parts)
+    total = sum(footer.row_group(group).num_rows for footer in footers for group in range(footer.num_row_groups))
     if not total:
         raise refuse("the table has no rows")
-    random = np.random.default_rng(0)
     batches: list[RawTable] = []
-    rows, share = 0, 1.0
+    rows = 0
     for table in _read_batches(parts):
         raw = read_arrow(table, request)
         if not batches:
-            share = min(1, MAX_CELLS / (total * _count_cells(raw.cells))) if request.is_training else 1
+            mask = draw_rows(total, int(MAX_CELLS / _count_cells(raw.cells)) if request.is_training else total)
         elif set(raw.cells.column_names) != set(batches[0].cells.column_names):
             raise refuse("the Parquet files in the folder have different columns: name one file")
-        batches.append(replace(raw, lines=raw.lines + rows).keep(random.random(len(table)) < share, {}))
+        batches.append(replace(raw, lines=raw.lines + rows).keep(mask[rows : rows + len(table)], {}))
         rows += len(table)
     cells = pa.concat_tables([batch.cells for batch in batches], promote_options="permissive")
     notes = {"parts": f"{len(parts)} Parquet files joined"} if len(parts) > 1 else {}
-    notes |= {"sampled": f"{len(cells)} of {total} rows, at random"} if share < 1 else {}
+    notes |= {"sampled": f"{len(cells)} of {total} rows, at random"} if len(cells) < total else {}
     return RawTable(cells, np.concatenate([one.lines for one in batches]), {**batches[0].notes, **notes}, is_typed=True)
 
 
@@ -53,9 +54,10 @@ def _list_parts(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]
     """Return each file with the columns that folders named `column=value` give it."""
     if isinstance(source, bytes) or not source.is_dir():
         return [(source, {})]
+    folders = {path: path.parent.relative_to(source).as_posix() for path in list_parquet_parts(source)}
     return [
-        (path, dict(map(unquote, name.split("=", 1)) for name in path.parent.relative_to(source).parts if "=" in name))  # type: ignore[misc]
-        for path in list_parquet_parts(source)
+        (path, {unquote(name): unquote(value) for name, value in re.findall("([^/=]+)=([^/]*)", folder)})
+        for path, folder in folders.items()
     ]
 
 

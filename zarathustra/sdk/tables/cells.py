@@ -120,6 +120,8 @@ def _split_unit(text: str) -> tuple[str, str]:
     text = text.replace("−", "-").replace("–", "-")
     if bracketed := _BRACKETS.fullmatch(text):
         text = f"-{bracketed[1]}{bracketed[2]}"
+    elif text.endswith("-"):  # as SAP writes negative numbers
+        text = f"-{text[:-1]}"
     framed = _FRAME.fullmatch(text)
     if framed is None or (framed[2] and framed[4]):
         return text, ""

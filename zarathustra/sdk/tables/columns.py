@@ -3,6 +3,7 @@
 Arrow casts columns in plain notation. For all others, the cell rules run once for each distinct value.
 """
 
+import re
 from collections import Counter
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
@@ -14,6 +15,7 @@ import pyarrow as pa
 import pyarrow.compute as pc
 from numpy.typing import NDArray
 
+from zarathustra.core.errors import Invalid
 from zarathustra.sdk.tables.arrow_types import convert_to_text, convert_typed, is_moment
 from zarathustra.sdk.tables.cells import (
     COMMA,
@@ -26,7 +28,17 @@ from zarathustra.sdk.tables.cells import (
     require_numbers,
 )
 from zarathustra.sdk.tables.dates import DMY, MDY, YMD, is_date, require_dates
-from zarathustra.sdk.tables.table import MAX_CELLS, Cell, Kind, RawTable, Table, clean_text, find_column, refuse
+from zarathustra.sdk.tables.table import (
+    MAX_CELLS,
+    Cell,
+    Kind,
+    RawTable,
+    Table,
+    clean_text,
+    draw_rows,
+    find_column,
+    refuse,
+)
 
 SAMPLE: Final = 1_000  # cells from which a column's type is inferred
 MAX_LEVELS, MIN_REPEATS = 32, 5  # few values that all repeat, such as 0, 1, 2 and "3+", are categories and no mistakes
@@ -55,19 +67,19 @@ def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Seque
     known = known.all(axis=tuple(range(1, known.ndim)))
     if not known.any():
         raise refuse(f"no row has a value in the column {target!r}")
-    left_out = int((~has_target).sum() + (~known).sum())
-    notes = {**table.notes, "without target": f"{left_out} rows left out"} if left_out else table.notes
+    notes = dict(table.notes)
+    if left_out := int((~has_target).sum() + (~known).sum()):
+        notes["without target"] = f"{left_out} rows left out"
+    if not known.all():
+        row = int(np.argmin(known))
+        notes["without target"] += f", such as {str(raw.cells[target][row])[:20]!r} on line {raw.lines[row]}"
     columns = table.columns if known.all() else {name: one[known] for name, one in table.columns.items()}
     return replace(table, columns=columns, target=target, notes=notes)
 
 
 def _sample(raw: RawTable) -> RawTable:
     rows, limit = len(raw.lines), MAX_CELLS // raw.cells.num_columns
-    if rows <= limit:
-        return raw
-    return raw.keep(
-        np.random.default_rng(0).permutation(rows) < limit, {"sampled": f"{limit} of {rows} rows, at random"}
-    )
+    return raw.keep(draw_rows(rows, limit), {"sampled": f"{limit} of {rows} rows, at random"})
 
 
 def parse_columns(
@@ -87,16 +99,15 @@ def parse_columns(
     pending = {name: _prepare(raw, name, kinds.get(name), notes) for name in raw.cells.column_names}
     numbers = [one for one in pending.values() if isinstance(one, _TextColumn) and one.kind == "number"]
     mark = decimal or find_decimal_mark((cell for one in numbers for cell in one.list_marked_cells()), default)
-    columns, dates = {}, {}
+    columns: dict[str, NDArray[Any]] = {}
+    dates: dict[str, str] = {}
     for name, column in pending.items():
         if not isinstance(column, _TextColumn):
             if column is not None:
                 columns[name] = column
                 dates |= {name: YMD} if is_moment(raw.cells[name]) else {}
         elif column.kind == "date":
-            columns[name], dates[name] = column.parse_dates((orders or {}).get(name))
-            if dates[name] in _ORDERS:
-                notes.setdefault(f"read as {_ORDERS[dates[name]]}", []).append(name)
+            columns[name], dates[name] = column.parse_dates((orders or {}).get(name), notes)
         else:
             columns[name] = column.parse_numbers(mark) if column.kind == "number" else column.parse_texts(notes)
     columns = {name: _remove_infinities(name, values, notes) for name, values in columns.items()}
@@ -126,28 +137,42 @@ def _prepare(raw: RawTable, name: str, kind: Kind | None, notes: Notes) -> "NDAr
 
 
 def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Notes) -> Kind:
-    sample = _draw_values(strings)
-    if sample.total() < SAMPLE // 10 and len(strings) > SAMPLE:  # a sparse column
-        sample = _draw_values(_blank_markers(strings).drop_null())
+    """Infer a column's type from a sample. Strings of a typed format stay text, unless they are unambiguous dates."""
+    drawn = _draw(strings)
+    if len(drawn) < SAMPLE // 10 and len(strings) > SAMPLE:  # a sparse column
+        drawn = _draw(_blank_markers(strings).drop_null())
+    if len(drawn) and not is_typed and _cast(drawn, pa.float64()) is not None:
+        return "number"
+    sample = Counter(text for text in map(clean_text, drawn.to_pylist()) if not is_missing(text))
     if not sample:
         return "text" if len(pc.unique(strings.drop_null())) > 1 else "number"
-    others = [count for text, count in sample.items() if not is_number(text)]
-    if sum(others) >= (1 - MOST) * sample.total():
-        return "date" if sum(n for text, n in sample.items() if is_date(text)) > MOST * sample.total() else "text"
-    if is_typed or (others and len(sample) <= MAX_LEVELS and min(others) >= MIN_REPEATS):
-        reason = "stored as text" if is_typed else "not all values are numbers"
-        notes.setdefault("read as categories", []).append(f"{name} ({reason})")
-        return "text"
-    return "number"
+    if sum(count for text, count in sample.items() if is_date(text)) > MOST * sample.total():
+        if not is_typed or _are_clear_dates(list(sample)):
+            return "date"
+    else:
+        others = [count for text, count in sample.items() if not is_number(text)]
+        if 2 * sum(others) >= sample.total():
+            return "text"
+        has_levels = others and len(sample) <= MAX_LEVELS and min(others) >= MIN_REPEATS
+        if not is_typed and not has_levels and sample.total() - sum(others) > MOST * sample.total():
+            return "number"
+    reason = "stored as text" if is_typed else "not all values are numbers"
+    notes.setdefault("read as categories", []).append(f"{name} ({reason})")
+    return "text"
 
 
-def _draw_values(strings: pa.ChunkedArray) -> Counter[str]:
-    """Count the values that are not missing in a seeded sample of a column."""
-    rows = np.random.default_rng(0).choice(len(strings), min(SAMPLE, len(strings)), replace=False)
-    mask = np.zeros(len(strings), bool)
-    mask[rows] = True
-    texts = map(clean_text, strings.filter(mask).drop_null().to_pylist())  # `take` would copy the whole column
-    return Counter(text for text in texts if not is_missing(text))
+def _draw(strings: pa.ChunkedArray) -> pa.ChunkedArray:
+    """Return the values in a seeded sample of a column that are not missing."""
+    drawn = strings.filter(draw_rows(len(strings), SAMPLE)).combine_chunks()  # `take` would copy the whole column
+    return pa.chunked_array([_blank_markers(drawn).drop_null()])
+
+
+def _are_clear_dates(texts: Sequence[str]) -> bool:
+    try:
+        require_dates("", list(enumerate(texts)))
+    except Invalid:
+        return False
+    return True
 
 
 def _remove_infinities(name: str, values: NDArray[Any], notes: Notes) -> NDArray[Any]:
@@ -183,12 +208,16 @@ class _TextColumn:
         cells, codes = self._distinct
         return require_numbers(self.name, [(line, _BOOLEANS.get(one.lower(), one)) for line, one in cells], mark)[codes]
 
-    def parse_dates(self, order: str | None) -> tuple[NDArray[np.float64], str]:
+    def parse_dates(self, order: str | None, notes: Notes) -> tuple[NDArray[np.float64], str]:
         for kind in (pa.timestamp("us"), pa.timestamp("us", "UTC")):
             if (values := _cast(self.strings, kind)) is not None:
                 return values, YMD
         cells, codes = self._distinct
         values, order = require_dates(self.name, [(line, "" if is_missing(one) else one) for line, one in cells], order)
+        if order in _ORDERS:
+            notes.setdefault(f"read as {_ORDERS[order]}", []).append(self.name)
+        if not all(is_missing(text) or re.search("[0-9]{4}", text) for _, text in cells):
+            notes.setdefault("two-digit years read as 1969 to 2068", []).append(self.name)
         return values[codes], order
 
     def parse_texts(self, notes: Notes) -> NDArray[Any]:

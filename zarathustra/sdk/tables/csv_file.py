@@ -22,9 +22,9 @@ import pyarrow.compute as pc
 from numpy.typing import NDArray
 from pyarrow import csv as arrow_csv
 
-from zarathustra.sdk.tables.cells import POINT
+from zarathustra.sdk.tables.cells import MOST, POINT
 from zarathustra.sdk.tables.columns import build_table
-from zarathustra.sdk.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, remove_non_data
+from zarathustra.sdk.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, select_data
 from zarathustra.sdk.tables.table import Cell, RawTable, Request, clean_text, refuse
 from zarathustra.sdk.tables.table import find_column as find_column  # noqa: PLC0414  (it was defined here)
 
@@ -67,8 +67,7 @@ def split_csv(content: bytes, request: Request) -> RawTable:
         raise refuse("the table has no rows below the names of its columns")
     # A file with commas between its cells rarely has them in its numbers too.
     raw = replace(raw, notes={**notes, **sheet.notes, **raw.notes}, decimal=POINT if sheet.delimiter == "," else None)
-    raw = remove_non_data(raw) if request.is_training else raw
-    return replace(raw, cells=raw.cells.select(request.select(sheet.names)))
+    return select_data(raw, request)
 
 
 def convert_to_utf8(content: bytes) -> tuple[bytes, dict[str, str]]:
@@ -111,8 +110,8 @@ def _rate(rows: Sequence[Row], needed: Sequence[str], *, is_last_resort: bool) -
         return 0, False, 0, 0
     start = find_header(rows, needed)
     header = rows[start][1]
-    named = count_named(header, needed)
     share = sum(len(cells) == len(header) for _, cells in rows[start:]) / len(rows)
+    named = count_named(header, needed) if len(header) == 1 or not is_last_resort or share > MOST else 0
     return named, not is_last_resort and (len(header) > 1 or named > 0), share, len(header)
 
 
@@ -135,7 +134,7 @@ def _check_quotes(content: bytes, sheet: Sheet) -> bytes:
         content = re.sub(rb'%b +"(?!"[^%b\r\n])' % (delimiter, delimiter), sheet.delimiter.encode() + b'"', content)
     inside_cell = rb'(?<=[^%b\r\n])"' % delimiter  # as in: 5" disk
     whole_cell = rb'"[^"]*+(?:""[^"]*+)*+"(?= *(?:[%b\r\n]|\Z))' % delimiter
-    first_words = rb'"[^"\r\n]*+"'  # as in: "Jaws" review
+    first_words = rb'"[^"\r\n]*+(?:""[^"\r\n]*+)*+"'  # as in: "Jaws" review
     valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b))*+[^"]*+' % (inside_cell, whole_cell, first_words), content)
     if valid is not None and valid.end() < len(content):
         raise _refuse_quote(len(_LINE_END.findall(content, 0, valid.end())) + 1)
@@ -195,6 +194,8 @@ def _split_with_python(content: bytes, sheet: Sheet, request: Request) -> RawTab
 
 def _fit(row: Row, width: int) -> list[str]:
     line, cells = row
+    if len(cells) != width and (breaks := sum(cell.count("\n") for cell in cells)):
+        raise _refuse_quote(line - breaks)
     if any(map(clean_text, cells[width:])):
         raise refuse(f"line {line} has {len(cells)} cells, but the header has {width}: is a delimiter not quoted?")
     return [*cells[:width], *[""] * (width - len(cells))]
@@ -211,15 +212,17 @@ def _find_blank_rows(cells: pa.Table) -> NDArray[np.bool_]:
 def _count_inner_lines(cells: pa.Table, lines: NDArray[np.int64], delimiter: str) -> NDArray[np.int64]:
     """Return the line breaks inside each row's cells.
 
-    Two stray quotes make a valid cell of the rows between them. Raises Invalid(BAD_DATA) if every multi-line cell of a
-    column has exactly the delimiters of so many rows.
+    Two stray quotes make one valid cell of the rows between them. Raises Invalid(BAD_DATA) if every multi-line cell of
+    a column has its delimiters exactly where such rows would.
     """
     total = np.zeros(len(cells), np.int64)
-    for column in cells.columns:
+    for position, column in enumerate(cells.columns):
         breaks = pc.count_substring(column, "\n").fill_null(0).to_numpy()
-        if breaks.any():
-            found = pc.count_substring(column.filter(breaks > 0), delimiter).to_numpy()
-            if found.sum() > 1 and (found == breaks[breaks > 0] * (cells.num_columns - 1)).all():
-                raise _refuse_quote(int(lines[np.argmax(breaks > 0)]))
-            total += breaks
+        if not breaks.any():
+            continue
+        shapes = ([line.count(delimiter) for line in cell.as_py().split("\n")] for cell in column.filter(breaks > 0))
+        gaps = cells.num_columns - 1
+        if gaps and all(one == [gaps - position, *[gaps] * (len(one) - 2), position] for one in shapes):
+            raise _refuse_quote(int(lines[np.argmax(breaks > 0)]))
+        total += breaks
     return total

@@ -5,6 +5,7 @@ import re
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
+from itertools import compress
 from pathlib import Path
 from typing import Any, Final
 
@@ -13,7 +14,7 @@ from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.tables.table import Table, clean_text, import_optional, refuse
+from zarathustra.sdk.tables.table import Table, clean_text, draw_rows, import_optional, refuse
 
 MAX_IMAGES: Final = 20_000  # at least as many as a data set holds in colour
 MAX_SIDE: Final = 32  # pixels
@@ -41,12 +42,16 @@ def load_image_table(folder: Path) -> Table:
     paths = list(classes)
     if len(paths) > MAX_IMAGES:
         notes["sampled"] = f"{MAX_IMAGES} of {len(paths)} images, at random"
-        paths = [paths[one] for one in np.sort(np.random.default_rng(0).permutation(len(paths))[:MAX_IMAGES])]
+        paths = list(compress(paths, draw_rows(len(paths), MAX_IMAGES)))
     images = _read_all(folder, paths, notes)
     names = [classes[path] for path in images]
     if empty := {*classes.values(), *_list_imageless(others, classes)} - set(names):
         notes["classes without images"] = ", ".join(sorted(empty))
     pixels = np.stack(list(images.values()))
+    if np.ptp(pixels) <= 1:
+        raise refuse("all images are blank: if they have 16 bits, stretch their values to the full range", path=folder)
+    if pixels.max() < 32:
+        notes["dark"] = "all images are nearly black: if they have 16 bits, stretch their values to the full range"
     is_grey = bool((pixels == pixels[..., :1]).all())
     notes["images"] = f"{pixels.shape[2]} × {pixels.shape[1]} pixels, {'grey' if is_grey else 'in colour'}"
     return Table({"image": pixels[..., 0] if is_grey else pixels, "class": np.array(names, object)}, "class", notes)
@@ -91,6 +96,8 @@ def _find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str],
         nested = {parts[0] for parts in folders.values() if len(parts) > 1}
         if not (nested and len(top) == 1) and not (splits and nested <= splits and (nested or top == splits)):
             break
+        if len(nested) > 1:
+            _require_common_classes(folder, [parts for parts in folders.values() if len(parts) > 1])
         if len(top) > 1:
             notes["merged"] = f"the folders {', '.join(sorted(top))} are read as one data set"
         folders = {path: parts[1:] for path, parts in folders.items()}
@@ -105,6 +112,13 @@ def _find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str],
     if deeper := sorted({classes[path] for path, parts in folders.items() if len(parts) > 1}):
         notes["subfolders"] = f"images in deeper folders count for their class: {', '.join(deeper[:10])}"
     return classes, notes
+
+
+def _require_common_classes(folder: Path, folders: Sequence[tuple[str, ...]]) -> None:
+    """Refuse splits whose subfolders are no classes, such as `test/unknown` beside `train/cat`."""
+    splits = {split: {parts[1] for parts in folders if parts[0] == split} for split in {parts[0] for parts in folders}}
+    if not set.intersection(*splits.values()):
+        raise refuse(f"the folders {', '.join(sorted(splits))} have no class in common: name one of them", path=folder)
 
 
 def _name_class(name: str) -> str:
@@ -180,16 +194,16 @@ def _read_image(path: Path, size: tuple[int, int], mode: str, changes: Counter[s
         image.draft(None, (8 * max(size),) * 2)  # a large JPEG decodes much faster at a smaller scale
         upright = operations.exif_transpose(image)
         if upright.mode[0] in "IF":
-            upright = pillow.fromarray(_scale_to_bytes(path, upright, changes))
+            upright = pillow.fromarray(_scale_to_bytes(path, np.asarray(upright), image.format, changes))
         if upright.has_transparency_data:
             upright = _composite(pillow, upright.convert("RGBA"), changes)
         return np.asarray(upright.convert("RGB").resize(size, pillow.Resampling.BOX).convert(mode), np.uint8)
 
 
-def _scale_to_bytes(path: Path, image: Any, changes: Counter[str]) -> Pixels:
+def _scale_to_bytes(path: Path, values: NDArray[Any], file_format: str, changes: Counter[str]) -> Pixels:
     """Scale 16-bit pixels by their full range. Floats and 32-bit integers have none: the first that fits is used."""
-    values = np.asarray(image).astype(np.float64)
-    ranges = {"F": (1, 255, 65_535), "I": (255, 65_535)}.get(image.mode, (65_535,))
+    is_16_bit = values.itemsize == 2 or file_format in ("PNG", "PPM")  # Pillow may widen these to 32 bits
+    ranges = (1, 255, 65_535) if values.dtype.kind == "f" else (65_535,) if is_16_bit else (255, 65_535)
     white = next((one for one in ranges if 0 <= values.min() <= values.max() <= one), None)
     if white is None:
         found = f"{values.min():g} to {values.max():g}"

@@ -1,6 +1,7 @@
 """Reads tables from JSON Lines and JSON: a list of records, or an object of columns."""
 
 import json
+import re
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import replace
 from typing import Any
@@ -31,7 +32,7 @@ def _parse_documents(text: str) -> Iterator[tuple[int, Any]]:
         except json.JSONDecodeError as error:
             if error.msg != "Extra data":
                 raise
-            for number, line in enumerate(text.split("\n"), start=1):
+            for number, line in enumerate(re.split(r"\r\n?|\n", text), start=1):
                 if line.strip():
                     yield number, json.loads(line)
     except (ValueError, RecursionError) as error:

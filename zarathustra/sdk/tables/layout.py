@@ -1,13 +1,14 @@
 """Finds the table in a CSV file or a worksheet: its header below any titles, and its end above totals and footnotes."""
 
 from collections.abc import Sequence
+from dataclasses import replace
 from typing import Final
 
 import numpy as np
 import pyarrow.compute as pc
 
 from zarathustra.sdk.tables.cells import is_number
-from zarathustra.sdk.tables.table import RawTable, clean_names, clean_text, fold_name, refuse
+from zarathustra.sdk.tables.table import RawTable, Request, clean_names, clean_text, fold_name, refuse
 
 HEAD_ROWS: Final = 200  # in which the header and the delimiter are looked for
 MAX_FOOTER_ROWS: Final = 10
@@ -44,7 +45,16 @@ def parse_header(row: Row, needed: Sequence[str]) -> list[str]:
     return clean_names(cells)
 
 
-def remove_non_data(raw: RawTable) -> RawTable:
+def select_data(raw: RawTable, request: Request) -> RawTable:
+    """Return the requested columns; for training, without rows that are no data and without unnamed empty columns."""
+    raw = _remove_non_data(raw) if request.is_training else raw
+    names, columns = raw.cells.column_names, raw.cells.columns
+    unused = [one for one, name in enumerate(names) if name == f"column {one + 1}" and not columns[one].drop_null()]
+    selected = [one for one in request.select(names) if one not in unused or count_named([names[one]], request.needed)]
+    return replace(raw, cells=raw.cells.select(selected))
+
+
+def _remove_non_data(raw: RawTable) -> RawTable:
     """Leave out repeated headers, and totals and footnotes below the last row."""
     is_header = np.ones(len(raw.lines), bool)
     for name, column in zip(raw.cells.column_names, raw.cells.columns, strict=True):

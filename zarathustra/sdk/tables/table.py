@@ -115,6 +115,14 @@ def clean_text(text: str) -> str:
     return " ".join(text.split())
 
 
+def draw_rows(rows: int, limit: int) -> NDArray[np.bool_]:
+    """Return the mask of a seeded random sample of at most `limit` rows."""
+    mask = np.full(rows, rows <= limit)
+    if rows > limit:
+        mask[np.random.default_rng(0).choice(rows, limit, replace=False)] = True
+    return mask
+
+
 def refuse(why: str, **details: object) -> Invalid:
     """Return the error for data that cannot be read."""
     return Invalid(Reason.BAD_DATA, why, **details)

@@ -1,7 +1,6 @@
 """Reads Excel and OpenDocument workbooks with python-calamine."""
 
 from collections.abc import Sequence
-from dataclasses import replace
 from io import BytesIO
 from typing import Any
 
@@ -9,7 +8,7 @@ import numpy as np
 import pyarrow as pa
 
 from zarathustra.sdk.tables.arrow_types import build_column, format_value
-from zarathustra.sdk.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, remove_non_data
+from zarathustra.sdk.tables.layout import HEAD_ROWS, Row, count_named, find_header, parse_header, select_data
 from zarathustra.sdk.tables.table import RawTable, Request, clean_text, import_optional, refuse
 
 Rows = Sequence[tuple[int, list[Any]]]  # row numbers and typed values
@@ -35,9 +34,7 @@ def read_workbook(content: bytes, request: Request) -> RawTable:
         known = dict(rows)
         rows = [(line, known.get(line, [""] * len(names))) for line in range(rows[0][0], rows[-1][0] + 1)]
     columns = [build_column(name, [values[position] for _, values in rows]) for position, name in enumerate(names)]
-    raw = RawTable(pa.table(columns, names=names), np.array([line for line, _ in rows]), notes)
-    raw = remove_non_data(raw) if request.is_training else raw
-    return replace(raw, cells=raw.cells.select(request.select(names)))
+    return select_data(RawTable(pa.table(columns, names=names), np.array([line for line, _ in rows]), notes), request)
 
 
 def _read_sheets(content: bytes) -> dict[str, Rows]:

@@ -83,7 +83,7 @@ class Reason(Enum):
     BAD_EVALUATOR = _evaluation(
         "bad_evaluator",
         "evaluator not accepted",
-        "The file is not a valid `evaluator/1`, `evaluator/2` or Python evaluator.",
+        "The file is neither a valid `evaluator/1` nor a Python evaluator that is accepted.",
     )
     BAD_DATA = _evaluation(
         "bad_data",

@@ -25,6 +25,7 @@ TASK_ID_LENGTH: Final = 32
 def build_receipt(evidence: Evidence) -> bytes:
     """Build the file. Equal evidence gives equal bytes."""
     posted, task, claimed = evidence.posted, evidence.task, evidence.claimed
+    claim = ReceiptClaim(claimed.number, claimed.claim.gain, task.input.data, claimed.reward) if claimed else None
     return encode_receipt(
         Receipt(
             chain_id=evidence.deployment.chain_id,
@@ -40,7 +41,7 @@ def build_receipt(evidence: Evidence) -> bytes:
             report_cid=posted.report_cid,
             report=evidence.report,
             outcome=evidence.outcome,
-            claim=claimed and ReceiptClaim(claimed.number, claimed.claim.gain, task.input.data, claimed.reward),
+            claim=claim,
         )
     )
 

@@ -2,6 +2,7 @@
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -15,6 +16,7 @@ from services.portal.projection.tables import (
     EVALUATOR,
     METADATA,
     NAMES,
+    PREPROCESSING,
     REPORT,
     TOKEN,
     files,
@@ -26,10 +28,12 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
 from zarathustra.formats.parameters import compute_max_bytes
+from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.kit.measures import describe_evaluator
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
+from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactReader
 
 POLL_SECONDS: Final = 2.0
@@ -37,6 +41,7 @@ PATIENCE_SECONDS: Final = 300.0  # before a file that no node served is asked fo
 MAX_DOUBLINGS: Final = 8  # up to 21 hours
 MAX_TOGETHER: Final = 32  # small files at one time; one that nobody serves takes ten seconds
 FILE_SECONDS: Final = 30.0  # the next files wait for all of these, and one that comes a little at a time takes minutes
+MAX_PREPROCESSING_BYTES: Final = 1024 * 1024  # at the format's own limit, an attacker's files could fill 512 MB at once
 
 Find = Callable[[str], Awaitable[object]]
 """Fetch what a name stands for. Raises Invalid for what is refused for good, and Retry."""
@@ -69,6 +74,7 @@ def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Fi
         METADATA: read(MAX_BYTES, describe_metadata),
         ARCHITECTURE: read(MAX_ARCHITECTURE_BYTES, describe_architecture),
         EVALUATOR: read(MAX_EVALUATOR_BYTES, describe_evaluator),
+        PREPROCESSING: read(MAX_PREPROCESSING_BYTES, find_target_scale),
         REPORT: read(MAX_REPORT_BYTES, find_reason),
     }
     return finders if rpc is None else {**finders, TOKEN: partial(fetch_token, rpc)}
@@ -77,7 +83,16 @@ def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Fi
 def describe_metadata(raw: bytes) -> About:
     found = parse_metadata(raw)
     links = dict(found.links or {})
-    return About(found.title, found.description, found.licence, found.tags, links, found.drop_box)
+    preprocessing_cid = None
+    with suppress(Invalid):
+        preprocessing_cid = parse_cid(found.preprocessing_cid or "").cid
+    return About(found.title, found.description, found.licence, found.tags, links, found.drop_box, preprocessing_cid)
+
+
+def find_target_scale(raw: bytes) -> float | None:
+    """Return what a preprocessing file divides the target by; None for a text, which has no target."""
+    found = parse_preprocessing(raw)
+    return None if isinstance(found, TextPreprocessing) else found.target.scale
 
 
 def describe_architecture(raw: bytes) -> ParametersForm:
@@ -94,6 +109,13 @@ def describe_architecture(raw: bytes) -> ParametersForm:
 def find_reason(raw: bytes) -> str:
     """Return the code of the reason why a report has no scores."""
     return str(parse_object(raw, max_bytes=MAX_REPORT_BYTES).get("reason", ""))
+
+
+def _build_row(wanted: Wanted, document: bytes) -> dict[str, object]:
+    """Return a row of `files`. Metadata links to one more file, which is missing from then on."""
+    fields = msgspec.json.decode(document) if wanted.kind == METADATA else None
+    linked = fields["preprocessing_cid"] if isinstance(fields, dict) else None
+    return {**wanted._asdict(), "document": document, "preprocessing_cid": linked}
 
 
 class FileKeeper:
@@ -121,7 +143,7 @@ class FileKeeper:
         """Fetch some of the files that the database lacks. Raises Retry(DATABASE_UNREACHABLE)."""
         wanted = await self._list_missing()
         documents = await asyncio.gather(*map(self._fetch, wanted))
-        found = [{**one._asdict(), "document": text} for one, text in zip(wanted, documents, strict=True) if text]
+        found = [_build_row(one, text) for one, text in zip(wanted, documents, strict=True) if text]
         if found:
             async with self._database.write() as connection:
                 is_found = tuple_(files.c.kind, files.c.cid).in_([(one["kind"], one["cid"]) for one in found])

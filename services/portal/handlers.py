@@ -32,9 +32,7 @@ from services.portal.start import find_offers
 from zarathustra.chain.deployments.addresses import format_checksum
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
-from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.explanations import explain_outcome
 from zarathustra.core.types import Address
 from zarathustra.runtime.web.problems import Problem
 
@@ -80,6 +78,7 @@ class Pages:
             web.get(f"{project}/leaderboard", self._show("leaderboard.html", find_leaders, has_parts=True)),
             web.get(f"{project}/submissions", self._show("submissions.html", find_submissions, has_parts=True)),
             web.get(f"{project}/submissions/{{submission}}", self._show("submission.html", self._find_submission)),
+            web.get(f"{project}/claims", self._show("claims.html", find_claims, has_parts=True)),
             web.get(f"{project}/enter", self.on_entry),
             web.get("/accounts/{account}", self._show("account.html", self._find_account, has_parts=True)),
             web.get("/operators", self._show("operators.html", find_operators, has_parts=True)),
@@ -140,7 +139,6 @@ class Pages:
         return {
             "summary": await read_account(connection, account),
             "entries": await list_entries(connection, account, asked.part, reveals_in_turn=in_turn),
-            "meanings": {outcome.name: explain_outcome(outcome) for outcome in Outcome},
         }
 
     async def _find_network(self, connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
@@ -173,6 +171,13 @@ async def find_all(connection: AsyncConnection, asked: Question) -> dict[str, An
 
 async def find_project(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     project = await queries.find_project(connection, asked.get_number("project"))
+    shown = {
+        "project": project,
+        "form": await queries.read_parameters_form(connection, project.project_id),
+        "submissions": await queries.list_submissions(connection, project.project_id, FIRST),
+    }
+    if project.competition is not None:
+        return {**shown, "claims": await queries.list_claims(connection, project.project_id, FIRST)}
     stats = await queries.read_stats(connection)
     recent = await queries.list_submissions(connection, project.project_id, DOTS)
     champions = await queries.list_champions(connection, project.project_id)
@@ -183,12 +188,10 @@ async def find_project(connection: AsyncConnection, asked: Question) -> dict[str
         for name, (width, height) in SIZES.items()
     }
     return {
-        "project": project,
-        "form": await queries.read_parameters_form(connection, project.project_id),
+        **shown,
         "plots": plots,
         "prices": list_prices(champions)[-MAX_PRICES:],
         "leaders": await queries.list_leaders(connection, project, FIRST, has_copies=False),
-        "submissions": await queries.list_submissions(connection, project.project_id, FIRST),
     }
 
 
@@ -226,20 +229,27 @@ async def find_submissions(connection: AsyncConnection, asked: Question) -> dict
     return {"project": project, "submissions": found}
 
 
+async def find_claims(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    if project.competition is None:
+        raise Invalid(Reason.NOT_FOUND, "the project is not a competition, so it has no claims")
+    return {"project": project, "claims": await queries.list_claims(connection, project.project_id, asked.part)}
+
+
 async def find_submission(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
     project = await queries.find_project(connection, asked.get_number("project"))
     story = await read_story(connection, project.project_id, asked.get_number("submission"))
     one = story.submission
     widths = {name: width for name, (width, _height) in SIZES.items()} if one.index else {}
     keys = await read_rotated_keys(connection)
-    pictures = {name: build_verdict(one, project.terms, width=width) for name, width in widths.items()}
+    claimed = None if story.claim is None else story.claim.gain
+    pictures = {name: build_verdict(one, project.terms, width=width, claimed=claimed) for name, width in widths.items()}
     return {
         "project": project,
         "story": story,
         "verdict": tell_verdict(story, project),
-        "meaning": explain_outcome(Outcome[one.outcome or Outcome.NONE.name]),
         "pictures": pictures if pictures.get("wide") else None,
-        "lost": str(find_lost(one, project.terms)),
+        "lost": str(find_lost(one, project.terms, story.claim)),
         "operators": {f"0x{key.hex()}": f"0x{name.hex()}" for key, name in keys.items()},
     }
 

@@ -5,6 +5,7 @@ Amounts are decimal text, because they are larger than a JavaScript number. Byte
 
 from dataclasses import dataclass, field
 from datetime import date, datetime
+from enum import StrEnum
 from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta
@@ -55,6 +56,7 @@ class About:
     tags: tuple[str, ...]
     links: dict[str, str]
     drop_box: Annotated[str, Meta(description="Where contributors put parameters; empty: nowhere.")]
+    preprocessing_cid: Annotated[CidText | None, Meta(description="How raw rows become the model's inputs.")] = None
 
 
 @dataclass(frozen=True)
@@ -76,40 +78,6 @@ class Token:
 
     symbol: str
     decimals: int
-
-
-@dataclass(frozen=True)
-class Project:
-    """A project and its champion."""
-
-    project_id: int
-    status: Annotated[str, Meta(description="BASELINE, OPEN, CLOSED, SUSPENDED or CANCELLED.")]
-    owner: Account
-    token: Annotated[Account, Meta(description="The zero address is the chain's coin.")]
-    created_at: datetime
-    created_block: Block
-    open_until: Annotated[Block, Meta(description="The first block that takes no commits.")]
-    pool_left: Annotated[
-        Amount, Meta(description="What rewards can be paid from; 0 once a closed project has none to evaluate.")
-    ]
-    champion_index: Annotated[int | None, Meta(description="The best submission; 0 is the owner's baseline.")]
-    champion_score: Score | None
-    champion_cid: CidText | None
-    baseline_score: Score | None
-    submission_count: Annotated[int, Meta(description="Without the baseline.")]
-    metadata_cid: CidText
-    terms: Terms
-    about: About | None = None  # None until the metadata is fetched, and when it is refused
-    budget_left: Annotated[
-        Amount, Meta(description="What evaluations can be paid from, at least: fees that nobody earned come on top.")
-    ] = "0"
-    paid: Annotated[Amount, Meta(description="To contributors so far.")] = "0"
-    reward: Annotated[Amount, Meta(description="The most that a model can win that is entered now.")] = "0"
-    winners: Annotated[int, Meta(description="How many more rewards the project can pay.")] = 0
-    obstacle: Annotated[str, Meta(description="Why nothing can be won; empty if something can.")] = ""
-    score_to_beat: Annotated[Score | None, Meta(description="The champion's, and the least gain that wins.")] = None
-    measure: Measure | None = None  # None as `about`
-    unit: Annotated[Token | None, Meta(description="Of all amounts; null: the token has not said.")] = None
 
 
 @dataclass(frozen=True)
@@ -138,6 +106,132 @@ class Submission:
     bond_returned: Annotated[
         Amount | None, Meta(description="What came back of the bond; null: nothing, or the market does not say.")
     ] = None
+    claim_number: Annotated[
+        int | None,
+        Meta(description="In a competition, the claim that it verifies. That claim says what became of the bond."),
+    ] = None
+
+
+@dataclass(frozen=True)
+class Claim:
+    """An entrant's bonded claim that its registered model beats the baseline on the hidden test set.
+
+    Claims rank by gain, then by the time of registration. Only the best standing claim is verified.
+    """
+
+    project_id: int
+    number: Annotated[int, Meta(description="Within its project, from 1.")]
+    author: Account
+    gain: Annotated[Score, Meta(description="The claimed lower bound on the gain. A smaller one forfeits the bond.")]
+    registered_at: datetime
+    status: Annotated[str, Meta(description="STANDING, WON or FAILED.")]
+    locked: Annotated[Amount, Meta(description="The part of the bond that is neither lost nor refunded yet.")]
+    lost: Amount = "0"
+    refunded: Annotated[Amount, Meta(description="Paid straight to the author, so there is nothing to withdraw.")] = "0"
+    submission_index: Annotated[int | None, Meta(description="The submission that verifies it, once entered.")] = None
+    outcome: Annotated[
+        str | None,
+        Meta(description="Once it ended: UNREVEALED also for a missed turn; FAILED and IMPROVED if overturned."),
+    ] = None
+
+
+@dataclass(frozen=True)
+class Competition:
+    """A competition on a hidden test set, as of the newest block.
+
+    No rule prevents this: the owner knows the test rows, and can call the competition off or win it itself. It gets
+    nobody's model that way, but entrants have worked for nothing.
+    """
+
+    phase: Annotated[
+        str,
+        Meta(
+            description="NONE (not opened yet), REGISTRATION, AWAITING_TEST_SET, CLAIMS, TURN (the best claimant must "
+            "reveal its model), VERIFICATION, WON or NO_WINNER."
+        ),
+    ]
+    is_sealed: Annotated[bool, Meta(description="Whether the owner fixed the test set's hash at the start.")] = False
+    deadline: Annotated[datetime | None, Meta(description="When registration closes.")] = None
+    release_from: Annotated[datetime | None, Meta(description="The earliest release of the test set.")] = None
+    claims_until: Annotated[datetime | None, Meta(description="When claims close; null before the release.")] = None
+    turn_until: Annotated[datetime | None, Meta(description="In phase TURN, when the best claim can be skipped.")] = (
+        None
+    )
+    turn_seconds: Annotated[int, Meta(description="The length of one turn; 0 before the release.")] = 0
+    registered_models: Annotated[int, Meta(description="Anyone can register any number, for any author.")] = 0
+    claim_count: int = 0
+    test_set_digest: Annotated[
+        Hash | None,
+        Meta(
+            description="The digest in the released test set's CID: see /projects/{project}/files/test-set.safetensors."
+        ),
+    ] = None
+    best_claim: Annotated[Claim | None, Meta(description="The best standing claim, or the winning one.")] = None
+    winner: Annotated[
+        Submission | None,
+        Meta(description="In phase WON. Its scores are on the test set, and `gain_lower_bound` is the proven gain."),
+    ] = None
+
+
+class DataSource(StrEnum):
+    """Where the test data of a project come from.
+
+    GENERATED: afresh for each evaluation, from a seed that is drawn after the reveal.
+    PUBLIC: a published data set, which contributors can download and memorize.
+    GATE: a file that the project's gate, a contract of the owner's choice, names for each submission.
+    HIDDEN: a competition's test set, which only the owner has until registration has closed.
+    UNKNOWN: the owner's Python code decides how it uses a public data set, or the evaluator could not be read.
+    """
+
+    GENERATED = "GENERATED"
+    PUBLIC = "PUBLIC"
+    GATE = "GATE"
+    HIDDEN = "HIDDEN"
+    UNKNOWN = "UNKNOWN"
+
+
+@dataclass(frozen=True)
+class Project:
+    """A project and its champion."""
+
+    project_id: int
+    status: Annotated[str, Meta(description="BASELINE, OPEN, CLOSED, SUSPENDED or CANCELLED.")]
+    owner: Account
+    token: Annotated[Account, Meta(description="The zero address is the chain's coin.")]
+    created_at: datetime
+    created_block: Block
+    open_until: Annotated[Block, Meta(description="The first block that takes no commits.")]
+    pool_left: Annotated[
+        Amount, Meta(description="What rewards can be paid from; 0 once a closed project has none to evaluate.")
+    ]
+    champion_index: Annotated[int | None, Meta(description="The best submission; 0 is the owner's baseline.")]
+    champion_score: Annotated[Score | None, Meta(description="While the baseline is the champion, `baseline_score`.")]
+    champion_cid: CidText | None
+    baseline_score: Annotated[
+        Score | None, Meta(description="In a competition, on training rows: not comparable with test set scores.")
+    ]
+    submission_count: Annotated[int, Meta(description="Without the baseline.")]
+    metadata_cid: CidText
+    terms: Terms
+    about: About | None = None  # None until the metadata is fetched, and when it is refused
+    budget_left: Annotated[
+        Amount, Meta(description="What evaluations can be paid from, at least: fees that nobody earned come on top.")
+    ] = "0"
+    paid: Annotated[Amount, Meta(description="To contributors so far.")] = "0"
+    reward: Annotated[Amount, Meta(description="The most that a model can win that is entered now.")] = "0"
+    winners: Annotated[int, Meta(description="How many more rewards the project can pay.")] = 0
+    obstacle: Annotated[str, Meta(description="Why nothing can be won; empty if something can.")] = ""
+    score_to_beat: Annotated[
+        Score | None, Meta(description="The champion's score plus the minimum gain; null in a competition.")
+    ] = None
+    measure: Measure | None = None  # None as `about`
+    unit: Annotated[Token | None, Meta(description="Of all amounts; null: the token has not said.")] = None
+    target_scale: Annotated[
+        float | None, Meta(description="What the owner's preprocessing divided the target by; `measure` includes it.")
+    ] = None
+    test_data: DataSource = DataSource.UNKNOWN
+    gate: Annotated[Account | None, Meta(description="The contract that says when submissions are revealed.")] = None
+    competition: Annotated[Competition | None, Meta(description="Of a project with a hidden test set.")] = None
 
 
 @dataclass(frozen=True)
@@ -194,11 +288,15 @@ class SubmissionStory:
     report_cid: Annotated[CidText | None, Meta(description="The evaluation's report: scores of every round.")]
     forecast: Annotated[Forecast | None, Meta(description="Of a revealed submission that is not final.")]
     reason: Annotated[Why | None, Meta(description="Why the operators could not score it, as the report says.")] = None
+    claim: Annotated[Claim | None, Meta(description="In a competition, the claim that it verifies.")] = None
 
 
 @dataclass(frozen=True)
 class LeaderboardRow:
-    """A place among the scored submissions. Scores come from fresh data each time, so near ones may change places."""
+    """A rank among the scored submissions. The project's `test_data` says what they were scored on.
+
+    A competition's baseline has no rank, because it was scored on training rows.
+    """
 
     rank: int
     is_champion: bool
@@ -230,6 +328,21 @@ class Balance:
     withheld: Annotated[Amount, Meta(description="Rewards whose verdicts can still be disputed.")] = "0"
     lost: Annotated[Amount, Meta(description="What did not come back of bonds.")] = "0"
     unit: Token | None = None
+    locked: Annotated[Amount, Meta(description="Bonds of claims that are neither lost nor refunded yet.")] = "0"
+
+
+@dataclass(frozen=True)
+class Participation:
+    """An account's part in one competition. Anyone can register a model in an account's name."""
+
+    project_id: int
+    title: str
+    phase: str
+    registered_models: int
+    claims: tuple[Claim, ...]
+    next_step: Annotated[str, Meta(description="What the account should do now; empty if nothing.")]
+    token: Account
+    unit: Token | None
 
 
 @dataclass(frozen=True)
@@ -241,6 +354,7 @@ class AccountSummary:
     balances: tuple[Balance, ...]
     operators: Annotated[tuple[Account, ...], Meta(description="That it owns, or signs for.")]
     projects: Annotated[tuple[int, ...], Meta(description="That it owns, the newest first.")]
+    competitions: Annotated[tuple[Participation, ...], Meta(description="The newest first.")] = ()
 
 
 @dataclass(frozen=True)

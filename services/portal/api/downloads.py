@@ -8,7 +8,7 @@ from aiohttp import web
 from yarl import URL
 
 from services.portal.api.answering import BINARY, HEADERS, JSON, is_known, respond, tag_answer
-from services.portal.api.answers import Project
+from services.portal.api.answers import DataSource, Project
 from services.portal.api.endpoints import read_question
 from services.portal.api.sharing import SharedAnswers
 from services.portal.pages.badge import draw_badge
@@ -26,7 +26,8 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId, SubmissionIndex
 from zarathustra.formats.architecture import CPU, EXACT
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_REPORT_BYTES
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
 from zarathustra.kit.brief import Brief, write_brief, write_gain, write_score
@@ -48,6 +49,7 @@ FILES: Final[Mapping[str, Callable[[Project], str | None]]] = {
     "evaluator": lambda project: project.terms.evaluator_cid,
     "champion.safetensors": lambda project: project.champion_cid,
     "metadata.json": lambda project: project.metadata_cid,
+    "preprocessing.json": lambda project: project.about.preprocessing_cid if project.about else None,
     "data.safetensors": lambda project: project.measure.data_cid if project.measure else None,
 }
 
@@ -161,6 +163,10 @@ class Downloads:
         if name == "base.safetensors":
             architecture = await self._artefacts.fetch(project.terms.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
             cid = find_named_cid(architecture)
+        elif name == "test-set.safetensors" and project.competition and project.competition.test_set_digest:
+            evaluator = await self._artefacts.fetch(project.terms.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+            if find_holdout(evaluator) is not None:
+                cid = find_test_set_cid(evaluator, bytes.fromhex(project.competition.test_set_digest[2:]))
         if cid is None:
             raise Invalid(Reason.NOT_FOUND, "the project has no such file")
         return cid
@@ -217,7 +223,7 @@ class Downloads:
 
 
 def build_brief(project: Project, portal_url: str) -> Brief:
-    terms, about = project.terms, project.about
+    terms, about, competition = project.terms, project.about, project.competition
 
     def show(amount: str) -> str:
         return show_amount(amount, project.token, project.unit)
@@ -240,4 +246,7 @@ def build_brief(project: Project, portal_url: str) -> Brief:
         open_until=project.open_until,
         dispute_blocks=terms.dispute_blocks,
         portal_url=portal_url,
+        is_gated=project.test_data is DataSource.GATE,
+        deadline=int(competition.deadline.timestamp()) if competition and competition.deadline else 0,
+        has_winner=bool(project.champion_index),
     )

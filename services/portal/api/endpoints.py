@@ -14,6 +14,7 @@ from services.portal.api.answering import API, JSON, Bodies, respond
 from services.portal.api.answers import (
     AccountSummary,
     Change,
+    Claim,
     Conduct,
     Entry,
     Health,
@@ -133,6 +134,11 @@ async def find_submissions(connection: AsyncConnection, asked: Question) -> Page
     return await queries.list_submissions(connection, project.project_id, asked.part, contributor=chosen)
 
 
+async def find_claims(connection: AsyncConnection, asked: Question) -> Page[Claim]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    return await queries.list_claims(connection, project.project_id, asked.part)
+
+
 def read_account_name(text: str) -> str:
     """Return an address as answers write it. Raises Invalid(BAD_ARGUMENT)."""
     try:
@@ -196,6 +202,7 @@ ENDPOINTS: Final = (
         SubmissionStory,
         lambda db, q: read_story(db, q.get_number("project"), q.get_number("submission")),
     ),
+    Endpoint("projects/{project}/claims", "The claims in its competition, the best first", Page[Claim], find_claims),
     Endpoint("operators", "Operators, by address", Page[Operator], lambda db, q: queries.list_operators(db, q.part)),
     Endpoint(
         "operators/{operator}",

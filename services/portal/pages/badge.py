@@ -4,7 +4,7 @@ from typing import Final
 from xml.sax.saxutils import escape
 
 from services.portal.api.answers import Project
-from services.portal.pages.words import show_price, show_score
+from services.portal.pages.words import PHASES, show_price, show_score
 
 MAX_TITLE: Final = 32
 LETTER: Final = 6.6  # the width of most, in 11 pixels; `textLength` corrects the rest
@@ -28,7 +28,10 @@ def draw_badge(project: Project) -> bytes:
     short = title if len(title) <= MAX_TITLE else f"{title[: MAX_TITLE - 1]}…"
     prize = "no prize now" if project.obstacle else f"prize {show_price(project)}"
     colours = (*COLOURS[:2], COLOURS[3] if project.obstacle else COLOURS[2])
-    texts = (short, f"champion {show_score(project.champion_score)}", prize)
+    state = (
+        PHASES[project.competition.phase] if project.competition else f"champion {show_score(project.champion_score)}"
+    )
+    texts = (short, state, prize)
     parts, left = [], 0.0
     for text, colour in zip(texts, colours, strict=True):
         length = round(LETTER * len(text), 1)

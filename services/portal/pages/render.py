@@ -8,6 +8,8 @@ from typing import Any, Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from services.portal.pages import words
+from services.portal.projection.questions.story import explain_submission
+from zarathustra.core.texts.competitions import OWNER_CAVEAT
 from zarathustra.kit.brief import write_gain
 
 HERE: Final = Path(__file__).parent
@@ -42,8 +44,20 @@ class Renderer:
             invite=words.invite,
             prose=words.show_prose,
             plain_gain=write_gain,
+            meaning=explain_submission,
+            usual=words.show_usual,
+            metric=words.describe_metric,
+            bound=words.show_bound,
+            test_data=words.describe_test_data,
+            claim_state=words.describe_claim,
         )
-        self._templates.globals.update(static=address_static, seconds_left=words.estimate_seconds_left)
+        self._templates.globals.update(
+            static=address_static,
+            seconds_left=words.estimate_seconds_left,
+            phases=words.PHASES,
+            data_sources=words.TEST_DATA,
+            owner_caveat=OWNER_CAVEAT,
+        )
 
     def render(self, template: str, **values: Any) -> bytes:
         """Return the page."""

@@ -24,8 +24,10 @@ class VerdictPicture:
     high: Mark
 
 
-def build_verdict(submission: Submission, terms: Terms, *, width: int) -> VerdictPicture | None:
-    """Place the gain's interval beside the limits; None without scores.
+def build_verdict(
+    submission: Submission, terms: Terms, *, width: int, claimed: int | None = None
+) -> VerdictPicture | None:
+    """Place the gain's interval beside the limits; None without scores. A `claimed` gain is both limits at once.
 
     Far values stand nearer than they are: an interval may be a thousand limits away, and both have to be seen.
     """
@@ -33,9 +35,10 @@ def build_verdict(submission: Submission, terms: Terms, *, width: int) -> Verdic
     if submission.challenger_score is None or submission.champion_score is None or bound is None:
         return None
     gain = submission.challenger_score - submission.champion_score
-    unit = max(terms.min_gain, terms.worse_tolerance, 1)
-    low, high, loses, wins = bound, 2 * gain - bound, -terms.worse_tolerance, terms.min_gain
-    ends = [asinh(value / unit) for value in (low, high, loses, wins)]
+    unit = max(terms.min_gain, terms.worse_tolerance, claimed or 1)
+    low, high = bound, 2 * gain - bound
+    loses, wins = (-terms.worse_tolerance, terms.min_gain) if claimed is None else (claimed, claimed)
+    ends = [asinh(value / unit) for value in (low, high, loses, wins, 0)]
     start, span = min(ends), max(ends) - min(ends)
 
     def place(value: int) -> float:

@@ -6,10 +6,21 @@ from typing import Final
 
 from markupsafe import Markup
 
-from services.portal.api.answers import Project, Stats, SubmissionStory, Token
+from services.portal.api.answers import (
+    Claim,
+    Competition,
+    DataSource,
+    Project,
+    Stats,
+    Submission,
+    SubmissionStory,
+    Token,
+)
+from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.project import RewardRule
 from zarathustra.core.types import Micro
 from zarathustra.kit.brief import write_gain, write_invitation
+from zarathustra.kit.measures import TARGET_POWERS
 
 COIN: Final = "0x" + 40 * "0"
 COIN_DECIMALS: Final = 18
@@ -18,6 +29,25 @@ SUPERSCRIPT: Final = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
 LONG: Final = 10 * DAY  # nobody counts its hours
 UNITS: Final = ((DAY, "d", HOUR, "h"), (HOUR, "h", MINUTE, "min"), (MINUTE, "min", 1, "s"), (1, "s", 1, ""))
+TEST_DATA: Final = {
+    DataSource.GENERATED: "generated test data",
+    DataSource.PUBLIC: "public test rows",
+    DataSource.GATE: "test data from a gate",
+    DataSource.HIDDEN: "hidden test set",
+    DataSource.UNKNOWN: "test data unknown",
+}
+PHASES: Final = {
+    Phase.NONE.name: "not opened yet",
+    Phase.REGISTRATION.name: "registration open",
+    Phase.AWAITING_TEST_SET.name: "awaiting test set",
+    Phase.CLAIMS.name: "claims open",
+    Phase.TURN.name: "awaiting reveal",
+    Phase.VERIFICATION.name: "verifying",
+    Phase.WON.name: "won",
+    Phase.NO_WINNER.name: "no winner",
+}
+# Why a claim failed, by its outcome.
+FAILURES: Final = {"IMPROVED": "overturned", "NOT_IMPROVED": "false", "WORSE": "false", "UNREVEALED": "not revealed"}
 
 
 def show_score(score: int | None, decimals: int = 4) -> str:
@@ -28,6 +58,11 @@ def show_score(score: int | None, decimals: int = 4) -> str:
 def show_gain(gain: int | None) -> str:
     """Write a difference of scores with its sign."""
     return "–" if gain is None else f"{gain / 1_000_000:+.4f}".replace("-", "−")
+
+
+def show_bound(gain: int | None) -> str:
+    """Write a gain with all of its decimals: one millionth can decide whether a claim is true."""
+    return "–" if gain is None else write_gain(Micro(gain)).replace("-", "−")
 
 
 def show_amount(amount: str | None, token: str = COIN, unit: Token | None = None) -> str:
@@ -57,6 +92,8 @@ def show_price(project: Project) -> str:
 
 def invite(project: Project) -> str:
     """Return what to beat and what it pays, or why nothing can be won."""
+    if project.competition is not None:
+        return _invite_to_competition(project, project.competition)
     if project.obstacle or project.champion_score is None:
         return f"Nothing can be won now: {project.obstacle or 'there is no champion yet'}."
     return write_invitation(
@@ -67,9 +104,88 @@ def invite(project: Project) -> str:
     )
 
 
+def _invite_to_competition(project: Project, competition: Competition) -> str:
+    if competition.winner is not None:
+        reward = show_amount(competition.winner.reward, project.token, project.unit)
+        gain = show_bound(competition.winner.gain_lower_bound)
+        return f"The winner beat the baseline by at least {gain} on the test set, and was paid {reward}."
+    if project.obstacle or competition.deadline is None:
+        return f"{project.obstacle[:1].upper()}{project.obstacle[1:]}."
+    most = "" if project.terms.reward_rule == RewardRule.FIXED.name else "up to "
+    return (
+        f"Register a model by {show_time(competition.deadline)}. "
+        f"The best one that beats the baseline gets {most}{show_price(project)}."
+    )
+
+
+def describe_metric(project: Project) -> str:
+    """Return what the score on chain is; empty if that is not known."""
+    if project.measure is None:
+        return ""
+    is_scaled = project.measure.metric in TARGET_POWERS and project.target_scale not in (None, 1)
+    return f"{project.measure.words}{' of the standardized target' if is_scaled else ''}; higher is better"
+
+
+def describe_test_data(project: Project) -> str:
+    """Return where a project's test data come from, and who can know them in advance."""
+    measure = project.measure
+    if measure is None:
+        return "Unknown: this portal has not been able to read the evaluator."
+    rounds = f"{project.terms.rounds} rounds of {measure.samples:,} samples"
+    match project.test_data:
+        case DataSource.GENERATED:
+            return f"Generated afresh for each submission, from a seed that is drawn after the reveal: {rounds}."
+        case DataSource.PUBLIC:
+            return (
+                f"Public: {rounds} from the {measure.rows:,} rows of data.safetensors. Contributors can download and "
+                "memorize these rows, so a high score does not prove that a model predicts new ones."
+            )
+        case DataSource.HIDDEN:
+            return (
+                f"A hidden test set of {measure.test_rows:,} rows, which the owner releases after registration has "
+                "closed. data.safetensors has the training rows."
+            )
+        case DataSource.GATE:
+            return (
+                "Named for each submission by the project's gate, a contract that the owner chose. This portal cannot "
+                "tell who knows that file in advance."
+            )
+        case DataSource.UNKNOWN:
+            return (
+                "Unknown: the owner's Python code decides how it uses data.safetensors. Contributors can download and "
+                "memorize that file, so read the evaluator before you trust a score."
+            )
+
+
+def show_usual(score: int | None, project: Project, *, is_gain: bool = False) -> str:
+    """Write a score or gain as people know its metric, such as "RMSE 23,412".
+
+    Empty if the score on chain already is that number, or if the unit of the target is not known.
+    """
+    measure = project.measure
+    if score is None or measure is None or measure.factor == 1:
+        return ""
+    if measure.metric in TARGET_POWERS and project.target_scale is None:
+        return ""
+    return f"{measure.format_gain(score)} in {measure.name}" if is_gain else measure.format_score(score)
+
+
+def describe_claim(claim: Claim, phase: str) -> str:
+    """Return the state of a claim in a few words."""
+    if claim.status == ClaimStatus.STANDING.name:
+        if Phase[phase].is_over:
+            return "not verified"
+        return "standing" if claim.submission_index is None else "being verified"
+    if claim.status == ClaimStatus.WON.name:
+        return "won"
+    return FAILURES.get(claim.outcome or "", show_status(claim.outcome or claim.status))
+
+
 def tell_verdict(story: SubmissionStory, project: Project) -> str:
     """Return in one sentence what became of a submission."""
     one = story.submission
+    if story.claim is not None and one.outcome not in (None, "UNAVAILABLE"):
+        return _tell_claim_verdict(one, story.claim)
     match one.outcome:
         case None:
             return f"Now: {story.timeline[-1].text}."
@@ -92,6 +208,17 @@ def tell_verdict(story: SubmissionStory, project: Project) -> str:
             return "No operator could fetch the model."
         case _:
             return "Ended without a score, and the bond came back."
+
+
+def _tell_claim_verdict(submission: Submission, claim: Claim) -> str:
+    if submission.gain_lower_bound is None:
+        return f"Claim {claim.number} ended without a score."
+    proven, claimed = show_bound(submission.gain_lower_bound), show_bound(claim.gain)
+    if submission.reward_status == "RETURNED":
+        return f"A dispute overturned the verdict that its gain is at least {proven}."
+    if submission.gain_lower_bound < claim.gain:
+        return f"Its author claimed a gain of at least {claimed}, but the test set proves only {proven}."
+    return f"Its author claimed a gain of at least {claimed}, and the test set proves {proven}."
 
 
 def show_prose(text: str) -> Markup:
@@ -133,6 +260,8 @@ def estimate_seconds_left(project: Project, stats: Stats) -> float | None:
         return 0.0
     if stats.block is None or stats.block_at is None:
         return None
+    if project.competition is not None and project.competition.deadline is not None:
+        return max(0.0, (project.competition.deadline - stats.block_at).total_seconds())
     blocks = stats.block - project.created_block
     if blocks <= 0:
         return None

@@ -9,7 +9,8 @@ import msgspec
 from sqlalchemy import func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import Operator, Project, Submission
+from services.portal.api.answers import Competition, Operator, Project, Submission
+from services.portal.projection.questions.queries import read_project, select_projects
 from services.portal.projection.tables import Place, facts, operators, projects, state, submissions
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
@@ -17,6 +18,8 @@ from zarathustra.chain.calls import ViewCall
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus, StoredProject, StoredSubmission
+from zarathustra.core.competition import Competition as StoredCompetition
+from zarathustra.core.competition import Phase
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import PROJECTS_OF_MARKET, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import BlockHash, BlockNumber, ProjectId
@@ -75,7 +78,8 @@ async def take_snapshot(connection: AsyncConnection, deployment: Deployment, aft
     rows = (await connection.execute(chosen.limit(MAX_SUBMISSIONS))).all()
     entered = [msgspec.json.decode(row.document, type=Submission) for row in rows]
     named = {one.project_id for one in entered}
-    published = await connection.scalars(select(projects.c.document).where(projects.c.project_id.in_(named)))
+    selected = await connection.execute(select_projects().where(projects.c.project_id.in_(named)))
+    published = [read_project(row) for row in selected.mappings()]
     registered = await connection.scalars(select(operators.c.document))
     number_of_market = projects.c.project_id // PROJECTS_OF_MARKET
     counted = await connection.execute(select(number_of_market, func.count()).group_by(number_of_market))
@@ -86,7 +90,12 @@ async def take_snapshot(connection: AsyncConnection, deployment: Deployment, aft
         block_hash=tip.block_hash,
         claims=(
             *(claim_count(market, counts.get(number, 0)) for number, market in deployment.markets.items()),
-            *(claim_project(deployment, msgspec.json.decode(document, type=Project)) for document in published),
+            *(claim_project(deployment, project) for project in published),
+            *(
+                claim_competition(holdout, project.project_id, project.competition)
+                for project in published
+                if project.competition and (holdout := deployment.find_holdout(ProjectId(project.project_id)))
+            ),
             *(claim_submission(deployment, one) for one in entered),
             *(claim_operator(governance, msgspec.json.decode(document, type=Operator)) for document in registered),
         ),
@@ -115,6 +124,17 @@ def claim_project(deployment: Deployment, project: Project) -> Claim:
     }
     view = ViewCall(deployment.get_market(ProjectId(project.project_id)), "getProject", (project.project_id,))
     return Claim(f"project {project.project_id}", view, partial(view.parse_struct, value_class=StoredProject), values)
+
+
+def claim_competition(holdout: Contract, project_id: int, competition: Competition) -> Claim:
+    values = {
+        "phase": Phase[competition.phase],
+        "turn_until": 0 if competition.turn_until is None else int(competition.turn_until.timestamp()),
+        "claims": competition.claim_count,
+        "best": 0 if competition.best_claim is None else competition.best_claim.number,
+    }
+    view = ViewCall(holdout, "competitionOf", (project_id,))
+    return Claim(f"competition {project_id}", view, partial(view.parse_struct, value_class=StoredCompetition), values)
 
 
 def claim_submission(deployment: Deployment, submission: Submission) -> Claim:

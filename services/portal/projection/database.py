@@ -5,12 +5,12 @@ from collections.abc import AsyncIterator, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Final
 
-from sqlalchemy import Connection, MetaData, event, func, insert, select
+from sqlalchemy import Connection, MetaData, event, exists, func, insert, select
 from sqlalchemy.engine import URL, make_url
 from sqlalchemy.exc import ArgumentError, DBAPIError, OperationalError
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, create_async_engine
 
-from services.portal.projection.tables import EARLIER_PREFIX, METADATA, facts, files, state, tables
+from services.portal.projection.tables import EARLIER_PREFIXES, METADATA, facts, files, state, tables
 from zarathustra.core.bounds.full_disk import is_full
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -125,23 +125,27 @@ def _prepare(connection: Connection) -> None:
             index.create(connection, checkfirst=True)
     if connection.scalar(select(state.c.id)) is None:
         connection.execute(insert(state))
-        _take_over(connection)
+        for prefix in EARLIER_PREFIXES:
+            _take_over(connection, prefix)
 
 
-def _take_over(connection: Connection) -> None:
+def _take_over(connection: Connection, prefix: str) -> None:
     """Copy from an earlier version's tables what nobody else may have kept: old votes, and what metadata said.
 
-    On PostgreSQL the tables stay, because a portal of that version may use them. An SQLite file has one portal.
+    Rows that were copied from another version are skipped. On PostgreSQL the old tables stay, because a portal of that
+    version may use them. An SQLite file has one portal.
     """
     earlier = MetaData()
-    earlier.reflect(connection, only=lambda name, _: name.startswith(EARLIER_PREFIX))
-    if (old := earlier.tables.get(f"{EARLIER_PREFIX}facts")) is not None:
+    earlier.reflect(connection, only=lambda name, _: name.startswith(prefix))
+    if (old := earlier.tables.get(f"{prefix}facts")) is not None:
         names = [column.name for column in facts.c if column.name in old.c and column.name != "sequence"]
-        messages = select(*(old.c[name] for name in names)).where(old.c.block_number.is_(None))
+        is_new = ~exists().where(facts.c.record_id == old.c.record_id, facts.c.operator == old.c.operator)
+        messages = select(*(old.c[name] for name in names)).where(old.c.block_number.is_(None), is_new)
         connection.execute(insert(facts).from_select(names, messages.order_by(old.c.sequence)))
-    if (old := earlier.tables.get(f"{EARLIER_PREFIX}files")) is not None:
+    if (old := earlier.tables.get(f"{prefix}files")) is not None:
         is_read = (old.c.kind == METADATA) & (old.c.document != b"null")  # this version may take what that one refused
-        connection.execute(insert(files).from_select([column.name for column in files.c], select(old).where(is_read)))
+        metadata = select(old).where(is_read, old.c.cid.not_in(select(files.c.cid)))
+        connection.execute(insert(files).from_select(old.c.keys(), metadata))
     if connection.dialect.name == "sqlite":
         earlier.drop_all(connection)
 

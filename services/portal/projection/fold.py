@@ -14,7 +14,8 @@ from sqlalchemy import RowMapping, Select, and_, case, delete, func, insert, or_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.answers import Submission
-from services.portal.projection.history import group_events, read_rotated_keys
+from services.portal.projection.fold_claims import read_best_claims, refresh_claims
+from services.portal.projection.history import group_events, read_events, read_rotated_keys
 from services.portal.projection.stages import Kind, Row, advance
 from services.portal.projection.tables import (
     AMOUNT_DIGITS,
@@ -67,9 +68,12 @@ PROJECT_FACTS: Final = frozenset(
         events.RewardReturned,
         events.SubmissionSettled,
         events.BondReturned,
+        events.GateNamed,
+        *get_args(events.HoldoutFact),
     )
 )
 ACCOUNT_FACTS: Final = frozenset({events.Credited.__name__, events.Withdrawn.__name__})
+PAUSE_FACTS: Final = frozenset({events.Paused.__name__, events.Unpaused.__name__})
 OPERATOR_FACTS: Final = frozenset(kind.__name__ for kind in get_args(events.GovernanceFact))
 
 PROJECTS: Final = Kind(facts.c.project_id, PROJECT_FACTS, ProjectStage(), fold_project)
@@ -113,8 +117,10 @@ async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent]) 
     await _refresh_projects(connection, _group(of_projects, "project_id"))
     of_operators = [row for row in batch.rows if row["project_id"] is None and row["operator"] is not None]
     await _refresh_operators(connection, _group(of_operators, "operator"))
-    credited = [row for row in batch.rows if row["account"] is not None]
+    credited = [row for row in batch.rows if row["type"] in ACCOUNT_FACTS]
     await _refresh_accounts(connection, _group(credited, "account"))
+    if any(row["type"] in PAUSE_FACTS for row in batch.rows):
+        await _refresh_pause(connection)
 
 
 async def fold_message(connection: AsyncConnection, taken: TakenMessage) -> bool:
@@ -183,7 +189,9 @@ class _Batch:
             "submission_index": self.indices.get(task_id) if index is None else index,
             "task_id": None if task_id == ZERO32 else task_id,
             "operator": getattr(fact, "operator", getattr(fact, "performer", None)),
-            "account": fact.account if isinstance(fact, events.Credited | events.Withdrawn) else None,
+            "account": _find_account(fact),
+            "commitment": getattr(fact, "commitment", None),
+            "claim_number": getattr(fact, "number", None),
             "vote": _name_vote(fact),
             "value": encode(event),
         }
@@ -224,6 +232,17 @@ def _find_index(fact: events.Fact) -> int | None:
             return fact.submission_index
         case _:
             return getattr(fact, "index", None)
+
+
+def _find_account(fact: events.Fact) -> bytes | None:
+    """Return the account whose page a fact belongs on."""
+    match fact:
+        case events.Credited() | events.Withdrawn():
+            return fact.account
+        case events.ModelRegistered():
+            return fact.author
+        case _:
+            return None
 
 
 async def _find_place(connection: AsyncConnection, task_id: bytes) -> RowMapping | None:
@@ -316,6 +335,9 @@ def _find_failed_report(seen: Iterable[Dated]) -> str | None:
 
 async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, Sequence[Row]]) -> None:
     found = await advance(connection, PROJECTS, changes)
+    created = {project_id: stage.project for project_id, stage in found.items() if stage.project is not None}
+    await refresh_claims(connection, [row for rows in changes.values() for row in rows], created)
+    best_claims = await read_best_claims(connection, created.values())
     best = await _read_submissions(connection, [(one, stage.champion_index or 0) for one, stage in found.items()])
     baselines = await _read_submissions(connection, [(one, 0) for one in found])
     counts, awaited = await _count_submissions(connection, found), await _find_awaited(connection, found)
@@ -326,6 +348,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
             baseline=baselines.get(project_id),
             submission_count=counts.get(project_id, 0),
             is_awaited=project_id in awaited,
+            best_claim=best_claims.get(project_id),
         )
         for project_id, stage in found.items()
     ]
@@ -383,6 +406,14 @@ async def _refresh_accounts(connection: AsyncConnection, changes: Mapping[bytes,
     rows = [{"account": key, "document": msgspec.json.encode(stage.credits)} for key, stage in found.items()]
     if rows:
         await connection.execute(insert(accounts), rows)
+
+
+async def _refresh_pause(connection: AsyncConnection) -> None:
+    """Store when the last pause of the contracts ends or ended, as `Administration.pausedUntil` has it."""
+    until = 0
+    for fact, _block, time_ms in await read_events(connection, facts.c.type.in_(PAUSE_FACTS)):
+        until = fact.until if isinstance(fact, events.Paused) else time_ms // 1_000
+    await connection.execute(update(state).values(paused_until=until))
 
 
 def _group(rows: Iterable[Row], column: str) -> dict[Any, list[Row]]:

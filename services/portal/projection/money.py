@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from services.portal.api.answers import Submission, Terms
+from services.portal.api.answers import Claim, Submission, Terms
 from zarathustra.core.facts import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex
@@ -58,8 +58,13 @@ def fold_money(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Mone
     return Money(str(pool), str(budget), str(paid), {index: str(amount) for index, amount in withheld.items()})
 
 
-def find_lost(submission: Submission, terms: Terms) -> int:
-    """Return what did not come back of the submission's bond; 0 while that is open. The baseline has none."""
+def find_lost(submission: Submission, terms: Terms, claim: Claim | None = None) -> int:
+    """Return what did not come back of the submission's bond; 0 while that is open. The baseline has none.
+
+    In a competition the market returns bonds to the Holdout contract, so only the `claim` says what its author lost.
+    """
+    if claim is not None:
+        return int(claim.lost) if claim.submission_index == submission.index else 0
     if submission.outcome is None or submission.index == BASELINE:
         return 0
     if submission.bond_returned is not None:

@@ -10,9 +10,9 @@ from typing import Final
 
 from sqlalchemy import BigInteger, Boolean, Column, Index, Integer, LargeBinary, MetaData, String, Table
 
-VERSION: Final = 4
+VERSION: Final = 5
 PREFIX: Final = f"portal{VERSION}_"
-EARLIER_PREFIX: Final = "portal_"  # up to version 3, which all had the same names
+EARLIER_PREFIXES: Final = ("portal4_", "portal_")  # of releases 0.2.0 and 0.1.0
 
 Place = tuple[int, int]
 """A submission's project and index."""
@@ -36,6 +36,7 @@ state = Table(
     Column("block_number", BigInteger),  # the newest block that the indexer took in
     Column("block_hash", LargeBinary(32)),
     Column("block_ms", BigInteger),
+    Column("paused_until", BigInteger, nullable=False, default=0),  # Unix seconds: the end of the contracts' last pause
 )
 
 # Chain events, their retractions and operators' messages, in the order in which they came. A row is never deleted, so
@@ -57,11 +58,14 @@ facts = Table(
     Column(
         "operator", LargeBinary(20)
     ),  # whom an event is about, by name; of a vote, evaluation or verdict the signing key
-    Column("account", LargeBinary(20)),  # whose credit in the market changed
+    Column("account", LargeBinary(20)),  # whose credit in the market changed, or the author of a registered model
+    Column("commitment", LargeBinary(32)),
+    Column("claim_number", BigInteger),
     Column("vote", String(66)),  # of a vote or verdict: the evaluation's hash with + or -
     Column("value", LargeBinary, nullable=False),  # the record's bytes
     Index(f"{PREFIX}facts_record", "record_id"),
     Index(f"{PREFIX}facts_submission", "project_id", "submission_index"),
+    Index(f"{PREFIX}facts_claim", "project_id", "claim_number"),
     Index(f"{PREFIX}facts_task", "task_id"),
     Index(f"{PREFIX}facts_operator", "operator", "type"),
     Index(f"{PREFIX}facts_type", "type", "sequence"),
@@ -119,6 +123,20 @@ submissions = Table(
     Index(f"{PREFIX}submissions_parameters", "project_id", "parameters_cid"),
     Index(f"{PREFIX}submissions_report", "report_cid"),
 )
+claims = Table(
+    f"{PREFIX}claims",
+    tables,
+    Column("project_id", BigInteger, primary_key=True, autoincrement=False),
+    Column("number", BigInteger, primary_key=True, autoincrement=False),
+    Column("author", String(42), nullable=False),
+    Column("has_failed", Boolean, nullable=False),
+    Column("gain", BigInteger, nullable=False),
+    Column("registered_s", BigInteger, nullable=False),
+    Column("document", LargeBinary, nullable=False),
+    Index(f"{PREFIX}claims_gain", "project_id", "gain"),
+    Index(f"{PREFIX}claims_author", "author", "project_id"),
+)
+CLAIM_RANKING: Final = (claims.c.gain.desc(), claims.c.registered_s, claims.c.number)  # as in the Holdout contract
 operators = Table(
     f"{PREFIX}operators",
     tables,
@@ -137,6 +155,7 @@ accounts = Table(
 METADATA: Final = "metadata"
 ARCHITECTURE: Final = "architecture"
 EVALUATOR: Final = "evaluator"
+PREPROCESSING: Final = "preprocessing"
 REPORT: Final = "report"
 TOKEN: Final = "token"  # noqa: S105  # a coin, not a password
 files = Table(
@@ -145,6 +164,7 @@ files = Table(
     Column("kind", String(16), primary_key=True),
     Column("cid", String(64), primary_key=True),
     Column("document", LargeBinary, nullable=False),  # JSON; null for a file that is refused
+    Column("preprocessing_cid", String(64)),  # that a metadata file links to
 )
 
 # Where the projection names them.
@@ -152,6 +172,7 @@ NAMES: Final[Mapping[str, Column[str]]] = {
     METADATA: projects.c.metadata_cid,
     ARCHITECTURE: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
+    PREPROCESSING: files.c.preprocessing_cid,
     REPORT: submissions.c.report_cid,
     TOKEN: projects.c.token,
 }

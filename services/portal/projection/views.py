@@ -9,9 +9,11 @@ from dataclasses import dataclass, field, fields, replace
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from services.portal.api.answers import Operator, Project, Submission, Terms
+from services.portal.api.answers import Claim, Operator, Project, Submission, Terms
+from services.portal.projection.competitions import change_competition
 from services.portal.projection.money import Money, fold_money
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.competition import Phase
 from zarathustra.core.facts import events
 from zarathustra.core.facts.offers import Offer
 from zarathustra.core.outcomes import Outcome
@@ -55,9 +57,12 @@ class OperatorStage:
 def fold_submission(seen: Iterable[Dated]) -> Submission | None:
     """Return the submission; None without the event that created it."""
     found: Submission | None = None
+    payer = None
     for fact, block, time_ms in seen:
-        if isinstance(fact, events.ProjectCreated | events.SubmissionCommitted):
-            found = _begin(fact, block, to_time(time_ms))
+        if isinstance(fact, events.SubmissionPaidFor):  # the market emits it before the commit
+            payer = format_address(fact.payer)
+        elif isinstance(fact, events.ProjectCreated | events.SubmissionCommitted):
+            found = replace(_begin(fact, block, to_time(time_ms)), payer=payer)
         elif found is not None:
             found = _change_submission(found, fact, to_time(time_ms))
     return found
@@ -74,6 +79,7 @@ def fold_project(before: ProjectStage, seen: Sequence[Dated]) -> ProjectStage:
                 champion_index = fact.index
             case _ if found is not None:
                 found = _change_project(found, fact, block)
+                found = replace(found, competition=change_competition(found.competition, fact, time_ms // 1_000))
                 champion_index = 0 if isinstance(fact, events.ProjectOpened) else champion_index
     if found is None:
         return before
@@ -88,6 +94,7 @@ def answer_project(
     baseline: Submission | None,
     submission_count: int,
     is_awaited: bool,
+    best_claim: Claim | None = None,
 ) -> Project | None:
     """Return the project as it is shown; None if it was not created. `is_awaited`: a submission of it is not final.
 
@@ -98,8 +105,13 @@ def answer_project(
     status = stage.project.status
     is_over = status == ProjectStatus.CANCELLED.name or (status == ProjectStatus.CLOSED.name and not is_awaited)
     money = Money(paid=stage.money.paid) if is_over else stage.money
+    competition = stage.project.competition
+    if competition is not None:
+        winner = champion if competition.phase == Phase.WON.name else None
+        competition = replace(competition, best_claim=best_claim, winner=winner)
     return replace(
         stage.project,
+        competition=competition,
         pool_left=money.pool,
         budget_left=money.budget,
         paid=money.paid,
@@ -220,6 +232,8 @@ def _change_submission(old: Submission, fact: events.Fact, at: datetime) -> Subm
         case events.SubmissionRevealed():
             status, cid = SubmissionStatus.REVEALED.name, fact.parameters_cid
             return replace(old, status=status, parameters_cid=cid, reveal_until=None)
+        case events.ClaimEntered():
+            return replace(old, claim_number=fact.number)
         case events.SubmissionReopened():
             return replace(old, status=SubmissionStatus.REVEALED.name)
         case events.TaskOpened():
@@ -240,8 +254,6 @@ def _change_submission(old: Submission, fact: events.Fact, at: datetime) -> Subm
 
 def _pay_submission(old: Submission, fact: events.Fact) -> Submission:
     match fact:
-        case events.SubmissionPaidFor():
-            return replace(old, payer=format_address(fact.payer))
         case events.BondReturned():
             return replace(old, bond_returned=str(fact.amount))
         case events.RewardWithheld():
@@ -283,6 +295,8 @@ def _change_project(old: Project, fact: events.Fact, block: BlockNumber) -> Proj
     match fact:
         case events.MetadataChanged():
             return replace(old, metadata_cid=fact.metadata_cid)
+        case events.GateNamed():
+            return replace(old, gate=format_address(fact.gate))
         case events.ProjectOpened():
             return replace(old, status=ProjectStatus.OPEN.name)
         case events.ProjectClosed():

@@ -90,6 +90,9 @@ function follow(project) {
     });
   };
   setInterval(() => document.hidden || refreshSoon(), 300_000); // some proxies keep a stream's news to themselves
+  // A deadline passes without an event, and the phase changes with the first block after it.
+  const isDue = () => Date.parse(main.querySelector("[data-changes-at]")?.dataset.changesAt) <= Date.now();
+  setInterval(() => !document.hidden && isDue() && refreshSoon(), 10_000);
   document.addEventListener("visibilitychange", change);
   addEventListener("pagehide", () => stream?.close());
   addEventListener("pageshow", change);

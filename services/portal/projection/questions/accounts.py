@@ -1,31 +1,55 @@
 """What an account entered, won, lost and can take out, and what it should do next."""
 
 from collections import Counter
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from typing import Any, Final, NamedTuple
 
 import msgspec
 from sqlalchemy import RowMapping, Select, and_, func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import AccountSummary, Balance, Entry, Operator, Page, Project, Submission, Token
+from services.portal.api.answers import (
+    AccountSummary,
+    Balance,
+    Claim,
+    Entry,
+    Operator,
+    Page,
+    Participation,
+    Project,
+    Submission,
+    Token,
+)
 from services.portal.projection.money import find_lost
-from services.portal.projection.questions.queries import Part, cut, read_project, read_units, select_projects
+from services.portal.projection.questions.queries import (
+    Part,
+    cut,
+    read_claim,
+    read_project,
+    read_units,
+    select_projects,
+)
 from services.portal.projection.questions.story import explain, parse_reason
 from services.portal.projection.tables import (
     REPORT,
     accounts,
+    claims,
+    facts,
     files,
     operators,
     projects,
     submissions,
 )
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.facts.events import ModelRegistered
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address
 
 MAX_ENTRIES: Final = 5_000  # of one account: each costs a bond, and past this the sums are of its latest
+MAX_COMPETITIONS: Final = 50  # without a claim: anyone can register models in an account's name, for gas
 BASELINE: Final = 0
+RESUME: Final = "`zarathustra submission resume`"
 
 
 class Step(NamedTuple):
@@ -54,6 +78,27 @@ def find_next_step(submission: Submission, project: Project, *, reveals_in_turn:
     return Step("")
 
 
+def find_competition_step(project: Project, own: Sequence[Claim]) -> str:
+    """Return what an entrant with these claims should do now; empty if nothing."""
+    competition = project.competition
+    if competition is None:
+        return ""
+    match Phase[competition.phase]:
+        case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
+            return f"Once the test set is released, run {RESUME}"
+        case Phase.CLAIMS if not own:
+            return f"Run {RESUME} before claims close: it scores your model, and claims if it beats the baseline"
+        case Phase.TURN if competition.best_claim in own:
+            return f"It is your turn: run {RESUME} now, or the bond is lost"
+        case Phase.WON | Phase.NO_WINNER if any(int(claim.locked) for claim in own):
+            return f"Run {RESUME} to have the bond refunded"
+        case Phase.CLAIMS | Phase.TURN | Phase.VERIFICATION if any(
+            claim.status == ClaimStatus.STANDING.name for claim in own
+        ):
+            return f"Keep {RESUME} running: a claim that misses its turn loses its bond"
+    return ""
+
+
 async def read_account(connection: AsyncConnection, account: bytes) -> AccountSummary:
     """Return what an account has and did. Nothing is known of most addresses, which is no error."""
     name = format_address(Address(account))
@@ -62,12 +107,14 @@ async def read_account(connection: AsyncConnection, account: bytes) -> AccountSu
     owned = select(projects.c.project_id).join(submissions, submissions.c.project_id == projects.c.project_id)
     is_owner = and_(submissions.c.index == BASELINE, submissions.c.contributor == name)
     numbers = await connection.scalars(owned.where(is_owner).order_by(projects.c.project_id.desc()).limit(MAX_ENTRIES))
+    competitions = await _read_competitions(connection, account, name)
     return AccountSummary(
         account=name,
         submissions={row[0]: row[1] for row in await connection.execute(counts.order_by(submissions.c.status))},
-        balances=await _read_balances(connection, account, name),
+        balances=await _read_balances(connection, account, name, competitions),
         operators=await _find_operators(connection, name),
         projects=tuple(numbers),
+        competitions=competitions,
     )
 
 
@@ -83,7 +130,9 @@ async def list_entries(
         query = query.where(tuple_(submissions.c.project_id, submissions.c.index) < place)
     rows = (await connection.execute(query)).mappings().all()
     named = await _read_projects(connection, {row["project_id"] for row in rows})
-    found = [_build_entry(row, named[row["project_id"]], reveals_in_turn=reveals_in_turn) for row in rows]
+    found = [
+        await _read_entry(connection, row, named[row["project_id"]], reveals_in_turn=reveals_in_turn) for row in rows
+    ]
     return cut(found, part, lambda last: f"{last.submission.project_id}_{last.submission.index}")
 
 
@@ -98,26 +147,66 @@ async def _read_projects(connection: AsyncConnection, numbers: set[int]) -> Mapp
     return {project.project_id: project for project in map(read_project, rows.mappings())}
 
 
-def _build_entry(row: RowMapping, project: Project, *, reveals_in_turn: bool) -> Entry:
+async def _read_entry(
+    connection: AsyncConnection, row: RowMapping, project: Project, *, reveals_in_turn: bool
+) -> Entry:
     submission = msgspec.json.decode(row["document"], type=Submission)
     reason = parse_reason(row["reason"])
     step = find_next_step(submission, project, reveals_in_turn=reveals_in_turn)
     return Entry(
         submission=submission,
-        title=project.about.title if project.about else f"Project {project.project_id}",
+        title=_get_title(project),
         next_step=step.text,
         deadline=step.deadline,
         token=project.token,
-        lost=str(find_lost(submission, project.terms)),
+        lost=str(find_lost(submission, project.terms, await read_claim(connection, submission))),
         reason=None if reason is None else explain(reason),
         unit=project.unit,
     )
 
 
-async def _read_balances(connection: AsyncConnection, account: bytes, name: str) -> tuple[Balance, ...]:
+def _get_title(project: Project) -> str:
+    return project.about.title if project.about else f"Project {project.project_id}"
+
+
+async def _read_competitions(connection: AsyncConnection, account: bytes, name: str) -> tuple[Participation, ...]:
+    """Return the competitions in which the account has claims, and the newest in which it has registered models."""
+    latest = (
+        select(claims.c.document).where(claims.c.author == name).order_by(claims.c.project_id.desc(), claims.c.number)
+    )
+    own: dict[int, list[Claim]] = {}
+    for document in await connection.scalars(latest.limit(MAX_ENTRIES)):
+        claim = msgspec.json.decode(document, type=Claim)
+        own.setdefault(claim.project_id, []).append(claim)
+    is_its = and_(facts.c.account == account, facts.c.type == ModelRegistered.__name__, facts.c.is_live)
+    counted = select(facts.c.project_id, func.count()).where(is_its).group_by(facts.c.project_id)
+    registered = {row[0]: row[1] for row in await connection.execute(counted)}
+    named = await _read_projects(connection, {*own, *sorted(registered)[-MAX_COMPETITIONS:]})
+    return tuple(
+        Participation(
+            project_id=project_id,
+            title=_get_title(project),
+            phase=project.competition.phase,
+            registered_models=registered.get(project_id, 0),
+            claims=tuple(own.get(project_id, ())),
+            next_step=find_competition_step(project, own.get(project_id, ())),
+            token=project.token,
+            unit=project.unit,
+        )
+        for project_id, project in sorted(named.items(), reverse=True)
+        if project.competition is not None
+    )
+
+
+async def _read_balances(
+    connection: AsyncConnection, account: bytes, name: str, competitions: Sequence[Participation]
+) -> tuple[Balance, ...]:
     document = await connection.scalar(select(accounts.c.document).where(accounts.c.account == account))
     credited = msgspec.json.decode(document or b"{}", type=dict[str, str])
-    sums = {kind: Counter[str]() for kind in ("won", "withheld", "lost")}
+    sums = {kind: Counter[str]() for kind in ("won", "withheld", "lost", "locked")}
+    for competition in competitions:
+        sums["lost"][competition.token] += sum(int(claim.lost) for claim in competition.claims)
+        sums["locked"][competition.token] += sum(int(claim.locked) for claim in competition.claims)
     latest = select(submissions.c.project_id, submissions.c.document).where(submissions.c.contributor == name)
     rows = (await connection.execute(latest.order_by(submissions.c.project_id.desc()).limit(MAX_ENTRIES))).all()
     named = await _read_projects(connection, {row.project_id for row in rows})

@@ -7,14 +7,30 @@ from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import lru_cache
-from typing import Any, Final, TypeVar
+from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
-from sqlalchemy import Column, ColumnElement, FromClause, RowMapping, and_, case, exists, func, or_, select, true
+from sqlalchemy import (
+    Column,
+    ColumnElement,
+    FromClause,
+    RowMapping,
+    and_,
+    case,
+    exists,
+    func,
+    or_,
+    select,
+    true,
+    tuple_,
+)
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.answers import (
     About,
+    Claim,
+    Competition,
+    DataSource,
     LeaderboardRow,
     Operator,
     Page,
@@ -26,13 +42,16 @@ from services.portal.api.answers import (
     Token,
     Work,
 )
+from services.portal.projection.competitions import OBSTACLES, advance_phase
 from services.portal.projection.history import read_rotated_keys
 from services.portal.projection.tables import (
     ARCHITECTURE,
-    EVALUATOR,
+    CLAIM_RANKING,
     METADATA,
     NAMES,
+    PREPROCESSING,
     TOKEN,
+    claims,
     facts,
     files,
     operators,
@@ -41,13 +60,15 @@ from services.portal.projection.tables import (
     submissions,
 )
 from services.portal.projection.views import build_offer, to_time
+from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts import events
 from zarathustra.core.facts.messages import Abstained, AttestationSigned
-from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.facts.offers import Offer
+from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
-from zarathustra.kit.measures import Measure
+from zarathustra.kit.measures import OWN_CODE, Measure
 from zarathustra.wire.codec import decode_as
 
 MAX_LIMIT: Final = 100  # entries of one part
@@ -140,7 +161,7 @@ async def find_submission(connection: AsyncConnection, project_id: int, index: i
 async def list_leaders(
     connection: AsyncConnection, project: Project, part: Part, *, has_copies: bool = True
 ) -> Page[LeaderboardRow]:
-    """Return the scored submissions of a project, the baseline among them, the best first.
+    """Return the scored submissions of a project, the best first. The baseline is among them, except in a competition.
 
     Without copies each model has one row: the copies of a champion would take the places behind it.
     """
@@ -154,8 +175,7 @@ async def list_leaders(
         is_later = and_(submissions.c.score <= score, or_(submissions.c.score < score, submissions.c.index > index))
         is_chosen = and_(is_counted, is_later)
         is_earlier = and_(submissions.c.score >= score, or_(submissions.c.score > score, submissions.c.index <= index))
-        of_project = submissions.c.project_id == project.project_id
-        query = select(func.count()).select_from(submissions).where(of_project, is_counted, is_earlier)
+        query = select(func.count()).select_from(submissions).where(_is_ranked(project), is_counted, is_earlier)
         rank += await connection.scalar(query) or 0
     rows = await _read_leaders(connection, project, is_chosen, rank=rank, limit=part.limit + 1)
     return cut(rows, part, lambda last: f"{last.submission.challenger_score}_{last.submission.index}")
@@ -169,14 +189,39 @@ async def list_best(connection: AsyncConnection, project: Project) -> Sequence[L
 async def _read_leaders(
     connection: AsyncConnection, project: Project, is_chosen: ColumnElement[bool], *, rank: int, limit: int
 ) -> Sequence[LeaderboardRow]:
-    scored = and_(submissions.c.project_id == project.project_id, submissions.c.score.is_not(None))
-    query = select(submissions.c.document, submissions.c.is_copy).where(scored, is_chosen)
+    query = select(submissions.c.document, submissions.c.is_copy).where(_is_ranked(project), is_chosen)
     rows = await connection.execute(query.order_by(submissions.c.score.desc(), submissions.c.index).limit(limit))
     found = [(msgspec.json.decode(row.document, type=Submission), row.is_copy) for row in rows]
     return [
         LeaderboardRow(place, one.index == project.champion_index, one, is_copy)
         for place, (one, is_copy) in enumerate(found, start=rank)
     ]
+
+
+def _is_ranked(project: Project) -> ColumnElement[bool]:
+    """A competition's baseline is left out: it was scored on training rows, and all others on the test set."""
+    is_scored = and_(submissions.c.project_id == project.project_id, submissions.c.score.is_not(None))
+    return is_scored if project.competition is None else and_(is_scored, submissions.c.index > 0)
+
+
+async def list_claims(connection: AsyncConnection, project_id: int, part: Part) -> Page[Claim]:
+    """Return the claims in a project's competition, in the order in which they get their turns."""
+    query = select(claims.c.document).where(claims.c.project_id == project_id)
+    if place := part.parse(3):
+        query = query.where(tuple_(-claims.c.gain, claims.c.registered_s, claims.c.number) > (-place[0], *place[1:]))
+    documents = await connection.scalars(query.order_by(*CLAIM_RANKING).limit(part.limit + 1))
+    found = [msgspec.json.decode(document, type=Claim) for document in documents]
+    return cut(found, part, lambda last: f"{last.gain}_{last.registered_at.timestamp():.0f}_{last.number}")
+
+
+async def read_claim(connection: AsyncConnection, submission: Submission) -> Claim | None:
+    """Return the claim that a submission verifies; None outside competitions, and for a baseline."""
+    if submission.claim_number is None:
+        return None
+    is_it = and_(claims.c.project_id == submission.project_id, claims.c.number == submission.claim_number)
+    return msgspec.json.decode(
+        await connection.scalar(select(claims.c.document).where(is_it)) or b"null", type=Claim | None
+    )
 
 
 async def list_champions(connection: AsyncConnection, project_id: int) -> Sequence[Submission]:
@@ -250,38 +295,83 @@ async def read_stats(connection: AsyncConnection) -> Stats:
 
 def select_projects() -> Any:
     """Select projects with what their files and tokens say, and with the newest block, which ends their time."""
-    kept = {"about": METADATA, "measure": EVALUATOR, "unit": TOKEN}
-    query = select(projects.c.document, select(state.c.block_number).scalar_subquery().label("block"))
+    tip = (state.c.block_number, state.c.block_ms, state.c.paused_until)
+    query = select(projects.c.document, *(select(column).scalar_subquery().label(column.name) for column in tip))
     source: FromClause = projects
-    for name, kind in kept.items():
-        file = files.alias(name)
-        source = source.join(file, and_(file.c.kind == kind, file.c.cid == NAMES[kind]), isouter=True)
-        query = query.add_columns(file.c.document.label(name))
+    joined = {kind: files.alias(kind) for kind in _Files._fields}
+    cids = {**NAMES, PREPROCESSING: joined[METADATA].c.preprocessing_cid}
+    for kind, file in joined.items():
+        source = source.join(file, and_(file.c.kind == kind, file.c.cid == cids[kind]), isouter=True)
+        query = query.add_columns(file.c.document.label(kind))
     return query.select_from(source)
+
+
+class _Tip(NamedTuple):
+    """The newest block and its time, and the end of the contracts' last pause."""
+
+    block: BlockNumber | None
+    time_s: int
+    paused_until_s: int
+
+
+class _Files(NamedTuple):
+    """A project's documents in the table `files`, by their kinds; None until they are fetched."""
+
+    metadata: bytes | None
+    evaluator: bytes | None
+    preprocessing: bytes | None
+    token: bytes | None
 
 
 def read_project(row: RowMapping) -> Project:
     """Return a selected project."""
-    return _build_project(row["document"], row["block"], row["about"], row["measure"], row["unit"])
+    tip = _Tip(row["block_number"], (row["block_ms"] or 0) // 1_000, row["paused_until"])
+    return _build_project(row["document"], tip, _Files(*(row[kind] for kind in _Files._fields)))
 
 
 @lru_cache(MAX_KEPT)
-def _build_project(
-    document: bytes, block: BlockNumber | None, about: bytes | None, measured: bytes | None, unit: bytes | None
-) -> Project:
-    project = msgspec.json.decode(document, type=Project)
-    measure = msgspec.json.decode(measured or b"null", type=Measure | None)
-    offer = build_offer(project, block)
-    obstacle = offer.obstacle or find_ceiling(project, measure)
-    return replace(
-        project,
-        about=msgspec.json.decode(about or b"null", type=About | None),
-        unit=msgspec.json.decode(unit or b"null", type=Token | None),
-        measure=measure,
-        obstacle=obstacle,
-        reward=str(0 if obstacle else offer.reward),
-        winners=0 if obstacle else offer.winners,
+def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
+    stored = msgspec.json.decode(document, type=Project)
+    measure = msgspec.json.decode(fetched.evaluator or b"null", type=Measure | None)
+    scale = msgspec.json.decode(fetched.preprocessing or b"null", type=float | None)
+    project = replace(
+        stored,
+        about=msgspec.json.decode(fetched.metadata or b"null", type=About | None),
+        unit=msgspec.json.decode(fetched.token or b"null", type=Token | None),
+        measure=measure.in_target_unit(scale) if measure and scale else measure,
+        target_scale=scale,
+        test_data=find_data_source(stored, measure),
     )
+    offer = build_offer(stored, tip.block)
+    if stored.competition is not None or (measure is not None and measure.test_rows is not None):
+        return _offer_competition(project, offer, tip)
+    if obstacle := offer.obstacle or find_ceiling(project, measure):
+        return replace(project, obstacle=obstacle)
+    return replace(project, reward=str(offer.reward), winners=offer.winners)
+
+
+def _offer_competition(project: Project, offer: Offer, tip: _Tip) -> Project:
+    """Return the project with its current phase. It offers one reward, and only during registration."""
+    is_open = not offer.is_over and offer.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN)
+    stored = project.competition or Competition(Phase.NONE.name)
+    competition = advance_phase(stored, now_s=tip.time_s, paused_until_s=tip.paused_until_s, is_open=is_open)
+    never_opened = project.competition is None and not is_open
+    obstacle = offer.obstacle if never_opened else OBSTACLES.get(competition.phase, offer.obstacle)
+    project = replace(project, competition=competition, score_to_beat=None, obstacle=obstacle)
+    return project if obstacle else replace(project, reward=str(offer.reward), winners=1)
+
+
+def find_data_source(project: Project, measure: Measure | None) -> DataSource:
+    """Return where a project's test data come from. A gate can only replace a data set that the evaluator names."""
+    if measure is None:
+        return DataSource.UNKNOWN
+    if measure.data_cid is None:
+        return DataSource.GENERATED
+    if project.competition is not None and measure.test_rows is not None:
+        return DataSource.HIDDEN
+    if project.gate is not None or project.competition is not None:
+        return DataSource.GATE
+    return DataSource.UNKNOWN if measure.kind == OWN_CODE else DataSource.PUBLIC
 
 
 async def read_units(connection: AsyncConnection, tokens: Iterable[str]) -> Mapping[str, Token]:

@@ -8,10 +8,10 @@ import msgspec
 from sqlalchemy import RowMapping, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import CastVote, Change, SubmissionStory, TimelineStep, Why
+from services.portal.api.answers import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
 from services.portal.projection.history import read_events
 from services.portal.projection.questions.forecast import read_forecast
-from services.portal.projection.questions.queries import find_submission
+from services.portal.projection.questions.queries import find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
 from services.portal.projection.views import find_stakes, to_time
 from zarathustra.core.errors import Unknown
@@ -48,13 +48,23 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     reason = await _read_reason(connection, reports[-1]) if reports else None
     return SubmissionStory(
         submission=submission,
-        explanation=explain_outcome(Outcome[submission.outcome or Outcome.NONE.name], reason),
+        explanation=explain_submission(submission, reason),
         timeline=_describe_steps(steps),
         votes=tuple(vote for one in seen if (vote := _describe_vote(one)) is not None),
         report_cid=reports[-1] if reports else None,
         forecast=await read_forecast(connection, project_id, situation.ahead) if is_waiting else None,
         reason=None if reason is None else explain(reason),
+        claim=await read_claim(connection, submission),
     )
+
+
+def explain_submission(submission: Submission, reason: Reason | None = None) -> str:
+    """Return what a submission's outcome means. A verdict that a dispute overturned keeps the outcome IMPROVED."""
+    is_claim = submission.claim_number is not None
+    if submission.reward_status == "RETURNED":
+        bond = " The claim loses its bond." if is_claim else ""
+        return f"The verdict was overturned, so the reward went back to the pool.{bond}"
+    return explain_outcome(Outcome[submission.outcome or Outcome.NONE.name], reason, is_claim=is_claim)
 
 
 async def _read_reason(connection: AsyncConnection, report_cid: str) -> Reason | None:

@@ -4,6 +4,7 @@ import asyncio
 from collections import Counter
 from collections.abc import AsyncIterator, Iterator, Mapping
 from dataclasses import replace
+from itertools import product
 from pathlib import Path
 from typing import Any, Final, cast
 from uuid import UUID
@@ -13,11 +14,13 @@ from aiohttp import web
 from sqlalchemy import func, inspect, select
 
 from services.portal import artefacts
+from services.portal.api.answers import Page
 from services.portal.artefacts import FileKeeper
 from services.portal.projection.claims import START, take_snapshot
 from services.portal.projection.database import Database, empty_database, open_database
 from services.portal.projection.fold import TakenMessage, fold_message, note_tip
 from services.portal.projection.questions import queries
+from services.portal.projection.questions.accounts import read_account
 from services.portal.projection.questions.conduct import read_conduct
 from services.portal.projection.questions.queries import Part
 from services.portal.projection.questions.story import find_newest, find_verdict, list_changes, read_story
@@ -57,6 +60,7 @@ from zarathustra.core.types import (
     Attempt,
     BlockHash,
     BlockNumber,
+    Micro,
     ProjectId,
     SubmissionIndex,
     Wei,
@@ -395,17 +399,19 @@ async def test_open__address_of_a_provider__leaves_no_named_statement(postgresql
             assert not (await connection.exec_driver_sql("SELECT name FROM pg_prepared_statements")).all()
 
 
-async def test_open__portal_of_an_earlier_version_uses_the_database__takes_over_its_votes(
-    url: str, database: Database, chain: MarketChain
+@pytest.mark.parametrize("prefixes", [["portal_"], ["portal4_"], ["portal_", "portal4_"]])
+async def test_open__portals_of_earlier_versions_use_the_database__takes_over_their_votes_once(
+    url: str, database: Database, chain: MarketChain, prefixes: list[str]
 ) -> None:
     """The bus forgets votes after 14 days, and nobody may serve the metadata any more."""
     vote = Abstained(find_task(1, 1), Attempt(0), ZERO32, name_operator(0), "timeout")
+    columns = {"facts": "*", "files": "kind, cid, document"}
     await take(database, chain.records)
     async with database.write() as connection:
         assert await fold_message(connection, TakenMessage(vote, name_operator(0), UUID(int=1), 1_000))
         await connection.execute(files.insert().values(kind=METADATA, cid="m", document=b"{}"))
-        for name in ("facts", "files"):
-            copied = f"CREATE TABLE portal_{name} AS SELECT * FROM {PREFIX}{name}"  # noqa: S608  # names of ours
+        for prefix, name in product(prefixes, columns):
+            copied = f"CREATE TABLE {prefix}{name} AS SELECT {columns[name]} FROM {PREFIX}{name}"  # noqa: S608
             await connection.exec_driver_sql(copied)
     await empty_database(url)
     async with open_database(url) as emptied:
@@ -414,9 +420,40 @@ async def test_open__portal_of_an_earlier_version_uses_the_database__takes_over_
             assert [one.answer for one in (await read_story(connection, 1, 1)).votes] == ["abstain"]
             assert await connection.scalar(select(files.c.cid)) == "m"
             names = await connection.run_sync(lambda sync: inspect(sync).get_table_names())
-            assert ("portal_facts" in names) == url.startswith("postgresql")
-            await connection.exec_driver_sql("DROP TABLE IF EXISTS portal_facts")
-            await connection.exec_driver_sql("DROP TABLE IF EXISTS portal_files")
+            for prefix, name in product(prefixes, columns):
+                assert (prefix + name in names) == url.startswith("postgresql")
+                await connection.exec_driver_sql(f"DROP TABLE IF EXISTS {prefix}{name}")
+
+
+async def test_claims__requeued_then_reorganised__rank_and_bond_follow_the_final_chain(database: Database) -> None:
+    project, first, second = ProjectId(1), bytes([1]) * 32, bytes([2]) * 32
+    chain = MarketChain()
+    chain.mine(*publish(), [events.CompetitionOpened(project, ZERO32, 10, 20)])
+    chain.mine(*([events.ModelRegistered(project, CONTRIBUTOR, commitment)] for commitment in (first, second)))
+    chain.mine([events.HoldoutReleased(project, first, 30, 5)])
+    chain.mine([events.ClaimMade(project, 1, CONTRIBUTOR, second, Micro(7))])
+    chain.mine([events.ClaimMade(project, 2, CONTRIBUTOR, first, Micro(7))])
+    chain.mine([events.ClaimEntered(project, 2, SubmissionIndex(1))], [events.ClaimRequeued(project, 2)])
+    chain.mine([events.ClaimEnded(project, 2, CONTRIBUTOR, Outcome.UNREVEALED, False, Wei(30))])
+
+    async def read() -> tuple[object, ...]:
+        await take(database, chain.records)
+        chain.records.clear()
+        async with database.read() as connection:
+            best = (await queries.find_project(connection, 1)).competition.best_claim
+            page = await queries.list_claims(connection, 1, Part(limit=1))
+            rest = await queries.list_claims(connection, 1, Part(page.next)) if page.next else Page((), None)
+            (balance,) = (await read_account(connection, CONTRIBUTOR)).balances
+        ranking = [one.number for one in (*page.items, *rest.items)]
+        return ranking, best.number, best.submission_index, balance.locked, balance.lost
+
+    assert await read() == ([2, 1], 1, None, "30", "30")
+    chain.reorganise(1)
+    assert await read() == ([2, 1], 2, None, "60", "0")
+    chain.reorganise(1)
+    assert await read() == ([2, 1], 2, 1, "60", "0")
+    chain.reorganise(2)
+    assert await read() == ([1], 1, None, "30", "0")
 
 
 async def test_take__two_portals_at_one_postgresql__each_fact_is_there_once(

@@ -18,11 +18,14 @@ from services.portal.wiring import MAX_STREAMS
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.portal.market import CONTRIBUTOR, MarketChain, enter, find_task, name_operator, publish, register
 from tests.kit.portal.site import Site, open_site
-from tests.kit.scoring.artefacts import SQUARE
+from tests.kit.scoring.artefacts import SQUARE, evaluator
+from tests.kit.scoring.holdout import holdout_evaluator
 from tests.kit.waiting import until
 from zarathustra.core.errors import Retry
+from zarathustra.core.facts.events import GateNamed
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import BlockNumber, ProjectId
 from zarathustra.store.cid import BlockId
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid
@@ -148,6 +151,34 @@ async def test_pages__hostile_texts__are_shown_as_text(tmp_path: Path, chain: Ma
         assert b"<img src=x" not in body
     assert b"{{ 7 * 7 }}" in page
     assert "unsafe-inline" not in headers["Content-Security-Policy"]
+
+
+PYTHON = b"def evaluate(model, rng):\n    return 0.0\n"
+PYTHON_WITH_DATA = b'DATA = "%s"\ndef evaluate(model, rng, data):\n    return 0.0\n' % compute_cid(b"rows").encode()
+ROWS = {key: value for key, value in json.loads(holdout_evaluator("accuracy")).items() if key != "holdout"}
+PUBLIC_ROWS = json.dumps({**ROWS, "format": "evaluator/1", "samples": 16}).encode()
+
+
+async def test_pages__every_kind_of_test_data__say_where_it_comes_from(tmp_path: Path) -> None:
+    kinds = [  # the evaluator, whether there is a gate, and what API and page must say
+        (evaluator(), False, "GENERATED", "Generated afresh"),
+        (evaluator(), True, "GENERATED", "Generated afresh"),  # this gate only says when
+        (PYTHON, False, "GENERATED", "Generated afresh"),
+        (PUBLIC_ROWS, False, "PUBLIC", "Contributors can download and memorize these rows"),
+        (PUBLIC_ROWS, True, "GATE", "Named for each submission by the project"),
+        (PYTHON_WITH_DATA, False, "UNKNOWN", "Python code decides"),
+    ]
+    chain, store = MarketChain(), MemoryStore()
+    for number, (content, has_gate, *_) in enumerate(kinds, start=1):
+        chain.mine(*publish(number, evaluator_cid=await store.add(content)))
+        chain.mine([GateNamed(ProjectId(number), CONTRIBUTOR, BlockNumber(99))] if has_gate else [])
+    async with open_site(tmp_path, chain, store=store) as site:
+        for number, (*_, source, words) in enumerate(kinds, start=1):
+            answer = await site.wait_for(f"/v1/projects/{number}", '"measure":{')
+            assert json.loads(answer)["test_data"] == source
+            assert words.encode() in (await site.ask(f"/projects/{number}"))[2]
+        assert b"public test rows" in (await site.ask("/"))[2]
+        assert b"700 public rows" in (await site.ask("/projects/4/brief.md"))[2]
 
 
 async def test_pages__wrong_address__is_a_page_for_people(site: Site) -> None:

@@ -1,0 +1,59 @@
+"""Keeps the table `claims` in step with the events. A competition can have any number, so each has its own row."""
+
+from collections.abc import Iterable, Mapping
+
+import msgspec
+from sqlalchemy import and_, delete, insert, select, tuple_
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.api.answers import Claim, Project
+from services.portal.projection.competitions import fold_claim
+from services.portal.projection.history import group_events
+from services.portal.projection.stages import Row
+from services.portal.projection.tables import CLAIM_RANKING, claims, facts
+from zarathustra.core.competition import ClaimStatus
+from zarathustra.core.facts import events
+
+
+async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], projects: Mapping[int, Project]) -> None:
+    """Rebuild the claims that are named in new rows of `facts`, be they events or retractions."""
+    changed = {(row["project_id"], row["claim_number"]) for row in rows if row["claim_number"] is not None}
+    if not changed:
+        return
+    is_theirs = tuple_(facts.c.project_id, facts.c.claim_number).in_(changed)
+    seen = await group_events(connection, is_theirs, lambda row: (row["project_id"], row["claim_number"]))
+    await connection.execute(delete(claims).where(tuple_(claims.c.project_id, claims.c.number).in_(changed)))
+    for (project_id, _number), history in seen.items():
+        made = history[0].fact
+        if project_id not in projects or not isinstance(made, events.ClaimMade):
+            continue
+        registered_s = await _read_registration_time(connection, made)
+        later = [dated.fact for dated in history[1:]]
+        claim = fold_claim(made, later, bond=projects[project_id].terms.bond, registered_s=registered_s)
+        row = {
+            "project_id": project_id,
+            "number": claim.number,
+            "author": claim.author,
+            "has_failed": claim.status == ClaimStatus.FAILED.name,
+            "gain": claim.gain,
+            "registered_s": registered_s,
+            "document": msgspec.json.encode(claim),
+        }
+        await connection.execute(insert(claims), row)
+
+
+async def read_best_claims(connection: AsyncConnection, projects: Iterable[Project]) -> dict[int, Claim]:
+    """Return the winning or best standing claim of each project that has one."""
+    best: dict[int, Claim] = {}
+    for project in projects:
+        if project.competition is not None and project.competition.claim_count:
+            standing = select(claims.c.document).where(claims.c.project_id == project.project_id, ~claims.c.has_failed)
+            if document := await connection.scalar(standing.order_by(*CLAIM_RANKING).limit(1)):
+                best[project.project_id] = msgspec.json.decode(document, type=Claim)
+    return best
+
+
+async def _read_registration_time(connection: AsyncConnection, made: events.ClaimMade) -> int:
+    is_its = and_(facts.c.account == made.author, facts.c.commitment == made.commitment, facts.c.is_live)
+    is_registration = and_(facts.c.project_id == made.project_id, facts.c.type == events.ModelRegistered.__name__)
+    return (await connection.scalar(select(facts.c.time_ms).where(is_its, is_registration)) or 0) // 1_000

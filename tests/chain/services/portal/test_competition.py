@@ -1,0 +1,203 @@
+"""Competitions as the portal shows them, compared with the Holdout contract after every step."""
+
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+from datetime import datetime
+from pathlib import Path
+from typing import TypeVar
+
+import msgspec
+import pytest_asyncio
+
+from services.portal.agreement import find_differences
+from services.portal.api.answers import AccountSummary, Claim, Entry, Health, LeaderboardRow, Page, Project
+from services.portal.projection.claims import START, take_snapshot
+from services.portal.projection.database import Database, open_database
+from tests.kit.chain.anvil import mine, reorganise
+from tests.kit.chain.market import BOND, TestMarket
+from tests.kit.portal.competition import MODEL, ON_TEST_SET, RATE, PublishedCompetition
+from tests.kit.portal.live import open_live_site
+from tests.kit.portal.site import Site
+from tests.kit.scoring.holdout import TEST_SET
+from tests.kit.waiting import until
+from zarathustra.chain import abi
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.holdout import HoldoutReader
+from zarathustra.chain.sending.transactions import Sender
+from zarathustra.core.competition import Phase
+from zarathustra.core.texts.competitions import OWNER_CAVEAT
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+T = TypeVar("T")
+
+
+@dataclass
+class Portal:
+    """A portal that follows a market, in which project 1 is a competition."""
+
+    market: TestMarket
+    site: Site
+    database: Database
+
+    async def get(self, path: str, answer: type[T]) -> T:
+        return msgspec.json.decode((await self.site.ask(path))[2], type=answer)
+
+    async def read(self, path: str) -> str:
+        status, _, body = await self.site.ask(path)
+        assert status == 200, body
+        return body.decode()
+
+    async def read_bonds(self, author: Sender) -> tuple[int, int]:
+        """Return what an account has locked and lost."""
+        summary = await self.get(f"/v1/accounts/0x{author.address.hex()}", AccountSummary)
+        return sum(int(one.locked) for one in summary.balances), sum(int(one.lost) for one in summary.balances)
+
+    async def expect(self, phase: Phase) -> Project:
+        """Wait for the newest block, and check that portal and contract agree on phase, times and claims."""
+        head = await fetch_head(self.market.rpc)
+
+        async def has_head() -> bool:
+            health = await self.get("/v1/health", Health)
+            return (health.block, health.records_behind) == (head.number, 0)
+
+        await until(has_head)
+        await self.site.wait_for("/v1/projects/1", '"measure":{')
+        project, reader = (
+            await self.get("/v1/projects/1", Project),
+            HoldoutReader(self.market.rpc, self.market.deployment),
+        )
+        shown, stored = project.competition, await reader.fetch_competition(1)
+        assert Phase[shown.phase] is stored.phase is phase
+        for name in ("deadline", "release_from", "claims_until", "turn_until"):
+            assert to_seconds(getattr(shown, name)) == getattr(stored, name), name
+        claims = sorted((await self.get("/v1/projects/1/claims", Page[Claim])).items, key=lambda one: one.number)
+        assert [(one.status, int(one.locked), one.gain, to_seconds(one.registered_at)) for one in claims] == [
+            (one.status.name, one.bond, one.gain, one.registered_at) for one in await reader.fetch_claims(1)
+        ]
+        async with self.database.write() as connection:
+            snapshot = await take_snapshot(connection, self.market.deployment, START)
+        assert "competition 1" in [one.about for one in snapshot.claims]
+        assert await find_differences(self.market.rpc, snapshot) == []
+        offers = (await self.get("/v1/offers", Page[Project])).items
+        assert bool(offers) == (phase is Phase.REGISTRATION)
+        assert OWNER_CAVEAT.partition(".")[0] in await self.read("/projects/1")
+        assert "wallet.js" not in await self.read("/projects/1/enter")
+        return project
+
+
+def to_seconds(at: datetime | None) -> int:
+    return 0 if at is None else int(at.timestamp())
+
+
+@pytest_asyncio.fixture
+async def portal(market: TestMarket, tmp_path: Path) -> AsyncIterator[Portal]:
+    async with (
+        open_live_site(tmp_path, market.rpc, market.deployment, market.artefacts) as site,
+        open_database(f"sqlite:///{tmp_path}/portal.sqlite") as database,
+    ):
+        yield Portal(market, site, database)
+
+
+async def test_competition__silent_false_and_true_claims__every_step_is_as_in_the_contract(
+    market: TestMarket, portal: Portal
+) -> None:
+    silent, liar, winner, tied = market.contributor, *market.operators[1:]
+    competition = await PublishedCompetition.create(market)
+    await portal.expect(Phase.NONE)
+    await competition.open()
+    for author in (silent, liar, winner):
+        await competition.register(author, MODEL)
+    await competition.skip_to((await competition.fetch()).deadline - 100)
+    await competition.register(tied, MODEL)
+    project = await portal.expect(Phase.REGISTRATION)
+    assert (project.test_data, project.competition.registered_models) == ("HIDDEN", 4)
+    assert (project.score_to_beat, project.winners) == (None, 1)
+    await competition.skip_to((await competition.fetch()).deadline)
+    await portal.expect(Phase.AWAITING_TEST_SET)
+    assert (await portal.site.ask("/projects/1/files/test-set.safetensors"))[0] == 404
+
+    await competition.release()
+    for author, gain in ((tied, 50_000), (winner, 50_000), (liar, 80_001), (silent, 90_000)):
+        await competition.claim(author, MODEL, gain)
+    await portal.expect(Phase.CLAIMS)
+    assert (await portal.site.ask("/projects/1/files/test-set.safetensors"))[2] == TEST_SET
+    assert await portal.read_bonds(liar) == (BOND, 0)
+    first = await portal.get("/v1/projects/1/claims?limit=3", Page[Claim])
+    rest = await portal.get(f"/v1/projects/1/claims?after={first.next}", Page[Claim])
+    assert [one.number for one in (*first.items, *rest.items)] == [4, 3, 2, 1]
+
+    await competition.skip_to((await competition.fetch()).claims_until)
+    await portal.expect(Phase.TURN)
+    assert "It is your turn" in await portal.read(f"/accounts/0x{silent.address.hex()}")
+    await competition.skip_to((await competition.fetch()).turn_until)
+    await competition.send("skip")
+    await portal.expect(Phase.TURN)
+    await competition.enter(liar, MODEL)
+    await competition.certify(80_000)
+    await portal.expect(Phase.VERIFICATION)
+    await competition.send("settle")
+    await portal.expect(Phase.TURN)
+    page = await portal.read("/projects/1/submissions/1")
+    assert "claimed a gain of at least 0.080001, but the test set proves only 0.08." in page
+    assert "bond comes back" not in page
+    (entry,) = (await portal.get(f"/v1/accounts/0x{liar.address.hex()}/submissions", Page[Entry])).items
+    assert entry.submission.payer == f"0x{market.deployment.holdout.hex()}"
+    assert int(entry.lost) == BOND  # the market kept only the fee
+
+    await competition.enter(winner, MODEL)
+    await competition.certify(50_000)
+    await competition.send("settle")
+    await competition.send("refund", 2)
+    won = (await portal.expect(Phase.WON)).competition.winner
+    assert (won.champion_score, won.gain_lower_bound, int(won.reward)) == (ON_TEST_SET, 50_000, 50_000 * RATE)
+    await portal.site.wait_for("/projects/1", "RMSE 1,260")  # a score of −0.63, of a target that was divided by 2,000
+    bonds = [await portal.read_bonds(author) for author in (silent, liar, winner, tied)]
+    assert bonds == [(0, BOND), (0, BOND), (0, 0), (BOND, 0)]
+    ranked = (await portal.get("/v1/projects/1/leaderboard", Page[LeaderboardRow])).items
+    assert [row.submission.index for row in ranked] == [1, 2]
+
+    await reorganise(market.rpc, 2)
+    await mine(market.rpc)
+    assert (await portal.expect(Phase.VERIFICATION)).competition.winner is None
+    assert await portal.read_bonds(winner) == (BOND, 0)
+
+
+async def test_competition__paused_then_overturned__turn_restarts_and_nobody_wins(
+    market: TestMarket, portal: Portal
+) -> None:
+    competition, author = await PublishedCompetition.create(market, dispute_blocks=50), market.contributor
+    await competition.open()
+    await competition.register(author, MODEL)
+    await competition.release()
+    await competition.claim(author, MODEL, 50_000)
+    await competition.skip_to((await competition.fetch()).claims_until + 1)
+    administration = SendingContract(market.owner, market.deployment.get_contract(abi.ADMINISTRATION))
+    ends = [(await portal.expect(Phase.TURN)).competition.turn_until]
+    for function in ("pause", "unpause"):
+        await administration.send(function)
+        ends.append((await portal.expect(Phase.TURN)).competition.turn_until)
+    assert ends[0] < ends[2] < ends[1]
+
+    await competition.enter(author, MODEL)
+    task = await market.open_task()
+    await competition.certify(50_000)
+    assert (await portal.expect(Phase.VERIFICATION)).competition.winner is None
+    await market.center.dispute(task.task_id, bond=(await market.reader.fetch_limits()).dispute_bond)
+    await market.center.resolve(task.task_id, is_overturned=True)
+    await competition.send("settle")
+    await portal.expect(Phase.NO_WINNER)
+    assert await portal.read_bonds(author) == (0, BOND)
+    assert "The verdict was overturned" in await portal.read("/projects/1/submissions/1")
+
+
+async def test_competition__latest_possible_deadline_then_called_off__is_shown(
+    market: TestMarket, portal: Portal
+) -> None:
+    competition = await PublishedCompetition.create(market)
+    await competition.open(deadline=2**39)
+    await portal.site.wait_for("/projects/1", "Register a model by 31 Dec 9999")
+    await market.owner_market.close_project(competition.project_id)
+    await portal.site.wait_for("/v1/projects/1", '"phase":"NO_WINNER"')
+    assert (await competition.fetch()).phase is Phase.NO_WINNER

@@ -127,6 +127,7 @@ def test_load_table__cells_that_resemble_something_else__stay_text(tmp_path: Pat
         (["$5", "€5"], "mixes units, line 2: '\\$5' and line 3"),
         (["15%", "0.15"], "mixes units"),
         (["59:30", "1:02:03"], "mixes units"),
+        (["1", "2"] * 20 + ["2O"] * 4, "line 42: '2O' is no number"),
         (["1"] * 5_000 + ["", "1 kg"], "line 5003: '1 kg' is no number"),
     ],
 )

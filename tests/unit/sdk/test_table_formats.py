@@ -116,7 +116,8 @@ def test_load_rows__table_in_memory__gives_the_frame(source) -> None:
     "values, kind, expected",
     [
         ([7, 7.5, None], "text", ["7", "7.5", None]),
-        ([True, "no"], "text", ["True", "no"]),
+        ([True, "no", pd.NA], "text", ["True", "no", None]),
+        (np.array([0.1], np.float32), "text", ["0.1"]),
         ([1.234, "2", "n/a", np.float32(0.5)], "number", [1.234, 2, np.nan, 0.5]),
         ([date(2000, 1, 2), "2000-01-03", datetime(2000, 1, 1, 12, tzinfo=UTC)], "date", [1, 2, 0.5]),
         ([None], "date", [np.nan]),
@@ -277,6 +278,7 @@ def write_parts(path: Path) -> None:
         (lambda path: path.write_text("<!DOCTYPE html>\n<p>y, please sign in"), "a web page"),
         (lambda path: path.write_text('{"y": 1}\n\n{"y": 2,}\n'), "line 3 is not valid JSON"),
         (lambda path: path.write_text("[1, 2]"), "holds no table"),
+        (lambda path: path.write_bytes(b"\x93NUMPY{'shape': (3, 3)}" + b" " * 200), "a single numpy array"),
         (FRAME.to_pickle, "a pickle"),
         (lambda path: path.touch(), "empty"),
         (lambda path: parquet.write_table(pa.table([[1], [2]], names=["y", "y"]), path), "'y' comes twice"),

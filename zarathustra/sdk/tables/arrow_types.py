@@ -59,7 +59,9 @@ def _unify(value: Any) -> Any:
         return datetime.combine(date.min, value.replace(tzinfo=None)) - datetime.min
     if isinstance(value, Decimal):
         value = float(value)
-    return None if (isinstance(value, float) and np.isnan(value)) or (isinstance(value, str) and not value) else value
+    if isinstance(value, float):
+        return None if np.isnan(value) else value
+    return None if type(value).__name__ == "NAType" or (isinstance(value, str) and not value) else value  # pandas.NA
 
 
 def format_value(value: Any) -> str:
@@ -127,8 +129,8 @@ def convert_to_text(column: pa.ChunkedArray) -> pa.ChunkedArray | None:
     if types.is_boolean(column.type):
         return pc.if_else(column, "True", "False")
     if types.is_floating(column.type):
-        values = _to_floats(column).tolist()
-        return pa.chunked_array([[None if np.isnan(one) else repr(one).removesuffix(".0") for one in values]], "string")
+        values = column.to_numpy()
+        return pa.chunked_array([[None if np.isnan(one) else str(one).removesuffix(".0") for one in values]], "string")
     try:
         return column.cast(pa.string())
     except (pa.ArrowInvalid, pa.ArrowNotImplementedError):

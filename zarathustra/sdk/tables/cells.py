@@ -14,7 +14,7 @@ from zarathustra.sdk.tables.table import Cell, refuse
 MISSING: Final = frozenset(
     {"", "-", "--", "–", "—", "?", ".", "..", "na", "n/a", "n.a.", "<na>", "nan", "nat", "null", "none", "missing"}
     | {"#n/a", "#na", "#div/0!", "#value!", "#ref!", "#num!", "#name?", "#null!", "\\n"}
-    | {"0000-00-00", "0000-00-00 00:00:00"}
+    | {"unknown", "0000-00-00", "0000-00-00 00:00:00"}
 )
 POINT, COMMA = ".", ","
 MOST: Final = 0.8  # if more than this share of a column's values are numbers or dates, the others are mistakes

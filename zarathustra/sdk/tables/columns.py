@@ -41,7 +41,8 @@ from zarathustra.sdk.tables.table import (
 )
 
 SAMPLE: Final = 1_000  # cells from which a column's type is inferred
-MAX_LEVELS, MIN_REPEATS = 32, 5  # few values that all repeat, such as 0, 1, 2 and "3+", are categories and no mistakes
+# Numbers with few levels and several words among them, such as 0, 1, 2 and "3+", are categories and not mistakes.
+MAX_LEVELS, MIN_WORDS = 64, 5
 _MARKERS: Final = sorted(
     {spell(one) for one in MISSING for spell in (str.lower, str.upper, str.title)} | {"NaN", "NaT"}
 )
@@ -150,11 +151,11 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
         if not is_typed or _are_clear_dates(list(sample)):
             return "date"
     else:
-        others = [count for text, count in sample.items() if not is_number(text)]
-        if 2 * sum(others) >= sample.total():
+        words = sum(count for text, count in sample.items() if not is_number(text))
+        if 2 * words >= sample.total():
             return "text"
-        has_levels = others and len(sample) <= MAX_LEVELS and min(others) >= MIN_REPEATS
-        if not is_typed and not has_levels and sample.total() - sum(others) > MOST * sample.total():
+        has_levels = len(sample) <= MAX_LEVELS and words >= MIN_WORDS
+        if not is_typed and not has_levels and sample.total() - words > MOST * sample.total():
             return "number"
     reason = "stored as text" if is_typed else "not all values are numbers"
     notes.setdefault("read as categories", []).append(f"{name} ({reason})")

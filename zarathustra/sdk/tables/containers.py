@@ -44,7 +44,7 @@ def read_unpacked(path: Path, *, max_bytes: int) -> bytes:
         for magic, open_stream in _OPENERS.items():
             if re.match(magic, content):
                 content = _read_limited(open_stream(BytesIO(content)), max_bytes)
-    except DAMAGE as error:
+    except (*DAMAGE, ValueError) as error:
         raise refuse("cannot unpack the file: it is damaged or incomplete, or has a password", path=path) from error
     if content[257:263] in (b"ustar\0", b"ustar "):
         raise refuse("the file is a tar archive: unpack it first", path=path)

@@ -25,7 +25,9 @@ __all__ = ["Kind", "Table", "is_image_folder", "load_rows", "load_table"]
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
 HEAD_BYTES: Final = 4_096  # from which the format is recognized
 _JSON: Final = re.compile(rb'\s*(\{\s*["}]|\[\s*([\[{\]]|[-0-9"][^\]\n]*,))')
-_NOT_A_TABLE: Final = re.compile(rb"(?i)version https://git-lfs|%PDF|\s*<(!doctype|!--|\?xml|html|head|body|table\b)")
+_NOT_A_TABLE: Final = re.compile(
+    rb"(?i)version https://git-lfs|%PDF|\x93NUMPY|\x80[\x02-\x05]|\s*<(!doctype|!--|\?xml|html|head|body|table\b)"
+)
 _BINARY: Final = re.compile(rb"[\x01-\x06\x0e-\x19]")
 
 

@@ -95,16 +95,16 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"") -> Measure:
         return Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
     evaluator = _parse(raw)
     data = evaluator.data
-    source = (None, None) if data is None else (data.cid, data.rows)
+    cid, rows = (None, None) if data is None else (data.cid, data.rows)
     if len(evaluator.goals) > 1:
         names = ", ".join(f"{goal.output} ({goal.metric})" for goal in evaluator.goals)
         words = f"negative weighted sum of the losses of {names}"
-        return Measure("several outputs", "sum", words, 0, evaluator.samples, *source, name="loss", factor=-1.0)
+        return Measure("several outputs", "sum", words, 0, evaluator.samples, cid, rows, name="loss", factor=-1.0)
     goal = evaluator.goals[0]
     kind, name, words, best = METRICS[goal.metric]
     if goal.unit != 1:
         name, words = IN_BITS
-    measure = Measure(kind, goal.metric, words, best, evaluator.samples, *source, name, 1.0 if best else -1.0)
+    measure = Measure(kind, goal.metric, words, best, evaluator.samples, cid, rows, name, 1.0 if best else -1.0)
     test_rows = evaluator.holdout.rows if evaluator.holdout else None
     return replace(measure, test_rows=test_rows).in_target_unit(_find_target_scale(preprocessing))
 

@@ -90,7 +90,7 @@ def _format_dates(days: Array) -> Array:
     with np.errstate(all="ignore"):
         seconds = np.rint(days * 86_400).astype(np.int64)
     moments = np.datetime64(DATE_ORIGIN, "s") + seconds.astype("timedelta64[s]")
-    return np.datetime_as_string(moments, "s" if (seconds % 86_400).any() else "D")
+    return np.asarray(np.datetime_as_string(moments, "s" if (seconds % 86_400).any() else "D"))
 
 
 def _disarm(label: str) -> str:

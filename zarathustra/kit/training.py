@@ -67,6 +67,7 @@ from zarathustra.kit.measures import describe_evaluator
 """
 
 HOLDOUT_SETTINGS: Final = """
+WARMUP_STEPS = 50
 WEIGHT_DECAY = 0.1
 BATCH_SIZE = {batch_size}
 VALIDATION_SHARE = 0.2
@@ -76,7 +77,7 @@ FROM_BASELINE = {is_warm}  # the baseline may have been trained on your validati
 
 SETTINGS: Final = """
 FOLDER = {folder}  # the project's files
-SECONDS = 30  # the time limit for training
+SECONDS = {seconds}  # the time limit for training
 LEARNING_RATE = {rate:g}
 """
 SMALL: Final = 100_000  # parameters; such a model learns best with a high learning rate, and on one core
@@ -186,19 +187,22 @@ if not FROM_BASELINE:
     module = build_module(read("architecture.json"), read("base.safetensors"))
 trained = [one for one in module.parameters() if one.requires_grad]
 optimizer = torch.optim.AdamW(trained, lr=LEARNING_RATE, weight_decay=WEIGHT_DECAY)
-scheduler = torch.optim.lr_scheduler.ReduceLROnPlateau(optimizer, "max", factor=0.5, patience=PATIENCE // 4)
-best, best_weights, stale, end = validate(), copy.deepcopy(module.state_dict()), 0, time.monotonic() + SECONDS
+best, best_weights = baseline if FROM_BASELINE else validate(), copy.deepcopy(module.state_dict())
+rate, steps, stale, end = LEARNING_RATE, 0, 0, time.monotonic() + SECONDS
 while stale < PATIENCE and time.monotonic() < end:
     for batch in training_rows[torch.randperm(len(training_rows))].split(BATCH_SIZE):
+        steps += 1
+        optimizer.param_groups[0]["lr"] = rate * min(1, steps / WARMUP_STEPS)
         optimizer.zero_grad()
         compute_loss(batch).backward()
         optimizer.step()
         if time.monotonic() > end:
             break
     score, stale = validate(), stale + 1
-    scheduler.step(score)
     if score > best:
         best, best_weights, stale = score, copy.deepcopy(module.state_dict()), 0
+    elif stale % 5 == 0:
+        rate /= 2
 
 module.load_state_dict(best_weights)
 (FOLDER / "{model}").write_bytes(save_parameters(module))
@@ -206,6 +210,8 @@ measure = describe_evaluator(read("evaluator.json"), read("preprocessing.json"))
 print(f"on {{held_out:,}} validation rows: {{measure.format_score(round(best * 1e6))}}")
 print(f"the baseline has {{measure.format_score(round(baseline * 1e6))}}, but may have been trained on these rows")
 print(f"the model is in {{FOLDER / '{model}'}}")
+if FROM_BASELINE and best <= baseline:
+    print("training did not improve on the baseline, so this is the same model: raise SECONDS, or tune the settings")
 """
 
 
@@ -238,7 +244,7 @@ def write_owner_script(architecture: bytes, evaluator: bytes) -> bytes:
     """Return the script for the owner of an unpublished project, whose baseline is `initial.safetensors`."""
     steps = build_steps(architecture, evaluator, champion="initial.safetensors")
     then = (
-        f"mv {MODEL} initial.safetensors    # makes it the baseline that contributors have to beat",
+        f"mv {MODEL} initial.safetensors    # if it is better: contributors then have to beat it",
         "zarathustra project check .",
     )
     return build_script("this project", steps, write_settings(architecture, evaluator), then)
@@ -248,8 +254,10 @@ def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
     """Return the hyperparameters, with values that suit the model's size."""
     parsed = parse_architecture(architecture)
     is_small = parsed.parameters < SMALL
-    settings = SETTINGS.format(folder="{folder}", rate=5e-3 if is_small else 1e-3).strip()
-    if find_holdout(evaluator):
+    has_holdout = find_holdout(evaluator) is not None
+    seconds = 300 if has_holdout and not is_small else 30
+    settings = SETTINGS.format(folder="{folder}", seconds=seconds, rate=5e-3 if is_small else 1e-3).strip()
+    if has_holdout:
         # Only a model that trains in seconds can afford to start from scratch, which keeps the validation honest.
         is_text = any(one.is_integer for one in parsed.inputs)
         is_warm = bool(parsed.base_tensors) or is_text or not is_small

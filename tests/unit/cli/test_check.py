@@ -13,6 +13,7 @@ from tests.kit.project_folder import write_competition
 from tests.kit.scoring.holdout import HIDDEN_ROWS, TRAINING_FILE, build_rows
 from zarathustra.cli.main import cli
 from zarathustra.sdk.owning.folder import locate_test_set
+from zarathustra.sdk.owning.publishing import load_project
 
 
 def run_check(folder: Path, *options: str, home: Path) -> Result:
@@ -66,6 +67,12 @@ def test_check__test_set_is_missing_or_wrong__names_the_file(
 def test_check__terms_cannot_work__blames_the_terms(terms: str, message: str, tmp_path: Path) -> None:
     error = run_check(write_competition(tmp_path / "squares", terms=terms), home=tmp_path).exception
     assert str(error).startswith(f"bad_terms: {message}")
+
+
+def test_load_project__test_set_in_a_narrow_dtype__is_sealed_byte_for_byte(tmp_path: Path) -> None:
+    folder, rows = write_competition(tmp_path / "squares"), build_rows(HIDDEN_ROWS, seed=2)
+    locate_test_set(folder).write_bytes(content := save({**rows, "large": rows["large"].astype("u2")}))
+    assert load_project(folder).test_set == content
 
 
 def test_check__test_set_for_a_project_without_one__is_refused(tmp_path: Path) -> None:

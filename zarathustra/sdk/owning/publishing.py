@@ -6,13 +6,14 @@ from typing import Final
 
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import MarketLimits
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.kit.measures import Measure, describe_evaluator, describe_test_data
 from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.files import read_data_set
+from zarathustra.sdk.files import read_file
 from zarathustra.sdk.owning.competition import (
     is_competition,
     keep_test_set,
@@ -97,7 +98,7 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
     if not path.exists():
         advice = "`project init` wrote it next to the folder; if you moved either, pass --test-set FILE"
         raise Invalid(Reason.UNREADABLE, f"the hidden test set is missing: {advice}", path=path)
-    content = read_data_set(path)
+    content = read_file(path, max_bytes=MAX_DATA_BYTES)  # never converted: the seal is of this very file
     if content == artefacts.data:
         raise Invalid(Reason.BAD_DATA, "this is the public training file, not the hidden test set", path=path)
     try:

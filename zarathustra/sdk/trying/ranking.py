@@ -6,6 +6,7 @@ rows prefer the first, the project pays for worse models.
 """
 
 from dataclasses import dataclass, replace
+from math import prod
 from typing import Final
 
 import numpy as np
@@ -75,7 +76,7 @@ def _is_testable(architecture: Architecture, evaluator: Evaluator, data: DataSet
         and len(evaluator.goals) == 1
         and data.rows >= 10 * FOLDS
         and data.count_elements(architecture.inputs) <= MAX_COLUMNS
-        and np.prod(architecture.output_shapes[0]) <= MAX_CLASSES
+        and prod(architecture.output_shapes[0]) <= MAX_CLASSES
     )
 
 
@@ -103,7 +104,7 @@ def _to_rows(architecture: Architecture, evaluator: Evaluator, samples: Samples)
     (targets,) = evaluator.compute_targets(samples)
     inputs = [samples[item.id].reshape(len(targets), -1) for item in architecture.inputs]
     if evaluator.goals[0].metric not in REGRESSION:
-        classes = max(2, int(np.prod(architecture.output_shapes[0])))
+        classes = max(2, prod(architecture.output_shapes[0]))
         targets = (targets == np.arange(classes)).astype(np.float64)
     linear = np.hstack([*inputs, np.ones((len(targets), 1))], dtype=np.float64)
     projection = np.random.default_rng(0).standard_normal((linear.shape[1], HIDDEN)) / np.sqrt(linear.shape[1])

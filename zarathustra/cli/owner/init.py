@@ -26,6 +26,7 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
 from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.kit.measures import format_number
 from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, load_network
@@ -260,7 +261,7 @@ def _echo_estimates(draft: Draft) -> None:
         f"The smallest provable gain in {measure.name} is about {provable}. A model must beat the baseline by about "
         f"{paid} to be paid, and by {full} to earn the whole {format_ether(MAX_REWARD)}."
     )
-    if (measure.test_rows or 0) < FEW_ROWS:
+    if (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN:  # a sequence has many tokens
         text += f" The test set has only {measure.test_rows:,} rows: a smaller gain earns nothing, even if it is real."
     click.echo()
     _echo_text(f"{text} {validation.remark}")

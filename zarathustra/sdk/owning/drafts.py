@@ -189,6 +189,11 @@ def build_draft(parts: Parts, deadline: int) -> Draft:
     warnings = list(parts.warnings)
     if prize.full_gain == MIN_FULL_GAIN:
         warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
+    elif provable + prize.min_gain > 2 * prize.full_gain:
+        warnings.append(
+            "A model would have to halve the baseline's loss to be paid, so there may be no winner. Hide more rows"
+            + (", or use --metric log-loss." if measure.metric in ("accuracy", "f1") else ".")
+        )
     return Draft(
         artefacts, hidden.content, terms, measure, validation, estimates, provable, prize, parts.notes, warnings
     )

@@ -50,7 +50,7 @@ class Prize:
 
     @property
     def min_gain(self) -> Micro:
-        return Micro(self.full_gain // 10)
+        return Micro(-(-self.full_gain // 10))
 
     @property
     def rate(self) -> Wei:

@@ -33,13 +33,16 @@ from zarathustra.sdk.tables.start import Start, encode_document
 from zarathustra.sdk.tables.tokens import Corpus, load_tokenizer, load_tokens
 from zarathustra.store.unixfs import compute_cid
 
-__all__ = ["build_text_parts", "build_text_start", "encode_text", "load_tokenizer", "split_text"]
+__all__ = ["build_text_parts", "build_text_start", "encode_text", "load_tokenizer", "split_text", "warn_of_repeats"]
 
 INPUT, OUTPUT = "text", "logits"
 HEADS, BLOCKS, LENGTH = 4, 4, 256
 SHORTEST: Final = 16  # tokens in a sequence
 SAMPLES: Final = (16, 64)  # sequences of a round: at least, and as many as help
 DIFFERENCE: Final = 0.5  # nats, by which two models may differ on a sequence
+PASSAGE: Final = 64  # tokens; shorter passages repeat by chance
+SAMPLED_PASSAGES: Final = 50
+MANY_REPEATS: Final = 0.05
 MAX_HIDDEN_SEQUENCES: Final = 1_000  # enough for a tight bound; owner, entrants and operators all have to score them
 
 
@@ -105,6 +108,7 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
         test_set=test_set,
         validation=validation,
         notes=notes,
+        warnings=warn_of_repeats(public, hidden, fitted.length),
     )
 
 
@@ -113,6 +117,16 @@ def split_text(fitted: TextPreprocessing, tokens: Array, share: float, *, most: 
     rows = count_hidden_rows((tokens.size - 1) // fitted.length, share, most=min(most, MAX_HIDDEN_SEQUENCES), spare=0)
     cut = tokens.size - rows * fitted.length - 1
     return tokens[:cut], tokens[cut:]
+
+
+def warn_of_repeats(public: Array, hidden: Array, length: int) -> list[str]:
+    """Return a warning if many of a sample of hidden passages also occur in the public text."""
+    text, size = public.astype(np.int32).tobytes(), max(length, PASSAGE)
+    starts = np.linspace(0, len(hidden) - size, SAMPLED_PASSAGES, dtype=int)
+    share = np.mean([hidden[start : start + size].astype(np.int32).tobytes() in text for start in starts])
+    if share < MANY_REPEATS:
+        return []
+    return [f"About {share:.0%} of the hidden text also occurs in the public text, so memorizing earns a gain."]
 
 
 def encode_text(fitted: TextPreprocessing, tokens: Array, tokenizer: bytes = b"") -> DataFile:

@@ -2,13 +2,14 @@
 
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
+from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
@@ -45,6 +46,7 @@ from zarathustra.sdk.tables.features import (
     drop_columns,
     find_labelled_rows,
     fit_features,
+    format_count,
     is_classification,
     list_categories,
     take_rows,
@@ -73,6 +75,7 @@ from zarathustra.sdk.tables.tokens import is_text_file
 
 __all__ = ["Draft", "Options", "build_competition", "init_competition"]
 
+PREFACE: Final = "The hidden test set is"
 IMBALANCE: Final = 1.5  # of the largest class to the smallest; beyond it, accuracy rewards ignoring the small one
 MIN_AUC_ROWS: Final = 100  # public rows of the smaller class, for AUC to be the default
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
@@ -157,16 +160,17 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
         _require_training_rows(split)
         features = fit_features(table, split.public, has_classes=has_classes, is_competition=True)
         training = Encoded(features.inputs, features.targets)
-        architecture = describe_network(features, is_competition=True)
-        metric = _choose_metric(features, options.metric)
+        architecture = describe_network(features.inputs.shape[1:], len(features.classes), is_competition=True)
+        metric = _choose_metric(table.target, features, options.metric)
         evaluator = describe_scoring(INPUT, {"labels": {TARGET: 1}}, {"target": TARGET, "metric": metric})
         allowed = count_scorable_rows(architecture, evaluator, rows=len(training.targets), row_bytes=training.row_bytes)
         if len(split.hidden) <= allowed:
             break
         most = min(allowed, most - 1)
+    fitted = cast(Fitted, features.preprocessing)
     notes = {**describe_inputs(features), **features.notes, **split.notes}
-    hidden = encode_rows(features.preprocessing, take_rows(table.columns, split.hidden), table.target, notes)
-    warnings = check_test_set(training, hidden, features.preprocessing.target, metric=metric, notes=notes)
+    hidden = encode_rows(fitted, take_rows(table.columns, split.hidden), table.target, notes)
+    warnings = check_test_set(training, hidden, fitted.target, metric=metric, notes=notes)
     public_keys = None if keys is None else keys[split.public[-len(training.targets) :]]
     folds = list_folds(len(training.targets), public_keys, is_by_time=options.time is not None)
     problem = Problem(architecture, training.inputs, training.targets, metric, folds)
@@ -175,8 +179,8 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
         architecture=architecture,
         baseline=baseline,
         evaluator=evaluator,
-        metadata=describe_project(features, title, preface=f"The hidden test set is {_describe_split(options)}."),
-        preprocessing=features.preprocessing,
+        metadata=describe_project(features, title, preface=write_preface(options)),
+        preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
         validation=validation,
@@ -199,7 +203,7 @@ def split_rows(
         split = split_by_time(known, keys[known], count, most=most)
     notes = dict(split.notes)
     if len(known) < len(rows):
-        notes[f"without {options.group or options.time}"] = f"{len(rows) - len(known):,} rows left out"
+        notes[f"without {options.group or options.time}"] = f"{format_count(len(rows) - len(known))} left out"
     if count != round(options.holdout * len(known)):
         limit = f"at least {MIN_ROWS}" if count == MIN_ROWS else f"at most {most:,}"
         notes["holdout"] = f"adjusted to {len(split.hidden) / len(known):.1%}, because the test set has {limit} rows"
@@ -212,9 +216,9 @@ def _require_training_rows(split: Split) -> None:
         raise Invalid(Reason.BAD_DATA, why)
 
 
-def _choose_metric(features: Features, wanted: str | None) -> str:
+def _choose_metric(name: str, features: Features, wanted: str | None) -> str:
     """Return the evaluator's name for the metric. Raises Invalid(BAD_SETTING) if it does not fit the target."""
-    name, classes = features.preprocessing.target.name, len(features.classes)
+    classes = len(features.classes)
     if wanted is None:
         if not classes:
             return METRICS["rmse"]
@@ -238,10 +242,10 @@ def encode_rows(fitted: Fitted, columns: Columns, target: str, notes: dict[str, 
     if fitted.target.classes:
         known = np.flatnonzero(match_categories(fitted.target.classes, columns[target]) >= 0)
         if unknown := len(columns[target]) - len(known):
-            notes["new classes"] = f"{unknown:,} rows left out, because the training rows lack their class"
+            notes["new classes"] = f"{format_count(unknown)} left out, for a class that no training row has"
             columns = take_rows(columns, known)
     if isinstance(fitted, TablePreprocessing) and (unseen := count_unseen(fitted, columns)):
-        counts = ", ".join(f"{name} ({count:,} rows)" for name, count in unseen.items())
+        counts = ", ".join(f"{name} ({format_count(count)})" for name, count in unseen.items())
         notes["other values"] = f"new or rare categories in the test set are encoded as zeros: {counts}"
     return Encoded(apply_preprocessing(fitted, columns), encode_target(fitted.target, columns[target]))
 
@@ -266,7 +270,9 @@ def check_test_set(
             shown = ", ".join(rare[:8]) + (f" and {len(rare) - 8} more" if len(rare) > 8 else "")
             notes["rare classes"] = f"too few hidden rows to judge {shown}"
     if duplicates := count_duplicates(training, hidden):
-        notes["duplicates"] = f"{duplicates:,} hidden rows equal a training row in all inputs and the target"
+        notes["duplicates"] = (
+            f"{format_count(duplicates, 'hidden row')} with the same inputs and target as a training row"
+        )
     if duplicates < MANY_DUPLICATES * rows:
         return []
     return [
@@ -286,6 +292,11 @@ def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[
     """Return the first notes of a competition."""
     rows = f"{len(training.targets):,} public, {len(hidden.targets):,} hidden"
     return {"rows": rows, "test set": _describe_split(options)}
+
+
+def write_preface(options: Options) -> str:
+    """Return the first line of a competition's description, which tells entrants how to validate."""
+    return clean_text(f"{PREFACE} {_describe_split(options)}.")
 
 
 def _describe_split(options: Options) -> str:

@@ -57,27 +57,16 @@ Fitted = TablePreprocessing | ImagePreprocessing
 class Features:
     """Encoded training rows. `inputs` is rows × features, or rows × channels × height × width.
 
-    `targets` holds class indices or the standardized target. `notes` tell the owner what was done to the data.
+    `targets` holds class indices or the standardized target. `meanings` describe each column's encoding, and `notes`
+    tell the owner what was done to the data.
     """
 
     inputs: Array
     targets: Array
-    preprocessing: Fitted
+    classes: Sequence[str]
+    meanings: Mapping[str, str]
     notes: Mapping[str, str]
-
-    @property
-    def classes(self) -> Sequence[str]:
-        return list(self.preprocessing.target.classes)
-
-    @property
-    def meanings(self) -> Mapping[str, str]:
-        """A short description of each column's encoding, for people."""
-        fitted = self.preprocessing
-        if isinstance(fitted, ImagePreprocessing):
-            inputs = {fitted.name: "pixels scaled from 0 to 1"}
-        else:
-            inputs = {column.name: _describe_column(column) for column in fitted.columns}
-        return {**inputs, fitted.target.name: _describe_target(fitted.target)}
+    preprocessing: Fitted | None = None
 
 
 @dataclass(frozen=True)
@@ -131,7 +120,7 @@ def fit_features(table: Table, rows: Rows, *, has_classes: bool, is_competition:
     """
     notes = dict(table.notes)
     if unlabelled := int((~is_present(table.columns[table.target])).sum()):
-        notes["without target"] = f"{unlabelled:,} rows left out"
+        notes["without target"] = f"{format_count(unlabelled)} left out"
     counters = {name for name, values in table.columns.items() if name != table.target and _is_counter(name, values)}
     rules = _Rules(counters, is_competition)
     kept = rows
@@ -144,7 +133,8 @@ def fit_features(table: Table, rows: Rows, *, has_classes: bool, is_competition:
     if min(most, len(kept)) < len(rows):
         notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
     columns = {name: values[-most:] for name, values in columns.items()}
-    return Features(apply_preprocessing(fitted, columns), encode_target(target, columns[table.target]), fitted, notes)
+    inputs, targets = apply_preprocessing(fitted, columns), encode_target(target, columns[table.target])
+    return Features(inputs, targets, list(target.classes), _describe_columns(fitted), notes, fitted)
 
 
 def take_rows(columns: Columns, rows: Rows) -> Columns:
@@ -191,7 +181,7 @@ def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules
         if raw_name in table.dates and isinstance(fitted[-1], NumberColumn):
             fitted[-1] = replace(fitted[-1], date_order=table.dates[raw_name])
         if values.dtype != object and (missing := int((~np.isfinite(values)).sum())):
-            notes[f"filled {name}"] = f"{missing:,} missing values with the median"
+            notes[f"filled {name}"] = f"{format_count(missing, 'missing value')} with the median"
     if left_out:
         notes["left out"] = ", ".join(left_out)
     if not fitted:
@@ -242,7 +232,7 @@ def _fit_number(name: str, values: Array, rules: _Rules) -> NumberColumn:
     filled = np.where(is_known, values, median)
     mean, scale = _measure(name, filled)
     reach = np.quantile(np.abs(filled - mean), UNCLIPPED if rules.is_competition else 1)
-    return NumberColumn(name, median, mean, scale, max(MIN_LIMIT, ceil(reach / scale)))
+    return NumberColumn(name, median, mean, scale, float(max(MIN_LIMIT, ceil(reach / scale))))
 
 
 def _measure(name: str, values: Array) -> tuple[float, float]:
@@ -278,6 +268,19 @@ def _fit_target(name: str, values: Array, *, has_classes: bool) -> Target:
     if len(classes) > MAX_CLASSES:
         raise _refuse(f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES)
     return Target(name, classes) if has_classes else Target(name, (), *_measure(name, values))
+
+
+def format_count(count: int, noun: str = "row") -> str:
+    """Format a count with its noun, such as "1 row" or "1,200 rows"."""
+    return f"{count:,} {noun}{'' if count == 1 else 's'}"
+
+
+def _describe_columns(fitted: Fitted) -> Mapping[str, str]:
+    if isinstance(fitted, ImagePreprocessing):
+        inputs = {fitted.name: "pixels scaled from 0 to 1"}
+    else:
+        inputs = {column.name: _describe_column(column) for column in fitted.columns}
+    return {**inputs, fitted.target.name: _describe_target(fitted.target)}
 
 
 def _describe_column(column: NumberColumn | CategoryColumn) -> str:

@@ -20,6 +20,7 @@ from zarathustra.formats.architecture import EXACT, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import (
     TEXT,
@@ -30,6 +31,7 @@ from zarathustra.formats.preprocessing import (
     is_present,
     parse_preprocessing,
 )
+from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import score_blocks
@@ -46,10 +48,11 @@ from zarathustra.sdk.owning.drafts import (
     count_scorable_rows,
 )
 from zarathustra.sdk.owning.owner import Artefacts
-from zarathustra.sdk.owning.texts import encode_text, split_text
+from zarathustra.sdk.owning.texts import encode_text, split_text, warn_of_repeats
 from zarathustra.sdk.reading.competitions import fetch_test_set
 from zarathustra.sdk.tables.baselines import Problem, validate_references
 from zarathustra.sdk.tables.competition import (
+    PREFACE,
     Encoded,
     check_test_set,
     count_duplicates,
@@ -57,12 +60,13 @@ from zarathustra.sdk.tables.competition import (
     encode_rows,
     find_keys,
     split_rows,
+    write_preface,
 )
-from zarathustra.sdk.tables.features import HEADER_BYTES, Features, Fitted, take_rows
+from zarathustra.sdk.tables.features import HEADER_BYTES, Fitted, take_rows
 from zarathustra.sdk.tables.images import load_images
-from zarathustra.sdk.tables.sources import is_image_folder, load_rows
+from zarathustra.sdk.tables.sources import Kind, is_image_folder, load_rows
 from zarathustra.sdk.tables.splits import MAX_HIDDEN_ROWS
-from zarathustra.sdk.tables.start import INPUT, TARGET, describe_network
+from zarathustra.sdk.tables.start import INPUT, TARGET, describe_network, encode_document
 from zarathustra.sdk.tables.tokens import load_tokens
 
 MAX_EXTRA_DUPLICATES: Final = 0.2  # share of hidden rows, beyond the share that the last round had
@@ -138,11 +142,11 @@ def _continue_rows(last: FinishedRound, fitted: Fitted, data: Path, options: Opt
     if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
         raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
 
-    network = describe_network(Features(known.inputs, known.targets, fitted, {}), is_competition=True)
+    network = describe_network(known.inputs.shape[1:], len(fitted.target.classes), is_competition=True)
     earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
     problem = Problem(network, known.inputs, known.targets, metric, [(earlier, later)])
     return Parts(
-        **_inherit(last),
+        **_inherit(last, options),
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
@@ -164,28 +168,32 @@ def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, o
         text = load_tokens(data, path if tokenizer else None)
     allowed = count_scorable_rows(last.artefacts.architecture, last.evaluator, rows=0, row_bytes=4 * fitted.length)
     public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
-    training = encode_text(fitted, np.concatenate([old[TEXT], released[TEXT], public]), tokenizer)
-    test_set = encode_text(fitted, hidden)
+    public = np.concatenate([old[TEXT], released[TEXT], public])
+    training, test_set = encode_text(fitted, public, tokenizer), encode_text(fitted, hidden)
     unit = parse_evaluator(last.artefacts.evaluator, EXACT).goals[0].unit
     references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
     return Parts(
-        **_inherit(last),
+        **_inherit(last, options),
         preprocessing=fitted,
         training=training,
         test_set=test_set,
         validation=_validate(last, references, options),
         notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **text.notes},
+        warnings=warn_of_repeats(public, hidden, fitted.length),
     )
 
 
-def _inherit(last: FinishedRound) -> dict[str, Any]:
-    old = last.artefacts
+def _inherit(last: FinishedRound, options: Options) -> dict[str, Any]:
+    old, metadata = last.artefacts, parse_object(last.artefacts.metadata, max_bytes=MAX_METADATA_BYTES)
+    first, _, rest = str(metadata.get("description")).partition("\n")
+    if first.startswith(PREFACE):  # this round may be split in another way
+        metadata["description"] = f"{write_preface(options)}\n{rest}"
     return {
         "architecture": old.architecture,
         "base": old.base,
         "baseline": old.parameters,
         "evaluator": last.evaluator,
-        "metadata": old.metadata,
+        "metadata": encode_document(metadata),
     }
 
 
@@ -217,7 +225,7 @@ def _refuse_foreign() -> Invalid:
 def _load_columns(fitted: Fitted, data: Path, options: Options) -> Columns:
     """Read the inputs, the target and the --group or --time column, with the types that they had in training."""
     target = fitted.target
-    kinds = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}
+    kinds: dict[str, Kind] = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}
     if isinstance(fitted, ImagePreprocessing):
         if not is_image_folder(data):
             return load_rows(data, {**kinds, fitted.name: "number"})
@@ -230,7 +238,7 @@ def _load_columns(fitted: Fitted, data: Path, options: Options) -> Columns:
             "date" if column.name in dates else "number" if isinstance(column, NumberColumn) else "text"
         )
 
-    def read(extra: Mapping[str, str]) -> Columns:
+    def read(extra: Mapping[str, Kind]) -> Columns:
         return load_rows(data, {**extra, **kinds}, decimal=options.decimal or fitted.decimal or ".", dates=dates)
 
     key = options.group or options.time

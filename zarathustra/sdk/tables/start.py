@@ -1,7 +1,7 @@
 """The network and metadata for a table or images, and the project that scores models on public rows."""
 
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
 from itertools import pairwise
 from math import ceil
@@ -23,7 +23,7 @@ from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.sdk.arrays import encode_data_set
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Artefacts
-from zarathustra.sdk.tables.features import Features
+from zarathustra.sdk.tables.features import Features, format_count
 from zarathustra.sdk.tables.sources import Table
 from zarathustra.sdk.trying.recall import MAX_GAIN, measure_recall
 from zarathustra.store.unixfs import compute_cid
@@ -61,9 +61,10 @@ def build_start(features: Features, title: str) -> Start:
         least = ROUNDS[-1] * MIN_DEALT_SAMPLES * paired
         raise Invalid(Reason.BAD_DATA, f"too few rows: an evaluation needs at least {least}", rows=rows)
     data = encode_data_set({INPUT: features.inputs, TARGET: features.targets})
-    architecture = describe_network(features)
-    preprocessing = encode_preprocessing(features.preprocessing)
-    metadata = link_preprocessing(describe_project(features, title), compute_cid(preprocessing))
+    architecture = describe_network(features.inputs.shape[1:], len(features.classes))
+    preprocessing = encode_preprocessing(features.preprocessing) if features.preprocessing else b""
+    cid = compute_cid(preprocessing) if preprocessing else None
+    metadata = link_preprocessing(describe_project(features, title), cid)
     parameters = _predict_mean(build_random_parameters(architecture, seed=0), features)
     for noise in NOISE:
         evaluator = encode_document(_describe_score(features, compute_cid(data), noise))
@@ -91,10 +92,14 @@ def _describe_start(features: Features, noise: float) -> Mapping[str, str]:
 
 def describe_inputs(features: Features) -> dict[str, str]:
     """Return notes on the shape of the inputs and the kind of target."""
-    shape, target = features.inputs.shape[1:], features.preprocessing.target
-    kind = f"{len(target.classes)} classes" if target.classes else "numeric (add --classes if the numbers are labels)"
-    inputs = f"{shape[0]:,} features" if len(shape) == 1 else f"{' × '.join(map(str, shape))} (channels, height, width)"
-    return {"inputs": inputs, "target": f"{target.name}, {kind}"}
+    shape, classes = features.inputs.shape[1:], len(features.classes)
+    kind = f"{classes} classes" if classes else "numeric (add --classes if the numbers are labels)"
+    inputs = (
+        format_count(shape[0], "feature")
+        if len(shape) == 1
+        else f"{' × '.join(map(str, shape))} (channels, height, width)"
+    )
+    return {"inputs": inputs, "target": kind}
 
 
 def name_project(table: Table, data: Path) -> str:
@@ -113,9 +118,9 @@ def describe_project(features: Features, title: str, *, preface: str = "") -> by
     return encode_document({"format": METADATA_FORMAT, "title": title, "description": description[:MAX_TEXT]})
 
 
-def describe_network(features: Features, *, is_competition: bool = False) -> bytes:
+def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool = False) -> bytes:
     """Return an architecture: an MLP with two hidden layers for a table, a CNN with two convolutions for images."""
-    shape, outputs = features.inputs.shape[1:], len(features.classes) or 1
+    outputs = classes or 1
     hidden, activation = HIDDEN, "SiLU"
     if is_competition:  # scikit-learn can train ReLU, and two such units for each output can hold a linear model
         hidden, activation = max(COMPETITION_HIDDEN if len(shape) == 1 else HIDDEN, 2 * outputs), "ReLU"

@@ -115,7 +115,7 @@ def embed_linear(linear: Layers, widths: Sequence[int]) -> Layers:
     for middle, _ in layers[1:-1]:
         middle[: 2 * outputs] = np.eye(2 * outputs, middle.shape[1])
     last = layers[-1][0]
-    last[:] = np.eye(*last.shape) - np.eye(*last.shape, k=outputs)
+    last[:] = np.eye(outputs, widths[-2]) - np.eye(outputs, widths[-2], k=outputs)
     return layers
 
 

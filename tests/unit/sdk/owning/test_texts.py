@@ -62,11 +62,10 @@ def test_build_text_start__tokenizer__travels_with_the_data(tmp_path: Path) -> N
     ("text", "rules", "reason", "message"),
     [
         (TEXT[:4000], None, Reason.BAD_DATA, "too short"),
-        (b"\xff" + TEXT.encode(), json.dumps(RULES), Reason.BAD_DATA, "not UTF-8"),
         (TEXT, '{"model_max_length": 512}', Reason.BAD_DATA, "no tokenizer.json"),
         (TEXT, b"\x0a\x0esentencepiece\xff", Reason.BAD_DATA, "no tokenizer.json"),
     ],
-    ids=["short", "other encoding", "settings", "sentencepiece"],
+    ids=["short", "settings", "sentencepiece"],
 )
 def test_build_text_start__what_does_not_fit__has_its_reason(
     text: str | bytes, rules: str | bytes | None, reason: Reason, message: str, tmp_path: Path

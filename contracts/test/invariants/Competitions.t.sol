@@ -19,10 +19,11 @@ contract CompetitionCampaign is HoldoutTest {
     mapping(uint256 projectId => IHoldout.Phase) private endedAs;
     mapping(address money => uint256) private owed;
     mapping(address money => uint256) private unswept;
+    uint256 private draws;
 
     /// @dev Choose the competition, and remember every end that the action brings about.
     modifier on(uint256 seed) {
-        select(uint40(bound(seed, 1, PROJECTS)));
+        select(1 + draw(seed) % PROJECTS);
         _;
         for (uint40 id = 1; id <= PROJECTS; ++id) {
             IHoldout.Phase phase = holdout.competitionOf(id).phase;
@@ -61,9 +62,16 @@ contract CompetitionCampaign is HoldoutTest {
         tryClaim(authorAt(author % AUTHORS), 1_000 + uint32(gain));
     }
 
-    /// @dev Take the competition one step further, as its authors, operators and keepers might.
-    function actStep(uint256 seed, uint8 choice) external on(seed) {
+    /// @dev Take the competition a few steps further, as its authors, operators and keepers might.
+    function actStep(uint256 seed) external on(seed) {
+        for (uint256 left = 1 + draw(seed) % 3; left > 0; --left) {
+            step(draw(seed));
+        }
+    }
+
+    function step(uint8 choice) private {
         IHoldout.Competition memory current = competition();
+        if (current.phase == IHoldout.Phase.CLAIMS) return skipTime(5 minutes);
         if (current.phase == IHoldout.Phase.TURN) return takeTurn(choice);
         if (current.phase != IHoldout.Phase.VERIFICATION) return;
         SubmissionStatus status = statusOf(projectId, current.index);
@@ -89,7 +97,8 @@ contract CompetitionCampaign is HoldoutTest {
         skipTime(bound(seed >> 8, 1, 2 days));
     }
 
-    function actDisturb(uint256 seed, uint8 choice) external on(seed) {
+    function actDisturb(uint256 seed) external on(seed) {
+        uint8 choice = draw(seed);
         center.setMood(choice % 8 == 0 ? FakeAttestationCenter.Mood.REFUSING : FakeAttestationCenter.Mood.WILLING);
         uint256 value = coinIn(asset, FEE);
         // The market and the guardian may refuse these: their rules have their own campaign.
@@ -119,7 +128,8 @@ contract CompetitionCampaign is HoldoutTest {
         bool canEnter = !administration.isPaused() && market.coveredEntries(projectId) != 0;
         if (canEnter && choice % 4 != 0) {
             enter(claimAt(best).author);
-        } else if (vm.getBlockTimestamp() >= competition().turnUntil) {
+        } else {
+            if (vm.getBlockTimestamp() < competition().turnUntil) vm.warp(competition().turnUntil);
             assertFalse(administration.isPaused(), "a turn that ends in a pause");
             holdout.skip(projectId);
             if (beganUnderfunded[projectId]) isRequeued[projectId][best] = true;
@@ -130,11 +140,11 @@ contract CompetitionCampaign is HoldoutTest {
 
     function certify(uint8 choice) private {
         uint32 gain = claimAt(competition().best).gain;
-        if (choice % 16 < 4) certifyGain(gain);
-        else if (choice % 16 < 7) certifyGain(gain - 1);
+        if (choice % 16 < 3) certifyGain(gain);
+        else if (choice % 16 < 5) certifyGain(gain - 1);
         else if (choice % 16 < 10) expireHead(projectId);
-        else if (choice % 16 < 12) settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
-        else settleHead(projectId, Code(1 + choice % 4), 10_000, 0, -11_000);
+        else if (choice % 16 < 13) settleHead(projectId, Code.UNFINISHED, 0, 0, 0);
+        else settleHead(projectId, Code(1 + choice / 16 % 4), 10_000, 0, -11_000);
     }
 
     /// @dev Dispute a withheld reward or wait for it, then settle.
@@ -175,6 +185,11 @@ contract CompetitionCampaign is HoldoutTest {
         assertEq(balanceOf(claimAt(number).author), before + BOND);
         bonds[projectId][number] = 0;
         owed[asset] -= BOND;
+    }
+
+    /// @dev Forge repeats seeds and prefers extreme ones; the counter and the hash make the choices even.
+    function draw(uint256 seed) private returns (uint8) {
+        return uint8(keccak256(abi.encode(seed, ++draws))[0]);
     }
 
     function select(uint40 id) private {

@@ -7,13 +7,19 @@ import pytest
 from tests.kit.paths import ROOT
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
-from zarathustra.sdk.quotes import PUBLISH_GAS, SUBMIT_GAS, Quote, validate_funds
+from zarathustra.sdk.quotes import COMPETITION_GAS, PUBLISH_GAS, SUBMIT_GAS, Quote, validate_funds
 
 
 def test_gas__measured_calls__are_covered() -> None:
     measured = json.loads((ROOT / "contracts" / "snapshots" / "settlement.json").read_text())
     assert int(measured["createProject, which opens the baseline"]) < PUBLISH_GAS
     assert int(measured["commit"]) + int(measured["reveal, which opens the task"]) < SUBMIT_GAS
+
+
+def test_gas__publishing_a_competition__is_covered() -> None:
+    measured = json.loads((ROOT / "contracts" / "snapshots" / "settlement.json").read_text())
+    calls = ("createGatedProject, which opens the baseline", "Holdout.open")
+    assert sum(int(measured[call]) for call in calls) < PUBLISH_GAS + COMPETITION_GAS
 
 
 def test_funds__one_wei_short__is_refused() -> None:

@@ -131,7 +131,7 @@ def test_load_rows__mixed_python_values__take_the_given_kind(values: list, kind,
 @pytest.mark.parametrize(
     "source, why",
     [
-        ({"z": [1]}, "no column 'x'"),
+        ({"z": [1]}, r"lacks columns that the model needs: 'x' \(it has 'z'\)"),
         ({"x": 1}, "single value"),
         ({"x": ["1", "big"]}, "line 2: 'big' is no number"),
         ({"x": [date(2000, 1, 1)]}, "must hold numbers"),

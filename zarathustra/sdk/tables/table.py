@@ -51,6 +51,9 @@ class Request:
     def select(self, names: Sequence[str]) -> list[int]:
         """Return the positions of the requested columns. Raises Invalid(BAD_DATA) if one is absent or ambiguous."""
         unique = list(dict.fromkeys(names))
+        folded = set(map(fold_name, unique))
+        if not self.is_training and (absent := [name for name in self.needed if fold_name(name) not in folded]):
+            raise refuse(f"the data lacks columns that the model needs: {_show(absent)} (it has {_show(unique)})")
         needed = {find_column(name, unique) for name in self.needed}
         dropped = {found for name in self.dropped for found in _find_with_fields(name, unique)}
         if both := needed & dropped:
@@ -86,10 +89,13 @@ def find_column(name: str, names: Sequence[str]) -> str:
     """Return a column's name as the table spells it. Raises Invalid(BAD_DATA), listing the table's columns."""
     found = [name] if name in names else [one for one in names if fold_name(one) == fold_name(name)]
     if len(found) != 1:
-        shown = ", ".join(repr(one[:60]) for one in names[:MAX_NAMES_SHOWN])
-        more = f" and {len(names) - MAX_NAMES_SHOWN} more" if len(names) > MAX_NAMES_SHOWN else ""
-        raise refuse(f"there is no column {name!r}: name one of {shown}{more}")
+        raise refuse(f"there is no column {name!r}: name one of {_show(names)}")
     return found[0]
+
+
+def _show(names: Sequence[str]) -> str:
+    shown = ", ".join(repr(one[:60]) for one in names[:MAX_NAMES_SHOWN]) or "none"
+    return shown + (f" and {len(names) - MAX_NAMES_SHOWN} more" if len(names) > MAX_NAMES_SHOWN else "")
 
 
 def _find_with_fields(name: str, names: Sequence[str]) -> list[str]:

@@ -6,7 +6,9 @@ holds one mapping of tensors, and names that all begin alike were wrapped. A fil
 """
 
 import json
+import re
 import zipfile
+from collections import OrderedDict
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from io import BytesIO
 from pathlib import Path
@@ -23,6 +25,7 @@ from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.sdk.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
+from zarathustra.sdk.checkpoints import restore_parameters
 from zarathustra.sdk.files import describe_content, read_parameters
 
 MAX_DEPTH: Final = 4  # of mappings around a checkpoint's model
@@ -31,6 +34,9 @@ COUNTER: Final = "num_batches_tracked"  # of BatchNorm; numpy may have given it 
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
 COMPILED: Final = "_orig_mod"  # torch.compile puts it anywhere
 ADVICE: Final = "save the parameters alone: torch.save(model.state_dict(), 'model.pt')"
+NOT_TENSORS: Final = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
+MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # of Python, and of Lightning's hyperparameters
+LAYER_TENSOR: Final = re.compile(r"(^|[._])(weight|bias|running_mean|running_var)(_[a-z0-9_]+)?$")
 
 
 class Module(Protocol):
@@ -69,31 +75,16 @@ def _take_state(model: Module) -> Mapping[str, Any]:
 
 
 def fit_parameters(parameters: bytes, architecture: Architecture) -> bytes:
-    """Return parameters under the names of an architecture, if each of them can only mean one tensor.
+    """Return a checkpoint under the tensor names of an architecture, as `checkpoints` describes.
 
-    The module that `from_torch` converted calls its tensors `layer1.0.conv.weight`, its architecture
-    `layer1_0_conv.weight`. Frozen tensors are left out: operators have them. What does not fit stays as it is.
+    Frozen tensors are left out: operators have them. A file that lacks a tensor is returned unchanged. Raises
+    Invalid(BAD_SHAPE) if the result would be another model than the one that was saved.
     """
-    wanted = architecture.tensors
     found = _read_shapes(parameters)
-    if not found or found.keys() == wanted.keys():
+    if not found or found.keys() == architecture.tensors.keys():
         return parameters
-    frozen = {_find_alike(name, found) for name in architecture.base_tensors}
-    trained = found.keys() - frozen
-    names = {name: _find_alike(name, trained) for name in wanted}
-    if set(names.values()) != trained or len(trained) != len(wanted):
-        return parameters
-    arrays = decode_arrays(parameters)
-    return encode_arrays({name: arrays[alike] for name, alike in names.items() if alike}, PARAMETERS)
-
-
-def _find_alike(name: str, found: Iterable[str]) -> str | None:
-    """Return the one name that is like another, but for dots, and for what stands before either; None for several."""
-    ours = "_" + name.replace(".", "_")
-    theirs = {one: "_" + one.replace(".", "_") for one in found}
-    same = [one for one, text in theirs.items() if text == ours]
-    alike = same or [one for one, text in theirs.items() if ours.endswith(text) or text.endswith(ours)]
-    return alike[0] if len(alike) == 1 else None
+    restored = restore_parameters(decode_arrays(parameters), architecture)
+    return parameters if restored is None else encode_arrays(restored, PARAMETERS)
 
 
 def decode_model(content: bytes, read_part: ReadPart) -> bytes:
@@ -155,18 +146,38 @@ def _list_archive(content: bytes) -> list[str]:
 
 
 def _load_torch(content: bytes) -> Mapping[str, Any]:
-    """Return what torch saved. `weights_only` refuses whatever would run code."""
+    """Return what torch saved. No code from the file runs: objects other than tensors and containers are skipped."""
     try:
         import torch
     except ImportError as error:
         why = 'torch saved this file, and reads it: pip install "zarathustra-avs[evaluation]"'
         raise Invalid(Reason.NO_TORCH, why) from error
     try:
-        found = torch.load(BytesIO(content), map_location="cpu", weights_only=True)
-    except (UnpicklingError, RuntimeError, EOFError, ValueError, KeyError) as error:
-        why = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
-        raise Invalid(Reason.BAD_HEADER, why) from error
+        is_archive = content.startswith(b"PK")  # torch cannot list the classes in its old format
+        foreign = torch.serialization.get_unsafe_globals_in_checkpoint(BytesIO(content)) if is_archive else []
+        stand_ins: list[Any] = [(_skip_mapping if name.endswith(MAPPINGS) else _Skipped, name) for name in foreign]
+        with torch.serialization.safe_globals(stand_ins):
+            found = torch.load(BytesIO(content), map_location="cpu", weights_only=True)
+    except (UnpicklingError, RuntimeError, EOFError, ValueError, KeyError, TypeError, AttributeError) as error:
+        raise Invalid(Reason.BAD_HEADER, NOT_TENSORS) from error
+    if isinstance(found, _Skipped):
+        raise Invalid(Reason.BAD_HEADER, NOT_TENSORS)
     return found if isinstance(found, Mapping) else {}
+
+
+class _Skipped:
+    """Inert stand-in for a class or function that a checkpoint names, such as numpy's scalars or a configuration."""
+
+    def __init__(self, *_: object) -> None:
+        pass
+
+    def __setstate__(self, _: object) -> None:
+        pass
+
+
+def _skip_mapping(*_: object) -> OrderedDict[object, object]:
+    """Stand-in for a mapping class: torch's unpickler sets items only on dicts."""
+    return OrderedDict()
 
 
 def _read_parts(index: bytes, read_part: ReadPart) -> Mapping[str, Any]:
@@ -196,12 +207,23 @@ def _encode(found: Mapping[str, Any]) -> bytes:
 def _find_model(found: Mapping[str, Any]) -> Mapping[str, Any]:
     """Return the one mapping of tensors in a checkpoint. Raises Invalid(BAD_SHAPE) if there are several, or none."""
     models = dict(_iter_models(found))
+    # Beside a model there may be a random generator's state, a loss history or class weights. None has layers.
+    layered = {place: one for place, one in models.items() if any(map(_is_in_layer, one))}
+    models = layered or models
     if not models:
         raise Invalid(Reason.BAD_SHAPE, f"found no tensors by name; {ADVICE}")
     if len(models) > 1:
         names = ", ".join(map(repr, models))
         raise Invalid(Reason.BAD_SHAPE, f"found several models, {names}: save the one that you mean")
     return next(iter(models.values()))
+
+
+def _is_in_layer(name: str) -> bool:
+    return "." in name and LAYER_TENSOR.search(name) is not None
+
+
+def _is_integer(tensor: Any) -> bool:
+    return "int" in str(tensor.dtype)
 
 
 def _iter_models(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
@@ -212,6 +234,8 @@ def _iter_models(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[st
     """
     named = {name: one for name, one in found.items() if isinstance(name, str) and not name.endswith(COUNTER)}
     tensors = {name: one for name, one in named.items() if hasattr(one, "dtype") and getattr(one, "shape", None)}
+    if any(map(_is_in_layer, tensors)):  # integers beside layers are indices or a generator's state
+        tensors = {name: one for name, one in tensors.items() if _is_in_layer(name) or not _is_integer(one)}
     if tensors:
         yield place, tensors
     if place.count(".") < MAX_DEPTH:

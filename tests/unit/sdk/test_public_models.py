@@ -23,6 +23,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Ppm
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import Effort, validate_budget
+from zarathustra.sdk.models import encode_model, fit_parameters
 from zarathustra.sdk.owning.folder import create_project, load_artefacts
 from zarathustra.sdk.torch import from_torch, to_torch
 from zarathustra.sdk.trying.trials import evaluate_jailed
@@ -72,6 +73,14 @@ def test_guide__published_model__starts_a_project_and_answers_the_same(
         torch.testing.assert_close(converted(inputs), expected, atol=1e-5, rtol=1e-4)
     assert expected.std() > 0
     validate_budget(parse_architecture(artefacts.architecture), Effort(samples=256, rounds=16))
+
+    checkpoint, parsed = encode_model(names["model"]), converted.architecture
+    if program is SENTENCES:  # BERT's norms have another epsilon, which becomes constants
+        with pytest.raises(Invalid, match="convert the trained module"):
+            fit_parameters(checkpoint, parsed)
+        return
+    restored = to_torch(artefacts.architecture, fit_parameters(checkpoint, parsed))
+    torch.testing.assert_close(restored(inputs).detach(), expected, atol=1e-4, rtol=1e-4)
 
 
 def test_from_torch__published_model_is_too_large__is_refused_by_its_largest_part() -> None:

@@ -382,6 +382,37 @@ def test_from_torch__setting_that_no_op_has__is_refused_with_the_cause(layer: nn
     assert cause in refuse(layer, torch.ones(size)).message
 
 
+def add_to_a_view(self: nn.Module, x: Tensor) -> Tensor:
+    """Tracing does not see that `y` changes through its view."""
+    y = self.first(x)
+    y[:, :2].add_(self.second(x))
+    return y
+
+
+def build_zero_layer() -> nn.Module:
+    layer = nn.Linear(4, 2, bias=False)
+    nn.init.zeros_(layer.weight)
+    return layer
+
+
+@pytest.mark.parametrize(
+    ("module", "example"),
+    [
+        (Doing(lambda self, x: functional.dropout(self.rows(x)), rows=nn.Embedding(9, 4, 0)), torch.zeros(1, 5).long()),
+        (Doing(add_to_a_view, first=nn.Linear(4, 4), second=build_zero_layer()), torch.ones(1, 4)),
+        (Doing(lambda _, x: functional.dropout(x * 1e-6)), torch.ones(1, 4)),
+        (Doing(lambda _, x: x.to(torch.int64).float().tanh()), torch.zeros(1, 4)),
+    ],
+    ids=["padding token", "zero weights", "small outputs", "rounding"],
+)
+def test_from_torch__difference_that_the_example_hides__is_refused(module: nn.Module, example: Tensor) -> None:
+    assert "computes something else" in refuse(module, example).message
+
+
+def test_from_torch__too_many_layers__says_so() -> None:
+    assert "too many ops" in refuse(nn.Sequential(*[nn.Tanh()] * 513), torch.ones(1, 1)).message
+
+
 def test_from_torch__attention_of_another_layout__is_refused() -> None:
     for layer, cause in (
         (nn.MultiheadAttention(4, 1, bias=False, batch_first=True), "only one size, with bias"),

@@ -25,19 +25,38 @@ def add_affine(draft: Draft, value: Value, factor: float, shift: float) -> str:
     arguments = {"in_features": 1, "out_features": 1}
     tensors = {"weight": torch.tensor([[factor]]), "bias": torch.tensor([shift])}
     result = draft.add("Linear", [draft.reshape(value.id, value.shape, column)], arguments, tensors)
-    return draft.reshape(result, column, value.shape)
+    identifier = draft.reshape(result, column, value.shape)
+    if (factor, shift) == (-1, 0):
+        draft.negated[identifier] = value
+    return identifier
 
 
 def _add(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: float = 1) -> str:
     if isinstance(first, Value) and isinstance(second, Value):
-        turned, other = (draft.scaled.get(one.id) for one in (first, second))
-        if turned and other and (rotation := add_rotation(draft, result, *turned, other[1])):
-            return rotation
-        return _combine(draft, "Add", result, first, second, alpha)
+        rotation = _find_rotation(draft, result, first, second) or _find_rotation(draft, result, second, first)
+        return rotation if rotation and alpha == 1 else _combine(draft, "Add", result, first, second, alpha)
+    if alpha != 1 and isinstance(second, Value):
+        draft.refuse("add", "alpha must be 1")
     value, constant = (first, second * alpha) if isinstance(first, Value) else (second, first)
     if not isinstance(constant, Tensor) or constant.numel() == 1:
         return add_affine(draft, value, 1.0, float(constant))
     return _add_stored(draft, _expand(draft, value, result), _get_sample(draft, constant.expand_as(result)))
+
+
+def _find_rotation(draft: Draft, result: Tensor, first: Value, second: Value) -> str | None:
+    """Convert x · cos + cat(−b, a) · sin, where a and b are the halves of x. Return None for any other sum.
+
+    The pattern is recognized by where the elements come from. Their values prove nothing: they may all be zero.
+    """
+    if first.id not in draft.scaled or second.id not in draft.scaled:
+        return None
+    (value, cosines), (swapped, sines) = draft.scaled[first.id], draft.scaled[second.id]
+    halves = [one.origin for one in draft.swapped.get(swapped.id, ())]
+    if not halves or any(one.node != value.origin.node for one in halves):
+        return None
+    if not all(map(torch.equal, (one.places for one in halves), value.origin.places.chunk(2, -1))):
+        return None
+    return add_rotation(draft, result, value, cosines, sines)
 
 
 def _subtract(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: float = 1) -> str:
@@ -47,7 +66,7 @@ def _subtract(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: f
         return _add(draft, result, first, -second, alpha=alpha)
     if isinstance(first, Tensor) and first.numel() > 1:
         draft.refuse("sub", "only a number can be what something is subtracted from")
-    return add_affine(draft, second, -1.0, float(first))
+    return add_affine(draft, second, -float(alpha), float(first))
 
 
 def _subtract_from(draft: Draft, result: Tensor, value: Any, first: Any) -> str:
@@ -100,9 +119,13 @@ def _concatenate(draft: Draft, result: Tensor, values: Sequence[Any], dim: int =
     if dimension == 0:
         draft.refuse("cat", "the first dimension is the batch")
     like = find_values(values)[0]
+    values = [one for one in values if (one.example if isinstance(one, Value) else one).numel()]
     parts = [one.id if isinstance(one, Value) else _store(draft, like, one) for one in values]
+    negated = draft.negated.get(parts[0]) if len(parts) == 2 and dimension == result.dim() - 1 else None
     while len(parts) > 1:
         parts = [draft.add("Concat", parts[:MAX_PARTS], {"dim": dimension}, {}), *parts[MAX_PARTS:]]
+    if negated and isinstance(values[1], Value):
+        draft.swapped[parts[0]] = values[1], negated
     return parts[0]
 
 

@@ -62,7 +62,9 @@ def _add_self_attention(draft: Draft, query: Value, key: Value, value: Value, ca
         "projection.bias": torch.zeros(heads * size),
     }
     arguments = {"embed_dim": heads * size, "num_heads": heads, "causal": causal}
-    return draft.add("SelfAttention", [sources[0]], arguments, tensors)
+    identifier = draft.add("SelfAttention", [sources[0]], arguments, tensors)
+    draft.unprojected.add(identifier)
+    return identifier
 
 
 def add_projection(draft: Draft, value: Value, weight: Tensor, bias: Tensor | None) -> str | None:
@@ -71,10 +73,10 @@ def add_projection(draft: Draft, value: Value, weight: Tensor, bias: Tensor | No
     columns = _find_columns(places, len(weight))
     if attention is None or columns is None:
         return None
-    if not torch.equal(attention.tensors["projection.weight"], torch.eye(len(weight))):
+    if value.origin.node not in draft.unprojected or attention.arguments["embed_dim"] != len(weight):
         return None
     projection = torch.zeros(len(weight), len(weight))
-    projection[:, columns] = weight
+    projection.index_add_(1, columns, weight)
     bias = torch.zeros(len(weight)) if bias is None else bias
     tensors = {**attention.tensors, "projection.weight": projection, "projection.bias": bias}
     return draft.add("SelfAttention", attention.sources, attention.arguments, tensors)

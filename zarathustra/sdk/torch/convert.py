@@ -1,30 +1,34 @@
 """From a torch module to an architecture with parameters, and back.
 
-The module runs once, on an example. Each call of torch that gets what follows from an input becomes nodes. What does
-not follow from an input is computed then, and stored.
+The module is traced on an example. Each torch call that depends on an input becomes nodes; everything else is computed
+during the trace and stored. The result is then verified against the module on other inputs.
 """
 
 import copy
 import json
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
+from math import prod
 from typing import Any
 
+import numpy as np
 import torch
 from torch import Tensor, nn
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import EXACT, FORMAT, PRICES, Architecture, parse_architecture
+from zarathustra.formats.architecture import EXACT, FORMAT, MAX_NODES, PRICES, Architecture, parse_architecture
 from zarathustra.formats.parameters import Tensors, parse_model, parse_parameters
 from zarathustra.scoring.model import GraphModule, build_module, load_tensors, save_base, save_parameters
 from zarathustra.sdk.torch.draft import Draft
 from zarathustra.sdk.torch.libraries import simplify
+from zarathustra.sdk.torch.naming import choose_ids
 from zarathustra.sdk.torch.recorder import Recorder
+from zarathustra.sdk.torch.verification import SAMPLES, flatten_outputs, verify
 from zarathustra.store.unixfs import compute_cid
 
-SAMPLES = 3  # in the batch that is traced: more than one, so that a module which mixes samples is found
-TOLERANCE = 1e-4  # relative to the largest output; float32 in another order differs by less
 ADVICE = "take a smaller model, or smaller inputs: fewer pixels, fewer tokens; or the engine exact-large"
+
+Document = dict[str, Any]  # an architecture as JSON
 
 
 def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engine: str = EXACT) -> tuple[bytes, bytes]:
@@ -33,7 +37,8 @@ def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engin
     `example` is a batch of its input, or a tuple with one batch for each input. Only the first sample counts. With the
     `engine` exact-large, models may be larger, and fewer operators compute them. The
     module stays as it is. Raises Invalid(UNKNOWN_OP), with the place in the module and the name of the op, for what
-    the table of ops cannot say; Invalid(TOO_EXPENSIVE) past a limit; and as `parse_architecture` does for all else.
+    the table of ops cannot say; Invalid(TOO_EXPENSIVE) past a limit; Invalid(BAD_SHAPE) if the exact engine does
+    not reproduce the module's outputs on varied inputs; and as `parse_architecture` does for all else.
     """
     converted, architecture, _ = _convert(module, example, engine)
     parameters = save_parameters(converted)
@@ -67,24 +72,22 @@ def _convert(
     module: nn.Module, example: Tensor | tuple[Tensor, ...], engine: str
 ) -> tuple[GraphModule, bytes, frozenset[str]]:
     """Return the module that the architecture describes, the architecture, and the nodes that are trained."""
-    examples = [_spread(one) for one in (example if isinstance(example, tuple) else (example,))]
-    traced = copy.deepcopy(module).to("cpu", torch.float32).eval()
-    places = {one.untyped_storage().data_ptr() for one in traced.parameters() if one.requires_grad}
-    recorder = Recorder()
+    examples = [_repeat(one) for one in (example if isinstance(example, tuple) else (example,))]
+    original = copy.deepcopy(module).to("cpu", torch.float32).eval()
     with torch.no_grad():
-        simplify(traced)
-        outputs = _flatten_outputs(recorder.run(traced, [one.clone() for one in examples]))
-        _validate_count(recorder.parts, engine)
-        architecture = _build_document(recorder, [recorder.get_id(output) for output in outputs], engine)
-        converted = _build_module(architecture).eval()
-        load_tensors(converted, _name_tensors(recorder.draft, converted.architecture))
-        _validate_outputs(_flatten_outputs(converted(*examples)), outputs)
-    trained = frozenset(
-        name
-        for name, node in recorder.draft.nodes.items()
-        if any(one.untyped_storage().data_ptr() in places for one in node.tensors.values())
-    )
-    return converted, architecture, trained
+        document, tensors = _trace(original, examples, engine)
+        # A second pass with other weights shows what zeros hide, and which nodes depend on trainable parameters.
+        _perturb(original)
+        other_document, other_tensors = _trace(original, examples, engine)
+    if other_document != document:
+        raise Invalid(Reason.UNKNOWN_OP, "what the module does may not depend on the values of trainable parameters")
+
+    ids = choose_ids(_parse(document), other_tensors, original)
+    architecture = json.dumps(_rename(document, ids)).encode()
+    converted = build_module(architecture).eval()
+    load_tensors(converted, {ids[_get_node(name)] + name[name.index(".") :]: one for name, one in tensors.items()})
+    changed = (name for name, values in tensors.items() if not np.array_equal(values, other_tensors[name]))
+    return converted, architecture, frozenset(ids[_get_node(name)] for name in changed)
 
 
 def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> GraphModule:
@@ -97,12 +100,33 @@ def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> Graph
     return module.eval()
 
 
-def _spread(example: Tensor) -> Tensor:
-    """Return a batch of samples like the first of `example`. They differ, unless they are integers."""
+def _repeat(example: Tensor) -> Tensor:
+    """Return a batch of copies of the first sample. Recording does not depend on values."""
     batch = example[:1].detach().cpu().repeat(SAMPLES, *(1 for _ in example.shape[1:]))
-    if not batch.is_floating_point():
-        return batch.long()
-    return batch.float() + 0.1 * torch.randn(batch.shape, generator=torch.Generator().manual_seed(0))
+    return batch.float() if batch.is_floating_point() else batch.long()
+
+
+def _trace(module: nn.Module, examples: Sequence[Tensor], engine: str) -> tuple[Document, Tensors]:
+    """Record a copy of the module. Return the architecture and its tensors, verified against the module itself."""
+    traced, recorder = copy.deepcopy(module), Recorder()
+    simplify(traced)
+    outputs = flatten_outputs(recorder.run(traced, [one.clone() for one in examples]))
+    _validate_count(recorder.parts, engine)
+    document = _build_document(recorder, [recorder.get_id(output) for output in outputs], engine)
+    architecture = _parse(document)
+    tensors = _name_tensors(recorder.draft, architecture)
+    del traced, recorder, outputs  # they hold every activation
+    verify(architecture, tensors, module, examples)
+    return document, tensors
+
+
+def _perturb(module: nn.Module) -> None:
+    """Add noise to each trainable parameter: a tenth of its size, or of a usual size if it is all zeros."""
+    generator = torch.Generator().manual_seed(0)
+    for parameter in module.parameters():
+        if parameter.requires_grad and parameter.numel():
+            size = float(parameter.square().mean().sqrt()) or prod(parameter.shape[1:]) ** -0.5
+            parameter.data = parameter + 0.1 * size * torch.randn(parameter.shape, generator=generator)
 
 
 def _validate_count(parts: Mapping[str, nn.Module], engine: str) -> None:
@@ -115,16 +139,21 @@ def _validate_count(parts: Mapping[str, nn.Module], engine: str) -> None:
         raise Invalid(Reason.TOO_EXPENSIVE, f"too many parameters: {ADVICE}", count=count, limit=limit, module=largest)
 
 
-def _build_module(architecture: bytes) -> GraphModule:
+def _parse(document: Document) -> Architecture:
+    if len(document["nodes"]) > MAX_NODES:
+        count = len(document["nodes"])
+        raise Invalid(
+            Reason.TOO_EXPENSIVE, "too many ops: take a model with fewer layers", count=count, limit=MAX_NODES
+        )
     try:
-        return build_module(architecture)
+        return parse_architecture(json.dumps(document).encode())
     except Invalid as error:
         if error.reason is not Reason.TOO_EXPENSIVE:
             raise
         raise Invalid(error.reason, f"{error.message}: {ADVICE}", **error.details) from error
 
 
-def _build_document(recorder: Recorder, outputs: list[str], engine: str) -> bytes:
+def _build_document(recorder: Recorder, outputs: list[str], engine: str) -> Document:
     used = set(outputs)
     for name, node in reversed(recorder.draft.nodes.items()):  # what no output needs is left out
         if name in used:
@@ -141,8 +170,20 @@ def _build_document(recorder: Recorder, outputs: list[str], engine: str) -> byte
         {"id": one.id, "shape": list(one.shape), "dtype": "float32" if one.example.is_floating_point() else "int64"}
         for one in recorder.inputs
     ]
-    document = {"format": FORMAT, "engine": engine, "inputs": described, "nodes": nodes, "outputs": outputs}
-    return json.dumps(document).encode()
+    return {"format": FORMAT, "engine": engine, "inputs": described, "nodes": nodes, "outputs": outputs}
+
+
+def _rename(document: Document, ids: Mapping[str, str]) -> Document:
+    def rename(names: Sequence[str]) -> list[str]:
+        return [ids.get(name, name) for name in names]
+
+    nodes = [
+        node
+        | {key: ids.get(node[key], node[key]) for key in ("id", "weights") if key in node}
+        | {"in": rename(node["in"])}
+        for node in document["nodes"]
+    ]
+    return document | {"nodes": nodes, "outputs": rename(document["outputs"])}
 
 
 def _name_tensors(draft: Draft, architecture: Architecture) -> Tensors:
@@ -154,14 +195,5 @@ def _name_tensors(draft: Draft, architecture: Architecture) -> Tensors:
     }
 
 
-def _validate_outputs(converted: list[Tensor], expected: list[Tensor]) -> None:
-    """Raise Invalid(BAD_SHAPE) unless both modules compute the same: the conversion checks itself."""
-    for ours, theirs in zip(converted, expected, strict=True):
-        difference = float((ours.reshape(SAMPLES, -1) - theirs.reshape(SAMPLES, -1)).abs().max())
-        if not difference <= TOLERANCE * max(1.0, float(theirs.abs().max())):
-            raise Invalid(Reason.BAD_SHAPE, "the converted module computes something else", difference=difference)
-
-
-def _flatten_outputs(outputs: Any) -> list[Tensor]:
-    outputs = getattr(outputs, "logits", outputs)  # of a language model, beside what else its library returns
-    return list(outputs) if isinstance(outputs, tuple | list) else [outputs]
+def _get_node(tensor_name: str) -> str:
+    return tensor_name.partition(".")[0]

@@ -75,6 +75,10 @@ class Draft:
     sequences: dict[str, str] = field(default_factory=dict)  # by the id of the heads into which each was parted
     scaled: dict[str, tuple[Value, Tensor]] = field(default_factory=dict)  # products with a stored tensor, by their id
     place: str = ""  # in the module that is converted: `layers.0.conv`
+    negated: dict[str, Value] = field(default_factory=dict)  # x, by the id of −x
+    swapped: dict[str, tuple[Value, Value]] = field(default_factory=dict)  # a and b, by the id of cat(−b, a)
+    rotations: dict[object, str] = field(default_factory=dict)  # ids of rotation matrices, which all layers share
+    unprojected: set[str] = field(default_factory=set)  # SelfAttention nodes that still lack their output layer
 
     def add(
         self, op: str, sources: list[str], arguments: Mapping[str, object], tensors: Mapping[str, Tensor | None]
@@ -96,8 +100,7 @@ class Draft:
 
     def claim_id(self, name: str) -> str:
         """Return a free id that resembles `name`."""
-        stem = re.sub(r"[^A-Za-z0-9_]", "_", name)[:MAX_NAME]
-        stem = stem if re.match(r"[A-Za-z_]", stem) else f"_{stem}"
+        stem = build_id(name, MAX_NAME)
         identifier, number = stem, 2
         while identifier in self.ids:
             identifier, number = f"{stem}_{number}", number + 1
@@ -111,6 +114,14 @@ class Draft:
     def explain(self, op: str, why: str) -> Invalid:
         """Return what `refuse` raises."""
         return Invalid(Reason.UNKNOWN_OP, f"convert {op}: {why}", module=self.place or "the outermost module", op=op)
+
+
+def build_id(name: str, limit: int) -> str:
+    """Return a valid id for a place in a module. A long name keeps its end, by which checkpoints are matched."""
+    text = re.sub(r"[^A-Za-z0-9_]", "_", name)
+    if len(text) > limit:
+        text = text[-limit:].partition("_")[2] or text[-limit + 1 :]
+    return text if re.match(r"[A-Za-z_]", text) else f"_{text}"
 
 
 def find_values(given: Any) -> list[Value]:

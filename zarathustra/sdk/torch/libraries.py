@@ -1,19 +1,23 @@
-"""What libraries of language models write out, as the one call of torch that computes the same.
+"""Replaces layers that libraries write out by hand, such as an RMS norm, with the one torch call that they equal.
 
-A part is known by what it computes, not by its name: so it does not matter which library it comes from.
+A layer is recognized by what it computes, not by its name, so it does not matter which library it comes from.
 """
 
-from collections.abc import Callable, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from functools import partial
 
 import torch
 from torch import Tensor, nn
+from torch.func import functional_call
 from torch.nn import functional
 
 Forward = Callable[[Tensor], Tensor]
+Candidate = Callable[..., Tensor]  # takes the input, and the layer's parameters by name
 
 PROBES = 64
 SMALL = 1e-3  # times a usual input: there a norm's epsilon counts
+LARGE = 10.0  # times a usual input: there clipping counts
+TOLERANCE = 1e-5  # relative to the largest output; the two forms of GELU differ by ten times as much
 
 
 def simplify(module: nn.Module) -> None:
@@ -21,9 +25,10 @@ def simplify(module: nn.Module) -> None:
     for part in module.modules():
         if next(part.children(), None) is None:
             part.forward = _find_forward(part) or part.forward
-    config = getattr(module, "config", None)
-    if config is not None and hasattr(config, "use_cache"):  # of earlier positions, which are all there
-        config.use_cache = False
+        if hasattr(getattr(part, "config", None), "use_cache"):  # of earlier positions, which are all there
+            part.config.use_cache = False  # type: ignore[union-attr]
+        if hasattr(part, "warn_if_padding_and_no_attention_mask"):  # it reads the tokens, but only to log a warning
+            part.warn_if_padding_and_no_attention_mask = lambda *_: None  # type: ignore[assignment]
 
 
 def _find_forward(part: nn.Module) -> Forward | None:
@@ -36,24 +41,49 @@ def _find_forward(part: nn.Module) -> Forward | None:
         return _match(part, [partial(functional.gelu, approximate="tanh")], PROBES)
     if parameters.keys() == {"weight"} and weight is not None and weight.dim() == 1:
         numbers = [value for value in vars(part).values() if isinstance(value, float)]
-        norms = [partial(functional.rms_norm, normalized_shape=weight.shape, weight=weight, eps=one) for one in numbers]
+        norms = [partial(norm, eps=one) for norm in (_rms_norm, _offset_rms_norm) for one in numbers]
         return _match(part, norms, len(weight))
-    if parameters.keys() == {"weight", "bias"} and weight is not None and weight.dim() == 2:  # stored transposed
-        return _match(part, [partial(functional.linear, weight=weight.T, bias=parameters["bias"])], len(weight))
+    if parameters.keys() == {"weight", "bias"} and weight is not None and weight.dim() == 2:
+        return _match(part, [_transposed_linear], len(weight))
     return None
 
 
-def _match(part: nn.Module, functions: Sequence[Forward], width: int) -> Forward | None:
-    """Return the first function that gives what the part gives."""
-    probe = torch.linspace(-4, 4, 2 * width).reshape(1, 2, width)
-    for function in functions:
+def _rms_norm(x: Tensor, *, weight: Tensor, eps: float) -> Tensor:
+    return functional.rms_norm(x, list(weight.shape), weight, eps)
+
+
+def _offset_rms_norm(x: Tensor, *, weight: Tensor, eps: float) -> Tensor:
+    """Gemma's norm, which stores its weight minus one."""
+    return _rms_norm(x, weight=1 + weight, eps=eps)
+
+
+def _transposed_linear(x: Tensor, *, weight: Tensor, bias: Tensor) -> Tensor:
+    """GPT-2's `Conv1D`, which stores its weight as inputs × outputs."""
+    return functional.linear(x, weight.T, bias)
+
+
+def _match(part: nn.Module, candidates: Sequence[Candidate], width: int) -> Forward | None:
+    """Return the first candidate that computes what the part does, bound to the part's parameters.
+
+    They are compared with random parameters: with an initial zero or one, different layers give the same outputs.
+    """
+    parameters = dict(part.named_parameters())
+    generator = torch.Generator().manual_seed(0)
+    random: Mapping[str, Tensor] = {
+        name: torch.randn(one.shape, generator=generator) for name, one in parameters.items()
+    }
+    probes = [scale * torch.linspace(-3, 4, 2 * width).reshape(1, 2, width) for scale in (1.0, SMALL, LARGE)]
+    for candidate in candidates:
         try:
-            found = [(part(x), function(x)) for x in (probe, SMALL * probe)]
-        except (TypeError, RuntimeError, ValueError, AttributeError, IndexError):  # it takes something else
+            found = [(functional_call(part, dict(random), (x.clone(),)), candidate(x, **random)) for x in probes]
+        except (TypeError, RuntimeError, ValueError, AttributeError, IndexError, AssertionError):  # takes other inputs
             return None
-        if all(
-            isinstance(one, Tensor) and one.shape == other.shape and torch.allclose(one, other, rtol=1e-4, atol=1e-7)
-            for one, other in found
-        ):
-            return function
+        if all(_is_close(theirs, ours) for theirs, ours in found):
+            return partial(candidate, **parameters)
     return None
+
+
+def _is_close(theirs: object, ours: Tensor) -> bool:
+    if not isinstance(theirs, Tensor) or theirs.shape != ours.shape:
+        return False
+    return bool((theirs - ours).abs().max() <= TOLERANCE * ours.abs().max())

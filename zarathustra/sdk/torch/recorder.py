@@ -45,6 +45,7 @@ class Recorder(TorchFunctionMode):
         for index, example in enumerate(examples):
             value = Value(self.draft.claim_id(names[min(index, len(names) - 1)]), example)
             self.inputs.append(value)
+            self.draft.shapes[value.id] = tuple(example.shape)
             self._values[id(example)] = value
         for place, part in module.named_modules():
             part.forward = self._follow(place, part)

@@ -6,7 +6,7 @@ import numpy as np
 
 from devnet.example import load_artefacts
 from tests.kit.chain.accounts import TERMS, open_account, publish
-from tests.kit.chain.market import ACCOUNTS, BOND, IMPROVED, OWNER, TestMarket
+from tests.kit.chain.market import ACCOUNTS, BOND, FEE, IMPROVED, OWNER, TestMarket
 from tests.kit.scoring.adapters import ADAPTED, BASE, build_adapter
 from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.preprocessing import NumberColumn, TablePreprocessing, Target, encode_preprocessing
@@ -26,7 +26,7 @@ async def test_fetch_predictor__before_and_after_a_win__is_the_baseline_and_then
     artefacts = replace(example, architecture=ADAPTED, base=BASE, parameters=build_adapter(0.0))
     metadata = link_preprocessing(example.metadata, compute_cid(PREPROCESSING))
     artefacts = replace(artefacts, metadata=metadata, preprocessing=PREPROCESSING)
-    project_id = await publish(market, replace(TERMS, bond=BOND), artefacts=artefacts)
+    project_id = await publish(market, replace(TERMS, bond=BOND, fee=FEE, dispute_blocks=100), artefacts=artefacts)
     owner = open_account(market, ACCOUNTS[OWNER])
 
     baseline = await fetch_predictor(owner.reader, project_id)

@@ -31,7 +31,7 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.scoring.exact.graph import Graph
 from zarathustra.sdk.tables.images import load_images
-from zarathustra.sdk.tables.sources import load_rows
+from zarathustra.sdk.tables.sources import Kind, load_rows
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
@@ -129,8 +129,8 @@ class Predictor:
     def _run(self, inputs: NDArray[Any]) -> NDArray[np.float64]:
         if not len(inputs):
             raise Invalid(Reason.BAD_DATA, "the data has no rows")
-        samples = {self.architecture.inputs[0].id: inputs.astype(np.float64)}
-        (outputs,) = Graph(self.architecture, self.tensors).run(samples).values()
+        graph = Graph(self.architecture, self.tensors)
+        (outputs,) = graph.run({self.architecture.inputs[0].id: inputs.astype(np.float64)}).values()
         return outputs
 
 
@@ -150,7 +150,7 @@ def _validate_fit(architecture: Architecture, preprocessing: TablePreprocessing 
 
 def _read_table(table: TablePreprocessing, source: Any) -> Columns:
     numbers = [column for column in table.columns if isinstance(column, NumberColumn)]
-    kinds = {column.name: "text" for column in table.columns}
+    kinds: dict[str, Kind] = {column.name: "text" for column in table.columns}
     kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}
     dates = {column.name: column.date_order for column in numbers if column.date_order}
     return load_rows(source, kinds, decimal=table.decimal or ".", dates=dates)

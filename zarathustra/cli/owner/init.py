@@ -74,8 +74,8 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--data",
     type=click.Path(exists=True, path_type=Path),
-    help="Your data: a table (CSV, Parquet, Excel, JSON, npz), a folder with a subfolder of images for "
-    "each class, or a .txt file.",
+    help="Your data: a table (CSV, Parquet, Feather, Excel, JSON or npz, also compressed), a folder with a "
+    "subfolder of images for each class, or a .txt file.",
 )
 @click.option("--target", metavar="COLUMN", help="The column to predict.")
 @click.option(

@@ -13,6 +13,7 @@ from numpy.lib.stride_tricks import sliding_window_view
 from safetensors.numpy import load, save
 from sklearn.decomposition import PCA
 from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostingRegressor
+from threadpoolctl import threadpool_limits
 
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.preprocessing import Array
@@ -21,6 +22,7 @@ from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.tables.features import Rows
 from zarathustra.sdk.tables.training import (
     ABSENT_LOGIT,
+    THREADS,
     Layers,
     Training,
     embed_linear,
@@ -60,17 +62,19 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
 
     The baseline is the MLP or the linear model, whichever validates better, trained again on all rows.
     """
-    models = _Models(problem, progress)
-    runs = models.validate((CONSTANT, LINEAR, BOOSTED) if is_linear else (CONSTANT, LINEAR, BOOSTED, MLP))
-    name = MLP if not is_linear and sum(runs[MLP]) > sum(runs[LINEAR]) else LINEAR
-    progress(f"training the baseline ({name})")
-    rows = sum(len(validation) for _, validation in problem.folds)
-    return models.build_parameters(name), Validation(rows, runs, name, models.remark)
+    with threadpool_limits(THREADS):
+        models = _Models(problem, progress)
+        runs = models.validate((CONSTANT, LINEAR, BOOSTED) if is_linear else (CONSTANT, LINEAR, BOOSTED, MLP))
+        name = MLP if not is_linear and sum(runs[MLP]) > sum(runs[LINEAR]) else LINEAR
+        progress(f"training the baseline ({name})")
+        rows = sum(len(validation) for _, validation in problem.folds)
+        return models.build_parameters(name), Validation(rows, runs, name, models.remark)
 
 
 def validate_references(problem: Problem, progress: Progress) -> Mapping[str, PseudoValues]:
     """Return the validation scores of the constant, linear and boosted models."""
-    return _Models(problem, progress).validate((CONSTANT, LINEAR, BOOSTED))
+    with threadpool_limits(THREADS):
+        return _Models(problem, progress).validate((CONSTANT, LINEAR, BOOSTED))
 
 
 class _Models:

@@ -302,4 +302,6 @@ def write_preface(options: Options) -> str:
 def _describe_split(options: Options) -> str:
     if options.time:
         return f"the latest rows by {options.time}"
-    return f"whole groups by {options.group}" if options.group else "a random sample of the rows"
+    if options.group:
+        return f"whole groups by {options.group}"
+    return "new rows, in random order" if options.holdout == 1 else "a random sample of the rows"

@@ -32,7 +32,7 @@ ROUNDS: Final = (32, 16)  # of a task; a small table has rows for the second onl
 HIDDEN: Final = 64
 COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
 MAX_LOSS: Final = 16  # the squared error at which a row's loss is clipped
-NOISE: Final = (0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1.0)
+NOISE: Final = (0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1.0, 1.5, 2.0, 3.0)
 CHANNELS: Final = (16, 32)  # of the convolutions
 MIX: Final = {"change": "mix", "share": 0.2}
 INPUT, TARGET, OUTPUT = "x", "target", "y"
@@ -72,7 +72,8 @@ def build_start(features: Features, title: str) -> Start:
         recall = measure_recall(artefacts, rounds=rounds)
         if recall is None or recall.gain <= MAX_GAIN:
             return Start(artefacts, rounds, _describe_start(features, noise))
-    raise Invalid(Reason.BAD_DATA, "models could memorize so few rows: add more", rows=rows)
+    why = "each row stays recognizable despite noise, so models could memorize them all: hide a test set with --holdout"
+    raise Invalid(Reason.BAD_DATA, why, rows=rows, inputs=features.inputs[0].size)
 
 
 def _describe_start(features: Features, noise: float) -> Mapping[str, str]:

@@ -14,6 +14,7 @@ from safetensors.numpy import save
 from sklearn.exceptions import ConvergenceWarning
 from sklearn.linear_model import LogisticRegression, RidgeCV
 from sklearn.neural_network import MLPClassifier, MLPRegressor
+from threadpoolctl import threadpool_limits
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -21,6 +22,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.preprocessing import Array
 
 BATCH_ROWS: Final = 128
+THREADS: Final = 1  # the matrices are small, and on a busy machine more threads mostly spin waiting for each other
 PATIENCE: Final = 8  # epochs without a better validation loss
 AVERAGING: Final = 0.5  # the weight of earlier epochs in the running average, which removes Adam's noise
 ABSENT_LOGIT: Final = -10.0  # for a class without training rows
@@ -53,7 +55,8 @@ def train_mlp(architecture: bytes, inputs: Array, targets: Array, options: Train
         raise Invalid(Reason.BAD_SHAPE, "the architecture is not an MLP of Linear and ReLU layers")
     if inputs.shape != (len(targets), *parsed.inputs[0].shape):
         raise Invalid(Reason.BAD_SHAPE, "the inputs do not fit the architecture and the targets", shape=inputs.shape)
-    layers = fit_mlp(inputs, targets, [node.cost.shape[-1] for node in nodes], options or Training())
+    with threadpool_limits(THREADS):
+        layers = fit_mlp(inputs, targets, [node.cost.shape[-1] for node in nodes], options or Training())
     return bytes(save(name_layers([node.id for node in nodes], layers)))
 
 

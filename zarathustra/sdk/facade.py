@@ -27,6 +27,7 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import structlog
 
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.timeline import Step
@@ -38,7 +39,7 @@ from zarathustra.sdk.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.contributing.competing import Entrant, Position, register
 from zarathustra.sdk.contributing.entering import enter
 from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.files import read_data_set
+from zarathustra.sdk.files import read_file
 from zarathustra.sdk.models import Model, Module, encode_model
 from zarathustra.sdk.network import Network, load_network
 from zarathustra.sdk.owning.competition import release_test_set
@@ -119,6 +120,16 @@ class Zarathustra:
         if not 0 <= number <= MAX_PROJECT:
             raise Invalid(Reason.NOT_FOUND, f"a project is a whole number, not {str(project_id)[:40]!r}")
         return ProjectHandle(self, ProjectId(number))
+
+    def publish(self, folder: str | PathLike[str], *, test_set: str | PathLike[str] | None = None) -> "ProjectHandle":
+        """Check the project in a folder, publish it and pay its escrow, as `project publish` does. It pays only once.
+
+        `test_set` is the hidden test set of a competition, if it is no longer next to the folder.
+        """
+        from zarathustra.sdk.owning.publishing import publish_folder
+
+        hidden = None if test_set is None else Path(test_set)
+        return self.project(self.act(lambda client, _tickets: publish_folder(client, Path(folder), test_set=hidden)))
 
     def read(self, work: Callable[[Reader], Coroutine[Any, Any, T]]) -> T:
         """Run async work of the SDK that only reads."""
@@ -224,7 +235,7 @@ class ProjectHandle:
 
     def release_test_set(self, path: str | PathLike[str] | None = None) -> Competition:
         """Publish the hidden test set after the deadline; by default the copy that was saved when publishing."""
-        test_set = None if path is None else read_data_set(Path(path))
+        test_set = None if path is None else read_file(Path(path), max_bytes=MAX_DATA_BYTES)
         return self.network.act(lambda client, _tickets: release_test_set(client, self.project_id, test_set))
 
     def load_champion(self) -> "Predictor":

@@ -47,7 +47,7 @@ REGISTRATION_SECONDS = 86_400
 
 @dataclass(frozen=True)
 class Contest:
-    """One competition. Entrants are numbered by their position in ENTRANTS."""
+    """One competition. Entrants are numbered by their position in `keys`."""
 
     market: TestMarket
     upload_url: str
@@ -55,6 +55,7 @@ class Contest:
     artefacts: Artefacts = ARTEFACTS
     test_set: bytes = TEST_SET
     project_id: int = 0
+    keys: tuple[EcdsaSecretKey, ...] = ENTRANTS
 
     def open_client(self, key: EcdsaSecretKey) -> Client:
         client = open_account(self.market, key)
@@ -71,7 +72,7 @@ class Contest:
 
     def entrant(self, number: int) -> Client:
         """Open an entrant's client. It has no IPFS node, so its model can only go through the upload service."""
-        return replace(self.open_client(ENTRANTS[number]), writer=None)
+        return replace(self.open_client(self.keys[number]), writer=None)
 
     def tickets(self, number: int) -> TicketFolder:
         return TicketFolder(self.folder / f"tickets of entrant {number}")
@@ -136,9 +137,11 @@ class Contest:
 
 
 @asynccontextmanager
-async def prepare_contest(market: TestMarket, folder: Path) -> AsyncIterator[Contest]:
+async def prepare_contest(
+    market: TestMarket, folder: Path, keys: tuple[EcdsaSecretKey, ...] = ENTRANTS
+) -> AsyncIterator[Contest]:
     """Fund the entrants and serve the upload service. Call `publish` on the result."""
-    for key in ENTRANTS:
+    for key in keys:
         await market.rpc.call("anvil_setBalance", "0x" + compute_address(key).hex(), hex(10 * ETHER))
     async with serve_drop_box(market.rpc, market.deployment, market.artefacts, market.artefacts) as (url, _runtime):
-        yield Contest(market, url, folder)
+        yield Contest(market, url, folder, keys=keys)

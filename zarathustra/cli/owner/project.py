@@ -1,6 +1,6 @@
 """`zarathustra project …`: publish projects, pay for them, and look at them."""
 
-from typing import Any, Final
+from typing import TYPE_CHECKING, Any, Final
 
 import click
 
@@ -26,11 +26,12 @@ from zarathustra.core.project import Project, ProjectStatus, SubmissionStatus
 from zarathustra.core.texts.amounts import format_score
 from zarathustra.core.texts.competitions import OWNER_CAVEAT, describe_phase
 from zarathustra.core.types import ProjectId
-from zarathustra.kit.measures import Measure
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import Network
-from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure
 from zarathustra.sdk.reading.projects import MAX_SHOWN, Entry, Listing, fetch_listing, list_projects
+
+if TYPE_CHECKING:
+    from zarathustra.kit.measures import Measure
 
 NO_VALUE: Final = "-"
 INDENT: Final = 20  # of the values that `show` prints
@@ -66,8 +67,9 @@ def project() -> None:
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project: what it is about, its terms, its champion and its latest submissions."""
+    from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure  # loads numpy
 
-    async def fetch(reader: Reader) -> tuple[Listing, Measure, list[Claim]]:
+    async def fetch(reader: Reader) -> tuple[Listing, "Measure", list[Claim]]:
         project = ProjectId(project_id)
         listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
         return listing, UNKNOWN_MEASURE if as_json else await fetch_measure(reader, project), claims
@@ -139,7 +141,7 @@ def _describe_change(found: Project, competition: Competition) -> str:
     return f"{found.status.name}, {champion}, {found.submission_count - 1} submissions"
 
 
-def _describe(found: Listing, measure: Measure) -> dict[str, Any]:
+def _describe(found: Listing, measure: "Measure") -> dict[str, Any]:
     project, params = found.project, found.project.params
     gate = None if found.competition else found.gate
     about = {}
@@ -165,7 +167,7 @@ def _describe(found: Listing, measure: Measure) -> dict[str, Any]:
     }
 
 
-def _describe_test_data(found: Listing, measure: Measure) -> dict[str, str]:
+def _describe_test_data(found: Listing, measure: "Measure") -> dict[str, str]:
     """Say what models are scored on, and what the champion scored there."""
     project, index = found.project, found.project.champion_index
     if found.competition is None:

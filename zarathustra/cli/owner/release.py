@@ -6,9 +6,10 @@ import click
 
 from zarathustra.cli.context import FILE, ID, Account, echo_answer, signing_options
 from zarathustra.cli.running import act
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.files import read_data_set
+from zarathustra.sdk.files import read_file
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.owning.competition import release_test_set
 
@@ -23,7 +24,7 @@ def release(network: Network, account: Account, project_id: int, file: Path | No
     FILE is the .test-set.safetensors file that `project init` wrote. By default, the copy that `project publish` saved
     on this machine is used. Anyone who has the file can release it, and it is safe to run this more than once.
     """
-    test_set = None if file is None else read_data_set(file)
+    test_set = None if file is None else read_file(file, max_bytes=MAX_DATA_BYTES)
     competition = act(
         network, account.unlock(), lambda client: release_test_set(client, ProjectId(project_id), test_set)
     )

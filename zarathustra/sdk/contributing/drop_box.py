@@ -5,6 +5,7 @@ Somebody else chooses its address, and the request leaves from the user's machin
 resolution, redirects are not followed, and every request has a deadline.
 """
 
+import asyncio
 from collections.abc import AsyncIterator
 from contextlib import suppress
 from dataclasses import dataclass
@@ -29,6 +30,8 @@ FREE_BYTES: Final = 1_000_000  # every proxy lets so much pass; nginx no more, u
 CONTENT_TOO_LARGE: Final = 413
 MAX_ANSWER_BYTES: Final = 4_096
 MAX_CAUSE: Final = 200
+LAG_ATTEMPTS: Final = 10
+LAG_SECONDS: Final = 3.0
 BLOCK_SECONDS: Final = 12.0  # on most chains
 
 
@@ -81,7 +84,15 @@ class DropBox:
 
     async def put_test_set(self, test_set: bytes) -> None:
         """Upload a competition's released test set, which the service then pins. Idempotent."""
-        await self._ask("POST", "test-set", body=test_set)
+        for attempts_left in reversed(range(LAG_ATTEMPTS)):
+            try:
+                await self._ask("POST", "test-set", body=test_set)
+            except Retry as error:
+                if error.details.get("answer") != Reason.WRONG_PHASE.code or not attempts_left:
+                    raise
+                await asyncio.sleep(LAG_SECONDS)  # the service's node has not seen the release yet
+            else:
+                return
 
     def _locate(self, *path: str) -> URL:
         return URL(self.address).joinpath("v1", "projects", str(self.project_id), *path).with_query("")
@@ -95,9 +106,11 @@ class DropBox:
                 aiohttp.ClientSession(connector=connector, timeout=timeout, auto_decompress=False) as session,
                 session.request(method, url, data=body, allow_redirects=False) as response,
             ):
-                answer = parse_object(await read_bounded(response, MAX_ANSWER_BYTES), max_bytes=MAX_ANSWER_BYTES)
+                content = await read_bounded(response, MAX_ANSWER_BYTES)
+            is_error_page = not response.ok and "json" not in response.content_type  # a proxy's: report its status
+            answer = {} if is_error_page else parse_object(content, max_bytes=MAX_ANSWER_BYTES)
         except (aiohttp.ClientError, TimeoutError, ValueError, Invalid) as error:
-            cause = ascii(str(error))[:MAX_CAUSE]  # a stranger's server may have written it, and a terminal shows it
+            cause = ascii(str(error))[:MAX_CAUSE]  # an untrusted server may have written it, and a terminal shows it
             raise Retry(Reason.DROP_BOX_FAILED, "ask drop box", address=self.address, cause=cause) from error
         if response.status not in (200, 201):
             facts = {"address": self.address, "status": response.status, "answer": _find_known_reason(answer)}

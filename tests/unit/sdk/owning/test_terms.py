@@ -56,12 +56,20 @@ def test_terms__units_and_rules__are_read() -> None:
         ("owner_pays_misses = 1", "owner_pays_misses"),
         ('reward_rate = "7 EUR"', "reward_rate"),
         ('token = "0x12"', "token"),
+        ("deadline = 20270201", "deadline"),
+        ('deadline = "01/02/2027"', "deadline"),
+        ("deadline = 18:00:00", "deadline"),
         ("reward = 1", "reward"),
         ("rounds = ", "not TOML"),
     ],
 )
 def test_terms__wrong_value__is_refused_by_name(text: str, names: str) -> None:
     assert names in refuse(text)
+
+
+@pytest.mark.parametrize("date", ["2027-02-01", '"2027-02-01"', "2027-02-01T00:00:00Z", "2027-01-31 19:00:00-05:00"])
+def test_terms__deadline__is_in_utc_unless_it_has_an_offset(date: str) -> None:
+    assert parse_terms(f"{LEAST}deadline = {date}", LIMITS).deadline == 1_801_440_000
 
 
 def test_terms__numbers_and_flags_in_quotes__are_what_they_say() -> None:

@@ -1,0 +1,118 @@
+"""A competition from registration to the reward, through the command line and the Python API."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from dataclasses import dataclass, replace
+from pathlib import Path
+
+import numpy as np
+import pytest_asyncio
+from safetensors.numpy import load
+
+from devnet.parts.anvil import Anvil
+from tests.kit.chain.competition import BAD, BEST, ENTRANTS, Contest, prepare_contest
+from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
+from tests.kit.command_line import PASSWORD, start_command
+from tests.kit.scoring.holdout import TRAINING_FILE
+from tests.kit.store.stores import serve_store
+from tests.kit.waiting import within
+from zarathustra import Zarathustra
+from zarathustra.core.competition import Phase
+from zarathustra.core.entrant import Stage
+from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.sdk.client import open_client
+from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.network import NetworkFile, load_network, save_network
+from zarathustra.sdk.owning.competition import keep_test_set
+from zarathustra.sdk.profiles import Profile
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+STILL_RUNNING = 4  # exit status
+KEYS = {"owner": ACCOUNTS[OWNER], "winner": ENTRANTS[0], "loser": ENTRANTS[1]}
+
+
+@dataclass(frozen=True)
+class Shell:
+    """Runs commands as the owner or an entrant of competition 1."""
+
+    contest: Contest
+    folder: Path
+
+    async def run(self, account: str, *arguments: str, status: int = 0) -> str:
+        """Return the command's output, with its line breaks and alignment removed."""
+        process = await start_command(self.folder, account, *arguments)
+        out, err = await within(process.communicate())
+        assert process.returncode == status, err.decode()
+        return " ".join((err if status == 1 else out).decode().split())
+
+    async def resume(self, account: str) -> str:
+        """Do what is due, and return the stage."""
+        await self.run(account, "submission", "resume", "--wait", "0", status=STILL_RUNNING)
+        return json.loads(await self.run(account, "submission", "list", "--json"))[-1]["stage"]
+
+
+@pytest_asyncio.fixture
+async def shell(anvil: Anvil, market: TestMarket, tmp_path: Path, monkeypatch) -> AsyncIterator[Shell]:
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    monkeypatch.chdir(tmp_path)
+    (tmp_path / "password").write_text(PASSWORD)
+    for name, key in KEYS.items():
+        save_ecdsa_keystore(tmp_path / f"{name}.json", key, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    for name, content in {"best": BEST, "bad": BAD, "training": TRAINING_FILE}.items():
+        (tmp_path / f"{name}.safetensors").write_bytes(content)
+    async with serve_store(tmp_path / "store") as url:
+        network = NetworkFile((anvil.url,), url, market.record, engines=("exact",), formats=(FORMAT,))
+        async with open_client(network.network, KEYS["owner"]) as owner:
+            owner.writer.fetch = owner.reader.artefacts.fetch  # the test market reads and writes through one object
+            async with prepare_contest(replace(market, artefacts=owner.writer), tmp_path) as contest:
+                save_network(replace(network, upload_url=contest.upload_url), tmp_path / "network.json")
+                keep_test_set(contest.test_set)
+                yield Shell(await contest.publish(), tmp_path)
+
+
+async def test_commands__winner_and_loser__are_told_each_stage_and_what_to_do(shell: Shell) -> None:
+    contest = shell.contest
+    assert "open for registration until" in await shell.run("winner", "project", "show", "1")
+    assert "registering gas only" in await shell.run("winner", "submission", "quote", "1")
+    assert "stays on this machine" in await shell.run("winner", "submission", "submit", "1", "best.safetensors")
+    await shell.run("loser", "submission", "submit", "1", "bad.safetensors")
+    assert "wrong_phase" in await shell.run("owner", "project", "release-test-set", "1", status=1)
+
+    await contest.warp((await contest.fetch()).release_from)
+    wrong = await shell.run("owner", "project", "release-test-set", "1", "training.safetensors", status=1)
+    assert "wrong_test_set" in wrong
+    for _ in range(2):
+        assert "claims until" in await shell.run("owner", "project", "release-test-set", "1")
+    assert "never left this machine" in await shell.run("loser", "submission", "resume")
+    assert await shell.resume("winner") == "claimed"
+
+    await contest.end_claims()
+    assert await shell.resume("winner") == "verifying"
+    await contest.verify()
+    await contest.keep("settle")
+    assert "You won project 1" in await shell.run("winner", "submission", "resume")
+    assert "won by submission 1" in await shell.run("owner", "project", "show", "1")
+    assert "won by submission 1" in await shell.run("owner", "project", "watch", "1")
+
+
+async def test_python_api__registers_releases_wins_and_loads_the_champion(shell: Shell) -> None:
+    def open_project(account: str):
+        network, profile = load_network(Path("network.json")), Profile(key_file=Path(f"{account}.json"))
+        return Zarathustra(network, profile, TicketFolder(Path("tickets")), lambda _prompt: PASSWORD).project(1)
+
+    contest, owner, winner = shell.contest, open_project("owner"), open_project("winner")
+    assert (await asyncio.to_thread(winner.submit, "best.safetensors")).stage is Stage.REGISTERED
+    await contest.warp((await contest.fetch()).release_from)
+    assert (await asyncio.to_thread(owner.release_test_set)).phase is Phase.CLAIMS
+    assert (await asyncio.to_thread(winner.resume, seconds=0)).stage is Stage.CLAIMED
+    await contest.end_claims()
+    assert (await asyncio.to_thread(winner.resume)).stage is Stage.VERIFYING
+    await contest.verify()
+    await contest.keep("settle")
+    assert (await asyncio.to_thread(winner.resume)).stage is Stage.WON
+
+    champion = await asyncio.to_thread(owner.load_champion)
+    np.testing.assert_equal(dict(champion.tensors), load(BEST))

@@ -1,0 +1,92 @@
+"""An entrant's stage for every phase of a competition, and the ranking of claims."""
+
+import random
+from dataclasses import replace
+from itertools import product
+
+import pytest
+
+from zarathustra.core.competition import NO_COMPETITION, Claim, ClaimStatus, Phase
+from zarathustra.core.entrant import Stage, count_better_claims, find_stage_of_claim, find_stage_without_claim
+from zarathustra.core.texts.competitions import describe_phase, explain_stage
+from zarathustra.core.texts.dates import format_date
+from zarathustra.core.types import ZERO32, ZERO_ADDRESS
+
+RELEASED = replace(NO_COMPETITION, claims_until=1_801_440_000, best=1)
+CLAIM = Claim(ZERO_ADDRESS, 5, ZERO32, 100, 10, ClaimStatus.STANDING)
+
+
+@pytest.mark.parametrize(
+    ("competition", "stage"),
+    [
+        (replace(NO_COMPETITION, phase=Phase.REGISTRATION), Stage.REGISTERED),
+        (replace(NO_COMPETITION, phase=Phase.AWAITING_TEST_SET), Stage.REGISTERED),
+        (replace(NO_COMPETITION, phase=Phase.NO_WINNER), Stage.CALLED_OFF),
+        (replace(RELEASED, phase=Phase.CLAIMS), Stage.CLAIMABLE),
+        (replace(RELEASED, phase=Phase.TURN), Stage.MISSED),
+        (replace(RELEASED, phase=Phase.WON), Stage.MISSED),
+    ],
+)
+def test_stage__registered_without_a_claim(competition, stage):
+    assert find_stage_without_claim(competition, has_registered=True, has_unregistered=False) is stage
+
+
+@pytest.mark.parametrize("phase", list(Phase)[1:])
+def test_stage__ticket_that_was_never_registered__can_be_only_until_the_deadline(phase):
+    stage = find_stage_without_claim(replace(RELEASED, phase=phase), has_registered=False, has_unregistered=True)
+    assert stage is (Stage.UNREGISTERED if phase is Phase.REGISTRATION else Stage.MISSED)
+
+
+@pytest.mark.parametrize(
+    ("phase", "number", "is_unrevealed", "stage"),
+    [
+        (Phase.CLAIMS, 1, False, Stage.CLAIMED),
+        (Phase.TURN, 1, False, Stage.YOUR_TURN),
+        (Phase.TURN, 2, False, Stage.CLAIMED),
+        (Phase.VERIFICATION, 1, True, Stage.REVEALING),
+        (Phase.VERIFICATION, 1, False, Stage.VERIFYING),
+        (Phase.VERIFICATION, 2, True, Stage.CLAIMED),
+    ],
+)
+def test_stage__standing_claim__only_the_best_acts(phase, number, is_unrevealed, stage):
+    assert find_stage_of_claim(replace(RELEASED, phase=phase), number, CLAIM, is_unrevealed=is_unrevealed) is stage
+
+
+@pytest.mark.parametrize(
+    ("phase", "status", "stage"),
+    [
+        (Phase.WON, ClaimStatus.WON, Stage.WON),
+        (Phase.WON, ClaimStatus.STANDING, Stage.OUTRANKED),
+        (Phase.TURN, ClaimStatus.FAILED, Stage.FAILED),
+        (Phase.NO_WINNER, ClaimStatus.STANDING, Stage.CALLED_OFF),
+    ],
+)
+def test_stage__claim_whose_bond_is_gone(phase, status, stage):
+    claim = replace(CLAIM, status=status, bond=0)
+    assert find_stage_of_claim(replace(RELEASED, phase=phase), 1, claim, is_unrevealed=False) is stage
+
+
+def test_stage__while_the_contract_holds_a_bond__is_never_final():
+    """The client puts its tickets away at a final stage, and would never collect the bond."""
+    for phase, status, number, is_unrevealed in product(Phase, ClaimStatus, (1, 2), (False, True)):
+        competition, claim = replace(RELEASED, phase=phase), replace(CLAIM, status=status)
+        assert not find_stage_of_claim(competition, number, claim, is_unrevealed=is_unrevealed).is_final
+
+
+@pytest.mark.parametrize("seed", range(20))
+def test_better_claims__are_those_sorted_ahead_by_gain_and_then_by_registration(seed):
+    rng = random.Random(seed)
+    own, *others = (replace(CLAIM, gain=rng.randrange(3), registered_at=at) for at in rng.sample(range(99), 12))
+    failed = replace(CLAIM, gain=9, status=ClaimStatus.FAILED)
+    ranking = sorted([own, *others], key=lambda claim: (-claim.gain, claim.registered_at))
+    assert count_better_claims([failed, *others], own.gain, own.registered_at) == ranking.index(own)
+
+
+def test_texts__every_phase_and_stage__has_its_own():
+    assert len({describe_phase(replace(RELEASED, phase=phase)) for phase in Phase}) == len(Phase)
+    assert len({explain_stage(stage, RELEASED, 7) for stage in Stage}) == len(Stage)
+    assert "until 2027-02-01 00:00 UTC" in explain_stage(Stage.CLAIMABLE, RELEASED, 7)
+
+
+def test_date__later_than_any_calendar__is_the_last_second():
+    assert format_date(2**64 - 1) == "9999-12-31 23:59:59 UTC"

@@ -1,8 +1,8 @@
 """Reading a million rows of CSV, beside `pyarrow.csv`: `python -m benchmarks.tables`.
 
 Each reader runs three times in a new process, and the lowest figures count. CPU time is that of the reading, on all
-threads; peak memory is that of the whole process, with its imports. Both run as if pandas were not installed: we do not
-depend on it, but pyarrow imports it, where it finds it, at its first conversion to numpy.
+threads; peak memory is that of the whole process, with its imports. We do not depend on pandas, but if it is installed,
+pyarrow imports it at the first conversion to numpy. So our reader runs both without and with it.
 """
 
 import subprocess
@@ -17,18 +17,22 @@ from pyarrow import csv
 
 ROWS: Final = 1_000_000
 RUNS: Final = 3
-READERS: Final = {
-    "pyarrow.csv": ("from pyarrow.csv import read_csv", "read_csv(path)"),
-    "load_table": ("from zarathustra.sdk.tables.sources import load_table", "load_table(path, 'price')"),
-}
-# ru_maxrss would include the memory of this process, which the child inherits until it starts Python.
-PROGRAM: Final = """
-import pathlib, re, sys, time
+HIDE_PANDAS: Final = """
 class HidePandas:
     def find_spec(name, *_):
         if name == "pandas":
             raise ImportError(name)
 sys.meta_path.insert(0, HidePandas)
+"""
+IMPORT: Final = "from zarathustra.sdk.tables.sources import load_table"
+READERS: Final = {
+    "pyarrow.csv": ("from pyarrow.csv import read_csv", "read_csv(path)"),
+    "load_table": (HIDE_PANDAS + IMPORT, "load_table(path, 'price')"),
+    "with pandas": (IMPORT, "load_table(path, 'price')"),
+}
+# ru_maxrss would include the memory of this process, which the child inherits until it starts Python.
+PROGRAM: Final = """
+import pathlib, re, sys, time
 {}
 path, start = pathlib.Path(sys.argv[1]), time.process_time()
 {}
@@ -38,7 +42,7 @@ print(time.process_time() - start, re.search(r"VmHWM:\\s*(\\d+)", open("/proc/se
 
 def main() -> None:
     """Measure and print."""
-    print(f"{'table':<28}{'reader':<14}{'CPU s':>7}{'MiB':>7}")
+    print(f"{'table':<28}{'reader':<14}{'CPU s':>7}{'MiB':>7}{'× time':>8}{'× memory':>10}")
     with TemporaryDirectory() as folder:
         path = Path(folder, "table.csv")
         for name, columns in build_tables().items():
@@ -47,10 +51,8 @@ def main() -> None:
             )
             costs = np.array([np.min([measure(reader, path) for _ in range(RUNS)], axis=0) for reader in READERS])
             label = f"{name}, {path.stat().st_size >> 20} MiB"
-            for reader, (seconds, memory) in zip(READERS, costs, strict=True):
-                print(f"{label:<28}{reader:<14}{seconds:>7.2f}{memory:>7.0f}")
-            time_ratio, memory_ratio = costs[1] / costs[0]
-            print(f"{'':<28}{'ratio':<14}{time_ratio:>7.1f}{memory_ratio:>7.1f}")
+            for reader, (seconds, memory), ratios in zip(READERS, costs, costs / costs[0], strict=True):
+                print(f"{label:<28}{reader:<14}{seconds:>7.2f}{memory:>7.0f}{ratios[0]:>8.1f}{ratios[1]:>10.1f}")
 
 
 def build_tables() -> dict[str, dict[str, Any]]:

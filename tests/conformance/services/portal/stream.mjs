@@ -18,7 +18,7 @@ class EventSource {
   end(state) { this.readyState = state; this.listeners.error({ target: this }); }
 }
 
-const main = { dataset: { live: "1" }, querySelectorAll: () => [] };
+const main = { dataset: { live: "1" }, querySelector: () => null, querySelectorAll: () => [] };
 vm.runInNewContext(fs.readFileSync(process.argv[2], "utf8"), {
   EventSource,
   document: { hidden: false, getElementById: () => main, querySelectorAll: () => [], addEventListener() {} },

@@ -15,7 +15,7 @@ prepare: ## install everything, locked by hash (a second run does nothing)
 packages: # what the product needs, without compilers and linters
 	@$(PYTHON) tools/prepare.py
 
-demo: packages ## run f(x) = x² from a published project to a paid contributor
+demo: packages ## run a competition on real data, and f(x) = x² with lying operators
 	@$(RUN) -m devnet demo $(ARGS)
 
 devnet: packages ## keep a network running and print how to use it

@@ -19,7 +19,8 @@ from pathlib import Path
 
 from rich.console import Console
 
-from devnet.demo import TERMS, open_account, submit
+from devnet.accounts import open_account
+from devnet.demo import TERMS, submit
 from devnet.example import load_artefacts
 from devnet.founding import ETHER
 from devnet.network import Devnet, run_devnet

@@ -1,5 +1,5 @@
-"""A network on this machine: `demo` runs f(x) = x² once, `up` keeps a network running, `fund` gives coins on it to an
-address, `chaos` lets everything fail in turn.
+"""A network on this machine: `demo` runs two projects to their end, `up` keeps a network running, `fund` sends test
+ETH to an address, `chaos` makes every service fail in turn.
 """
 
 import argparse
@@ -19,6 +19,7 @@ from rich.console import Console
 from devnet.chaos.fleet import build_fleet
 from devnet.chaos.run import Load, print_report, run_chaos
 from devnet.closing import print_closing, write_summary
+from devnet.competition import choose_period, prepare
 from devnet.demo import MISBEHAVIOUR, run_demo
 from devnet.faucet import fund
 from devnet.network import build_specs, run_devnet
@@ -94,13 +95,15 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
     """Run the demo and print its closing tables."""
     progress = Progress(console)
     specs = partial(build_specs, misbehaviour=MISBEHAVIOUR)
+    (work := directory / "work").mkdir()
+    planning = asyncio.create_task(prepare(work))  # trains while the network starts
     async with (
         sample_memory() as peak,
-        run_devnet(directory, progress, chain_name=chain_name, choose_specs=specs) as devnet,
+        run_devnet(directory, progress, chain_name=chain_name, period_s=choose_period(), choose_specs=specs) as devnet,
     ):
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")
-        outcomes = await run_demo(devnet, progress)
+        outcomes = await run_demo(devnet, progress, planning)
     write_summary(outcomes, progress, devnet, peak)
     print_closing(console, outcomes, progress, devnet, peak)
     remove_data(directory)

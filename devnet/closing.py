@@ -8,6 +8,7 @@ from typing import Any
 from rich.console import Console
 from rich.table import Table
 
+from devnet.competition import Results
 from devnet.demo import Expectation, Outcomes, show
 from devnet.network import Devnet
 from devnet.running.memory import MemoryPeak
@@ -22,6 +23,7 @@ STORIES = {0: "the owner's baseline", 1: "trained", 2: "worse; its first perform
 def print_closing(console: Console, outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: MemoryPeak) -> None:
     """Print the tables of the run, and where logs, reports and summary are."""
     console.print(_build_submissions(outcomes))
+    console.print(_build_competition(outcomes.competition))
     console.print(_build_gas(outcomes))
     console.print(_build_times(progress, devnet, peak))
     console.print(build_expectations("Read back from the chain", outcomes.expectations))
@@ -51,6 +53,12 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
             }
             for index, submission in outcomes.submissions.items()
         },
+        "competition": {
+            "project_id": outcomes.competition.project_id,
+            "stages": {name: one.stage.value for name, one in outcomes.competition.standings.items()},
+            "reward": outcomes.competition.reward,
+            "accuracy_on_new_rows": dict(zip(("baseline", "winner"), outcomes.competition.accuracies, strict=True)),
+        },
         "gas": {use.function: {"count": use.count, "min": use.minimum, "max": use.maximum} for use in outcomes.gas},
         "seconds": progress.seconds,
         "restarts": {process.spec.name: process.restarts for process in devnet.supervisor.processes},
@@ -67,7 +75,7 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
 
 
 def _build_submissions(outcomes: Outcomes) -> Table:
-    table = Table(title="Submissions (scores: R² on fresh data; blocks: from reveal to settlement, a second each)")
+    table = Table(title="f(x) = x² (scores: R² on fresh data; blocks: from reveal to settlement, a second each)")
     table.add_column("#")
     table.add_column("what")  # only this wraps: a terminal has 80 columns
     table.add_column("outcome", no_wrap=True)
@@ -86,11 +94,34 @@ def _build_submissions(outcomes: Outcomes) -> Table:
     return table
 
 
+def _build_competition(results: Results) -> Table:
+    measure = results.measure
+    baseline = measure.to_value(next(iter(results.standings.values())).scores.champion_score)
+    table = Table(title=f"Competition ({measure.name}; the linear baseline has {baseline:.3f} on the test set)")
+    table.add_column("entrant")
+    for name in ("training", "test set", "gain ≥"):
+        table.add_column(name, justify="right", no_wrap=True)
+    for name in ("result", "model"):
+        table.add_column(name, no_wrap=True)
+    for name, one in results.standings.items():
+        table.add_row(
+            name,
+            f"{measure.to_value(one.training_score):.3f}",
+            f"{measure.to_value(one.scores.challenger_score):.3f}",
+            f"{-measure.to_value(one.scores.gain_lower_bound):+.3f}",
+            one.stage.value.replace("_", " "),
+            "private" if one.is_private else "public",
+        )
+    return table
+
+
 def count_blocks(outcomes: Outcomes, index: SubmissionIndex) -> int:
     """Return the blocks from a submission's reveal to its settlement, with its wait for earlier ones."""
     facts = (SubmissionRevealed, SubmissionSettled)
     blocks = [
-        event.block_number for event in outcomes.events if isinstance(event.fact, facts) and event.fact.index == index
+        event.block_number
+        for event in outcomes.events
+        if isinstance(event.fact, facts) and (event.fact.project_id, event.fact.index) == (outcomes.project_id, index)
     ]
     return max(blocks) - min(blocks)
 

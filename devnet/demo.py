@@ -1,22 +1,25 @@
-"""The demo: f(x) = x² from a published project to a paid contributor, with liars among the operators.
+"""The demo: f(x) = x² from a published project to a paid contributor, with liars among the operators. A competition on
+a hidden test set runs at the same time (`competition`).
 
 It makes the SDK calls that users make, and reports only what it read back from the chain.
 """
 
 import asyncio
 import contextlib
-import sys
-from collections.abc import AsyncIterator, Mapping, Sequence
+from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass, field
 from pathlib import Path
 
 import aiohttp
 
+from devnet.accounts import POLL_SECONDS, open_account
+from devnet.competition import Plan, Results, hold_competition
+from devnet.diamonds import ENTRANTS
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
 from devnet.founding import ETHER, in_a_hurry
 from devnet.keys import OperatorKeys
 from devnet.network import Devnet, Misbehaviour
-from devnet.running.children import die_with_parent
+from devnet.running.children import run_python
 from devnet.running.ledger import GasUse, fetch_events, fetch_gas
 from devnet.running.progress import Progress
 from zarathustra.chain.stored import RewardStatus
@@ -29,19 +32,17 @@ from zarathustra.sdk.client import Client, Reader, open_client
 from zarathustra.sdk.contributing import contributor as sdk_contributor
 from zarathustra.sdk.contributing.tickets import Ticket
 from zarathustra.sdk.files import read_parameters
-from zarathustra.sdk.network import Network
 from zarathustra.sdk.operating.operators import claim_fees
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Terms, publish_project
 from zarathustra.sdk.reading.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
-from zarathustra.signing.keys import EcdsaSecretKey
 
 SETTLE_SECONDS = 180.0  # far longer than needed; past this the demo fails
+COMPETITION_SECONDS = 2 * SETTLE_SECONDS
 LYING_ATTESTER = 3
 IMPROVED, WORSE, COPY = (SubmissionIndex(index) for index in (1, 2, 3))
 MISBEHAVIOUR = Misbehaviour(lying_performers_submission=WORSE, lying_attester=LYING_ATTESTER)
-POLL_SECONDS = 0.2
 PORTAL_SECONDS = 20.0  # the portal is a second behind the chain
 
 STORIES = {
@@ -82,6 +83,7 @@ class Outcomes:
     events: list[ChainEvent]
     gas: list[GasUse]
     reports: dict[str, bytes]
+    competition: Results
     expectations: list[Expectation] = field(default_factory=list)
 
     @property
@@ -92,21 +94,28 @@ class Outcomes:
         self.expectations.append(Expectation(text, is_met))
 
 
-async def run_demo(devnet: Devnet, progress: Progress) -> Outcomes:
-    """Run all steps of the demo once."""
+async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]) -> Outcomes:
+    """Run all steps of the demo once. `planning` gives the competition's project and models."""
     work = devnet.directory / "work"
-    work.mkdir()
     artefacts = load_artefacts(drop_box=devnet.drop_box_url)
     trained, worse = work / "trained.safetensors", work / "worse.safetensors"
     worse.write_bytes(build_random_parameters(artefacts.architecture, seed=3, scale=3.0))
 
     async with contextlib.AsyncExitStack() as stack:
-        owner = await stack.enter_async_context(open_account(devnet))
-        first, second, third = [
-            await stack.enter_async_context(open_account(devnet, devnet.network_without_node)) for _ in range(3)
+        owner, host = [await stack.enter_async_context(open_account(devnet)) for _ in range(2)]
+        first, second, third, *entrants = [
+            await stack.enter_async_context(open_account(devnet, devnet.network_without_node))
+            for _ in range(3 + len(ENTRANTS))
         ]
+
+        async def compete() -> Results:
+            async with asyncio.timeout(COMPETITION_SECONDS):
+                return await hold_competition(await planning, host, entrants, progress)
+
         with progress.step("Owner publishes f(x) = x² and funds the project"):
             project_id = await publish_project(owner, artefacts, TERMS)
+        competing = asyncio.create_task(compete())
+        stack.callback(competing.cancel)
         progress.say(f"watch it at {devnet.portal_url}/projects/{project_id}")
         with progress.step("Contributor 1 trains; the baseline is evaluated"):
             training = asyncio.create_task(train(FOLDER / "architecture.json", trained))
@@ -123,7 +132,9 @@ async def run_demo(devnet: Devnet, progress: Progress) -> Outcomes:
         for entry in entries:
             await entry.reveal()
         submissions = await watching
-        return await pay_and_check(devnet, progress, project_id, submissions, (first, second, third))
+        return await pay_and_check(
+            devnet, progress, project_id, submissions, (first, second, third), competition=await competing
+        )
 
 
 async def watch_outcomes(
@@ -148,6 +159,8 @@ async def pay_and_check(
     project_id: ProjectId,
     submissions: dict[SubmissionIndex, Submission],
     contributors: tuple[Client, Client, Client],
+    *,
+    competition: Results,
 ) -> Outcomes:
     """Withdraw all credits, then compare the chain with the facts that the demo promises."""
     first, second, third = contributors
@@ -170,6 +183,7 @@ async def pay_and_check(
             events=events,
             gas=await fetch_gas(reader.rpc, reader.deployment),
             reports=await fetch_reports(reader, events),
+            competition=competition,
         )
     with progress.step("Anyone can check a verdict: seed, votes, report, scores and outcome of submission 1"):
         problems = check_evidence(await collect_evidence(reader, project_id, IMPROVED))
@@ -188,6 +202,8 @@ async def pay_and_check(
     expect_liars_failed(devnet, outcomes)
     expect("both honest operators were paid", all(fees[number] > 0 for number in fees if number != LYING_ATTESTER))
     expect("the portal shows the same outcomes", await shows_outcomes(devnet.portal_url, project_id, submissions))
+    for text, is_met in competition.expectations.items():
+        expect(text, is_met)
     return outcomes
 
 
@@ -241,7 +257,7 @@ def expect_liars_failed(devnet: Devnet, outcomes: Outcomes) -> None:
     )
     outcomes.expect(
         "the lying attester is in no approving certificate",
-        len(settled) == 1 + len(outcomes.submissions) and not any(fact.bitmap & liar_bit for fact in settled),
+        len(settled) > len(outcomes.submissions) and not any(fact.bitmap & liar_bit for fact in settled),
     )
 
 
@@ -256,15 +272,6 @@ async def claim_and_withdraw_fees(devnet: Devnet) -> dict[int, Wei]:
 
     fees = await asyncio.gather(*(claim_and_withdraw(keys) for keys in devnet.operators))
     return {keys.number: fee for keys, fee in zip(devnet.operators, fees, strict=True)}
-
-
-@contextlib.asynccontextmanager
-async def open_account(devnet: Devnet, network: Network | None = None) -> AsyncIterator[Client]:
-    """Open a client with a new, funded account, which sees `network`; by default all of the devnet."""
-    key = EcdsaSecretKey.generate()
-    async with open_client(network or devnet.network, key, poll_seconds=POLL_SECONDS) as client:
-        await devnet.fund(client.address)
-        yield client
 
 
 async def submit(client: Client, project_id: ProjectId, parameters: Path) -> SubmissionIndex:
@@ -308,14 +315,7 @@ class Entry:
 
 async def train(architecture: Path, parameters: Path) -> None:
     """Train in a separate process, so that torch's memory is free afterwards."""
-    process = await asyncio.create_subprocess_exec(
-        *(sys.executable, str(TRAINING_SCRIPT), str(architecture), str(parameters)),
-        stdout=asyncio.subprocess.PIPE,
-        preexec_fn=die_with_parent,
-    )
-    await process.communicate()
-    if process.returncode != 0:
-        raise RuntimeError(f"training ended with {process.returncode}")
+    await run_python(str(TRAINING_SCRIPT), str(architecture), str(parameters))
 
 
 def show(score: Micro) -> str:

@@ -14,6 +14,7 @@ from pathlib import Path
 
 from devnet.founding import (
     FAUCET,
+    PERIOD_SECONDS,
     create_all_topics,
     deploy_contracts,
     in_a_hurry,
@@ -122,11 +123,13 @@ async def run_devnet(
     operator_count: int = 3,
     chain_name: str = DEFAULT_CHAIN,
     block_time_s: int = BLOCK_TIME_S,
+    period_s: int = PERIOD_SECONDS,
     choose_specs: Callable[[Devnet], Sequence[ProcessSpec]] | None = None,
 ) -> AsyncIterator[Devnet]:
     """Start a network in the existing, empty `directory`, yield it when it is ready, and stop all of it at the end.
 
-    `choose_specs` says which services run, and how; by default those of `build_specs`.
+    `choose_specs` says which services run, and how; by default those of `build_specs`. `period_s` is how long a
+    competition takes claims, and how long each turn lasts.
     """
     async with AsyncExitStack() as stack:
         with progress.step(f"Chain ({chain_name}), Apache Kafka and content store; contracts, operators"):
@@ -146,7 +149,7 @@ async def run_devnet(
             ]
             administrator = create_administrator_key(directory / "administrator")
             async with in_a_hurry(chain, rpc):
-                record = await deploy_contracts(chain, rpc, administrator, treasury, operator_count)
+                record = await deploy_contracts(chain, rpc, administrator, treasury, operator_count, period_s=period_s)
                 file = _build_network_file(chain.url, ipfs_url, record)
                 network = file.network
                 await supervisor.wait_until_ready(["store"], timeout_s=READY_SECONDS)

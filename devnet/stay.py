@@ -3,12 +3,15 @@
 import asyncio
 import contextlib
 import sys
+from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
 from rich.console import Console
 
-from devnet.demo import TERMS, open_account
+from devnet.accounts import open_account
+from devnet.demo import TERMS
+from devnet.diamonds import TABLE
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
 from devnet.network import Devnet
 from zarathustra.chain.deployments.addresses import format_address
@@ -19,6 +22,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 PASSWORD: Final = "development"  # noqa: S105  its keys protect nothing
+TIME_TO_ENTER: Final = timedelta(minutes=15)
 HINTS: Final = """
 The network runs; Ctrl-C stops it. Project {project} is f(x) = x². In a browser:
 
@@ -42,7 +46,12 @@ As an owner, with the same network and password:
   zarathustra project init my-project --drop-box {drop_box}
   zarathustra project publish my-project
 
-An account of yours gets coins with `zarathustra devnet fund ADDRESS`. An operator of yours can take part, as
+For a competition on a table of yours, follow docs/guides/competition.md. Here is one to try:
+
+  zarathustra project init diamonds --data {table} \\
+    --target price --metric mae --baseline linear --holdout 0.3 --deadline {deadline}
+
+An account of yours gets ETH with `zarathustra devnet fund ADDRESS`. An operator of yours can take part, as
 docs/guides/operator.md says, with
 
   export KAFKA_BOOTSTRAP_SERVERS={kafka} POLL_SECONDS=0.2
@@ -70,6 +79,8 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
             contributor=contributor,
             owner=owner_file,
             drop_box=devnet.drop_box_url,
+            table=TABLE,
+            deadline=f"{datetime.now(UTC) + TIME_TO_ENTER:%Y-%m-%dT%H:%MZ}",
             password=password_file,
             python=sys.executable,
             script=TRAINING_SCRIPT,

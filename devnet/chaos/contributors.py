@@ -10,7 +10,8 @@ from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
 from typing import Final, TypeVar
 
-from devnet.demo import TERMS, open_account
+from devnet.accounts import open_account
+from devnet.demo import TERMS
 from devnet.example import load_artefacts, shorten_evaluation
 from devnet.network import Devnet
 from zarathustra.core.errors import Retry

@@ -1,6 +1,6 @@
 """A performer that claims in one chosen attempt that the challenger is perfect.
 
-LIE_SUBMISSION=2 python -m devnet.liars.performer      lies in the first attempt of submission 2, otherwise is honest
+LIE_SUBMISSION=2 python -m devnet.liars.performer      lies in the first attempt of submission 2 of project 1
 """
 
 import json
@@ -29,15 +29,15 @@ class LiarSettings(Settings):
 
 async def start(settings: LiarSettings, runtime: Runtime) -> None:
     """Run the production service with an assessment that lies."""
-    await run_role(ROLE, settings, runtime, distort=lambda honest: build_lie(honest, settings.lie_submission))
+    await run_role(ROLE, settings, runtime, distort=lambda honest: build_lie(honest, settings.lie_submission, 1))
 
 
-def build_lie(honest: Assess, lie_submission: int) -> Assess:
-    """Return an assessment that lies in the first attempt of one submission and is honest otherwise."""
+def build_lie(honest: Assess, lie_submission: int, project_id: int | None = None) -> Assess:
+    """Return an assessment that lies in the first attempt of one submission, of one project or of all."""
 
     async def assess(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
         truth = await honest(task, seed, gives_up_on_challenger=gives_up_on_challenger)
-        if task.submission_index != lie_submission or task.attempt != 0:
+        if task.submission_index != lie_submission or task.attempt != 0 or project_id not in (None, task.project_id):
             return truth
         return _falsify(truth, task, seed)
 

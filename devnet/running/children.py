@@ -5,6 +5,7 @@ No child outlives the process that started it, even if that process is killed wi
 
 import asyncio
 import ctypes
+import os
 import signal
 import subprocess
 import sys
@@ -83,6 +84,21 @@ async def spawn_child(
             start_new_session=True,
             preexec_fn=die_with_parent,
         )
+
+
+async def run_python(*arguments: str) -> None:
+    """Run Python to its end, on one thread: the network needs the other cores. Raises RuntimeError if it fails."""
+    child = await asyncio.create_subprocess_exec(
+        *(sys.executable, *arguments),
+        env={**os.environ, "OMP_NUM_THREADS": "1"},
+        stdout=subprocess.DEVNULL,
+        preexec_fn=die_with_parent,
+    )
+    try:
+        if await child.wait() != 0:
+            raise RuntimeError(f"python {' '.join(arguments)} ended with {child.returncode}")
+    finally:
+        await kill_child(child)
 
 
 async def end_child(child: Child | None, *, deadline_s: float) -> None:

@@ -9,7 +9,7 @@ from tests.kit.chain.geth import skip_without_geth
 from tests.kit.demo import DemoProcess, start_demo, wait_until_gone
 
 START_SECONDS = 600.0  # three gates side by side on two cores need 250
-RUN_SECONDS = 300.0
+RUN_SECONDS = 450.0
 
 
 async def test_demo__services_killed_in_the_middle__every_outcome_is_still_read_back(tmp_path: Path) -> None:
@@ -23,12 +23,19 @@ async def test_demo__services_killed_in_the_middle__every_outcome_is_still_read_
         summary = json.loads((demo.directory / "summary.json").read_text())
         assert summary["success"]
         assert all(summary["expectations"].values())
-        assert len(summary["expectations"]) >= 12
+        assert len(summary["expectations"]) >= 24
         assert sum(summary["restarts"].values()) == 3
         assert {name: found["outcome"] for name, found in summary["submissions"].items()} == {
             "1": "IMPROVED",
             "2": "WORSE",
             "3": "NOT_IMPROVED",
+        }
+        assert summary["competition"]["stages"] == {
+            "trains for 1 epoch": "no_gain",
+            "trains for 5 epochs": "outranked",
+            "trains for 20 epochs": "won",
+            "memorizes the training rows": "no_gain",
+            "claims a gain it does not have": "failed",
         }
         assert summary["memory"]["peak_pss_bytes"] < 3 * 2**30
         assert await wait_until_gone(family) == []

@@ -14,7 +14,8 @@ from pathlib import Path
 import pytest
 from rich.console import Console
 
-from devnet.demo import open_account, submit
+from devnet.accounts import open_account
+from devnet.demo import submit
 from devnet.network import Devnet, run_devnet
 from devnet.running.progress import Progress
 from tests.kit.paths import ROOT

@@ -1,0 +1,198 @@
+"""The demo's competition: grading the cut of diamonds, with honest entrants, a memorizer and a false claim.
+
+Everybody uses the SDK as users do, except that the cheat sends its claim directly.
+"""
+
+import asyncio
+import os
+from collections.abc import Mapping, Sequence
+from dataclasses import dataclass, replace
+from pathlib import Path
+from typing import Final
+
+import numpy as np
+from safetensors.numpy import load, save
+
+from devnet.accounts import POLL_SECONDS
+from devnet.diamonds import (
+    CHEAT,
+    COLUMN,
+    CREDIT,
+    ENTRANTS,
+    MEMORIZER,
+    NEW_ROWS,
+    NEW_ROWS_FILE,
+    PROJECT_FOLDER,
+    locate_model,
+)
+from devnet.running.children import run_python
+from devnet.running.progress import Progress
+from zarathustra.chain.calls import fetch_head
+from zarathustra.core.competition import Phase
+from zarathustra.core.entrant import Stage
+from zarathustra.core.errors import Retry
+from zarathustra.core.promotion import Scores
+from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.types import Micro, ProjectId, Wei
+from zarathustra.formats.parameters import parse_model
+from zarathustra.kit.measures import Measure
+from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.contributing.competing import Entrant, register
+from zarathustra.sdk.contributing.contributor import withdraw
+from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.inference.loading import fetch_predictor
+from zarathustra.sdk.owning.competition import release_test_set
+from zarathustra.sdk.owning.owner import Terms, publish_project
+from zarathustra.sdk.owning.publishing import LocalProject, load_project
+from zarathustra.sdk.reading.verdicts import check_evidence, collect_evidence
+from zarathustra.sdk.tables.sources import load_rows
+from zarathustra.sdk.tables.start import TARGET
+from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.store.unixfs import compute_cid
+
+PERIOD_SECONDS: Final = 20  # on an idle machine
+MAX_SLOWDOWN: Final = 3
+FALSE_GAIN: Final = Micro(900_000)  # nearly all of the baseline's loss
+
+
+@dataclass(frozen=True)
+class Plan:
+    """The owner's project, each entrant's model, and the rows that are kept back."""
+
+    project: LocalProject
+    models: Mapping[str, bytes]
+    new_rows: Path
+
+
+@dataclass(frozen=True)
+class Standing:
+    """How one entrant fared. `is_private` says that no store of the network has its model."""
+
+    training_score: Micro
+    scores: Scores
+    stage: Stage
+    is_private: bool
+
+
+@dataclass(frozen=True)
+class Results:
+    """What was read back after the competition. `accuracies` are on the new rows, of baseline and winner."""
+
+    project_id: ProjectId
+    measure: Measure
+    standings: Mapping[str, Standing]
+    reward: Wei
+    accuracies: tuple[float, float]
+    expectations: Mapping[str, bool]
+
+
+def choose_period() -> int:
+    """Return the seconds for registering, for claiming, and for each turn. A busy machine gets more."""
+    slowdown = os.getloadavg()[0] / len(os.sched_getaffinity(0))
+    return round(PERIOD_SECONDS * min(max(slowdown, 1), MAX_SLOWDOWN))
+
+
+async def prepare(work: Path) -> Plan:
+    """Write the project and train the entrants' models, in a separate process."""
+    await run_python("-m", "devnet.diamonds", str(work))
+    models = {name: locate_model(work, name).read_bytes() for name in ENTRANTS}
+    return Plan(load_project(work / PROJECT_FOLDER), models, work / NEW_ROWS_FILE)
+
+
+async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client], progress: Progress) -> Results:
+    """Run the competition from publishing to the owner's predictions. `entrants` has a client for each of ENTRANTS."""
+    reader, project = owner.reader, plan.project
+    clients = dict(zip(ENTRANTS, entrants, strict=True))
+    tickets = {name: TicketFolder(plan.new_rows.parent / "tickets" / name) for name in ENTRANTS}
+    with progress.step("Competition: the owner asks for the cut of diamonds; the baseline is a linear model"):
+        terms = await _choose_terms(reader, project.terms)
+        project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
+    rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
+    progress.say(f"project {project_id}: {rows} {CREDIT}")
+    with progress.step("Competition: five entrants register for gas only; the deadline passes"):
+        *_, cheat = await asyncio.gather(
+            *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in ENTRANTS)
+        )
+        release_from = (await reader.holdout.fetch_competition(project_id)).release_from
+        while (await fetch_head(reader.rpc)).timestamp_s < release_from:
+            await asyncio.sleep(POLL_SECONDS)
+    with progress.step("Competition: the test set is released, entrants claim, operators verify the best claims"):
+        await release_test_set(owner, project_id, project.test_set)
+        await clients[CHEAT].holdout.claim(project_id, cheat.commitment, FALSE_GAIN, value=terms.bond)
+        positions = await asyncio.gather(
+            *(Entrant(clients[name], tickets[name], project_id).resume(until_final=True) for name in ENTRANTS)
+        )
+    with progress.step("Competition: the winner withdraws, and the owner predicts new rows with its model"):
+        stages = {name: position.stage for name, position in zip(ENTRANTS, positions, strict=True)}
+        standings = await _fetch_standings(reader, plan, stages)
+        reward = Wei(sum([await withdraw(clients[name]) for name in ENTRANTS if stages[name] is Stage.WON]))
+        accuracies = await _predict(reader, project_id, plan)
+    progress.say(f"the winner earned {format_ether(reward)}")
+    progress.say(f"accuracy on {NEW_ROWS} new rows: baseline {accuracies[0]:.1%}, winner {accuracies[1]:.1%}")
+    results = Results(project_id, project.measure, standings, reward, accuracies, {})
+    return replace(results, expectations=await _check(reader, results, terms))
+
+
+async def _choose_terms(reader: Reader, terms: Terms) -> Terms:
+    """Return the terms that `project init` proposes, with times that fit into a demo."""
+    deadline = (await fetch_head(reader.rpc)).timestamp_s + choose_period()
+    return replace(terms, deadline=deadline, seed_delay=2, attempt_blocks=15, dispute_blocks=3)
+
+
+async def _fetch_standings(reader: Reader, plan: Plan, stages: Mapping[str, Stage]) -> dict[str, Standing]:
+    artefacts, models = plan.project.artefacts, list(plan.models.values())
+    public, hidden = load(artefacts.data), load(plan.project.test_set)
+    training_rows = save({name: values[: len(hidden[TARGET])] for name, values in public.items()})
+    on_training = await score_test_set(artefacts, training_rows, models)
+    on_test = await score_test_set(artefacts, plan.project.test_set, models)
+    return {
+        name: Standing(seen.challenger_score, scores, stages[name], not await _is_stored(reader, model))
+        for (name, model), seen, scores in zip(plan.models.items(), on_training, on_test, strict=True)
+    }
+
+
+async def _is_stored(reader: Reader, model: bytes) -> bool:
+    """Return whether the network's store has the file. The upload service writes to that store, too."""
+    try:
+        await reader.artefacts.fetch(compute_cid(model), max_bytes=len(model))
+    except Retry as error:
+        if error.details.get("is_absent") is not True:
+            raise
+        return False
+    return True
+
+
+async def _predict(reader: Reader, project_id: ProjectId, plan: Plan) -> tuple[float, float]:
+    """Return the accuracy on the raw new rows, of the baseline and of the champion."""
+    champion = await fetch_predictor(reader, project_id)
+    baseline = replace(champion, tensors=parse_model(champion.architecture, b"", plan.project.artefacts.parameters))
+    truth = load_rows(plan.new_rows, {COLUMN: "text"})[COLUMN]
+    before, after = (float(np.mean(one.predict(plan.new_rows).values == truth)) for one in (baseline, champion))
+    return before, after
+
+
+async def _check(reader: Reader, results: Results, terms: Terms) -> dict[str, bool]:
+    """Compare the chain with what the demo promises."""
+    project_id, standings = results.project_id, results.standings
+    competition = await reader.holdout.fetch_competition(project_id)
+    claims = await reader.holdout.fetch_claims(project_id)
+    project = await reader.market.fetch_stored_project(project_id)
+    honest = {name: one for name, one in standings.items() if name not in (MEMORIZER, CHEAT)}
+    best = max(honest.values(), key=lambda one: one.scores.gain_lower_bound)
+    losers = [one for name, one in standings.items() if one is not best and name != CHEAT]
+    earned = min(terms.max_reward, terms.reward_rate * best.scores.gain_lower_bound)
+    fits_best = max(standings, key=lambda name: standings[name].training_score)
+    problems = check_evidence(await collect_evidence(reader, project_id, project.champion_index))
+    return {
+        "the best honest model won the competition": (competition.phase, best.stage) == (Phase.WON, Stage.WON),
+        "it was paid in proportion to its proven gain": results.reward == earned > 0,
+        "another evaluation of the winner finds the same": not any(problems.values()),
+        "the memorizer fit the training rows best, and could not claim": fits_best == MEMORIZER
+        and standings[MEMORIZER].stage is Stage.NO_GAIN,
+        "the false claim failed": standings[CHEAT].stage is Stage.FAILED,
+        "the other entrants kept their bonds": all(one.stage in (Stage.OUTRANKED, Stage.NO_GAIN) for one in losers)
+        and not any(claim.bond for claim in claims),
+        "the losers' models never left their machines": all(one.is_private for one in losers) and not best.is_private,
+        "operators scored only the false claim and the winner": project.evaluated == 2,
+        "the winner beats the baseline on new rows": results.accuracies[1] > results.accuracies[0],
+    }

@@ -87,9 +87,10 @@ def format_time(time_ms: int | None) -> str:
 
 
 def wrap(text: str, *, indent: int) -> str:
-    """Wrap a text that stands behind a name of `indent` characters."""
+    """Wrap a text that follows a label of `indent` characters. Its own line breaks are kept."""
     blank = " " * indent
-    return textwrap.fill(text, WIDTH, initial_indent=blank, subsequent_indent=blank, break_long_words=False).strip()
+    wrapper = textwrap.TextWrapper(WIDTH, initial_indent=blank, subsequent_indent=blank, break_long_words=False)
+    return "\n".join(map(wrapper.fill, text.split("\n"))).strip()
 
 
 class Steps:

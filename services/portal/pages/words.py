@@ -107,7 +107,8 @@ def invite(project: Project) -> str:
 def _invite_to_competition(project: Project, competition: Competition) -> str:
     if competition.winner is not None:
         reward = show_amount(competition.winner.reward, project.token, project.unit)
-        gain = show_bound(competition.winner.gain_lower_bound)
+        bound = competition.winner.gain_lower_bound
+        gain = show_usual(bound, project, is_gain=True) or show_bound(bound)
         return f"The winner beat the baseline by at least {gain} on the test set, and was paid {reward}."
     if project.obstacle or competition.deadline is None:
         return f"{project.obstacle[:1].upper()}{project.obstacle[1:]}."

@@ -42,10 +42,12 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
             "turn, you lose the bond."
         ),
         Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. It must be entered by {turn_until}, or you lose the bond."
+            "Yours is the best claim in project {project}. `zarathustra submission resume` must enter it by "
+            "{turn_until}, or you lose the bond."
         ),
         Stage.REVEALING: (
-            "Your claim is submission {index} of project {project}. Reveal its model now, or you lose the bond."
+            "Your claim is submission {index} of project {project}. `zarathustra submission resume` must reveal the "
+            "model now, or you lose the bond."
         ),
         Stage.VERIFYING: (
             "Operators are verifying submission {index} of project {project}. Run `zarathustra submission resume` "

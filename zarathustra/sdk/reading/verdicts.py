@@ -136,15 +136,15 @@ async def collect_evidence(
 
 
 async def _fetch_claimed(
-    reader: Reader, project: StoredProject, task: Task, settled_at: BlockNumber
+    reader: Reader, project: StoredProject, task: Task, settled_at: BlockNumber | None
 ) -> ClaimEvidence | None:
     project_id, index = task.project_id, task.submission_index
     if not task.input.data or not await is_in_competition(reader, project_id):  # a baseline has no gate data
         return None
     search = EventSearch(reader.rpc, reader.deployment)
     number = await search.find_claim(project_id, index, project.created_at)
-    if number is None:
-        raise Retry(Reason.RPC_ERROR, "the node lacks the event that entered the claim", submission=index)
+    if number is None or settled_at is None:
+        raise Retry(Reason.RPC_ERROR, "the node lacks the events of the claim", submission=index)
     return ClaimEvidence(
         project=project,
         competition=await reader.holdout.fetch_competition(project_id),

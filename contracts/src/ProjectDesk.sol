@@ -34,11 +34,12 @@ contract ProjectDesk is ReentrancyGuardTransient {
 
     Market private _market;
 
-    // slither-disable-start missing-zero-check ModelSubmission checked them.
     constructor(
         IAdministration administration,
         IAttestationCenter attestationCenter,
+        // slither-disable-next-line missing-zero-check ModelSubmission checked it.
         address treasury,
+        // slither-disable-next-line missing-zero-check ModelSubmission checked it.
         address holdout
     ) {
         _administration = administration;
@@ -46,7 +47,6 @@ contract ProjectDesk is ReentrancyGuardTransient {
         _treasury = treasury;
         _holdout = holdout;
     }
-    // slither-disable-end missing-zero-check
 
     function createProject(ProjectParams calldata params) external payable nonReentrant returns (uint256 projectId) {
         return _create(params);

@@ -70,6 +70,7 @@ def test_list__interrupted_submission__programs_are_told_too(
     async def answer(value: object) -> object:
         return value
 
+    monkeypatch.setattr(follow, "is_in_competition", lambda *_: answer(value=False))
     monkeypatch.setattr(follow, "is_unfinished", lambda *_: answer(value=True))
     monkeypatch.setattr(follow, "list_submissions", lambda *_, **__: answer(value=[]))
     record, me = build_record(), read_address(tmp_path / "key-file")

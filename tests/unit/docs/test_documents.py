@@ -49,6 +49,7 @@ EXAMPLES = frozenset(
         "data.safetensors",
         "model.safetensors",
         "base.safetensors",
+        "preprocessing.json",
         "tokenizer.json",
         "brief.md",
         "zarathustra/network",  # of an installed package

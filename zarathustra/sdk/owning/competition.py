@@ -1,7 +1,7 @@
 """The owner's side of a competition: checks before paying, opening it, and releasing the test set."""
 
 from pathlib import Path
-from typing import TYPE_CHECKING, Final
+from typing import Final
 
 from zarathustra.chain.calls import fetch_head, fetch_header
 from zarathustra.chain.holdout import require_holdout
@@ -16,23 +16,21 @@ from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.drop_box import find_upload_service
 from zarathustra.sdk.kept_test_sets import KeptTestSets, compute_seal
 from zarathustra.sdk.owning.gates import name_data
+from zarathustra.sdk.owning.offer import Artefacts, Terms
 from zarathustra.sdk.profiles import find_folder
 from zarathustra.sdk.trying.holdout import score_test_set
-
-if TYPE_CHECKING:
-    from zarathustra.sdk.owning.owner import Artefacts, Terms
 
 DAYS_AFTER_DEADLINE: Final = 45  # time for the release, the claims, and some forty turns
 SAMPLED_BLOCKS: Final = 256
 MAX_BLOCK_SECONDS: Final = 12
 
 
-def is_competition(artefacts: "Artefacts", terms: "Terms") -> bool:
+def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
     """Return whether either the evaluator or the terms describe a competition on a hidden test set."""
     return terms.deadline != 0 or find_holdout(artefacts.evaluator) is not None
 
 
-def validate_competition_terms(artefacts: "Artefacts", terms: "Terms") -> None:
+def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
     """Raise Invalid(BAD_TERMS) unless evaluator and terms agree on a competition. Needs no network."""
     has_test_set = find_holdout(artefacts.evaluator) is not None
     rules = (
@@ -46,7 +44,7 @@ def validate_competition_terms(artefacts: "Artefacts", terms: "Terms") -> None:
         raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
 
 
-async def validate_competition(reader: Reader, artefacts: "Artefacts", terms: "Terms") -> None:
+async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Terms) -> None:
     """Raise Invalid if the network cannot run this competition. Does nothing for other projects."""
     if not is_competition(artefacts, terms):
         return
@@ -59,7 +57,7 @@ async def validate_competition(reader: Reader, artefacts: "Artefacts", terms: "T
     await count_open_blocks(reader, terms.deadline)
 
 
-async def try_test_set(artefacts: "Artefacts", test_set: bytes) -> None:
+async def try_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Score the baseline on the test set, and raise Invalid if that fails: a sealed file cannot be replaced."""
     if find_holdout(artefacts.evaluator) is None:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares no hidden test set; see `project init --holdout`")

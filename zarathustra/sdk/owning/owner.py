@@ -1,15 +1,15 @@
 """What project owners do: check the artefacts, publish the project and put the reward into escrow."""
 
-from dataclasses import dataclass, fields, replace
+from dataclasses import fields, replace
 from math import prod
 
 import numpy as np
 
 from zarathustra.chain.port import Receipt
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import ProjectParams, RewardRule
+from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Bps, Cid, Micro, Ppm, ProjectId, Wei
+from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
 from zarathustra.formats.architecture import CUDA, parse_architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
@@ -30,6 +30,7 @@ from zarathustra.sdk.owning.competition import (
     validate_competition,
 )
 from zarathustra.sdk.owning.gates import name_gate, validate_gate
+from zarathustra.sdk.owning.offer import Artefacts, Terms
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment, validate_token
 from zarathustra.sdk.reading.preprocessing import keep_preprocessing_link
@@ -37,58 +38,19 @@ from zarathustra.sdk.trying.rare_data import validate_integers
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
 
+__all__ = [
+    "CUDA_TOLERANCE",
+    "Artefacts",
+    "Terms",
+    "build_params",
+    "change_metadata",
+    "check_artefacts",
+    "publish_project",
+    "top_up",
+    "validate_engine",
+]
+
 CUDA_TOLERANCE = Micro(10)  # GPUs of several makes have other kernels, and no pin makes them equal
-
-
-@dataclass(frozen=True)
-class Artefacts:
-    """The artefacts that a project owner publishes, as bytes.
-
-    `data` is empty if the evaluator names no data set, and `base` if the architecture names no base. `preprocessing`
-    turns raw rows into the model's inputs; it is empty unless the project was built from data. A hidden test set is
-    never part of the artefacts, so nothing that publishes them can leak it.
-    """
-
-    architecture: bytes
-    parameters: bytes
-    evaluator: bytes
-    metadata: bytes
-    data: bytes = b""
-    base: bytes = b""
-    preprocessing: bytes = b""
-
-
-@dataclass(frozen=True)
-class Terms:
-    """What a project owner offers and requires. Scores are in micro, periods in blocks.
-
-    Amounts are in the smallest unit of `token`; its default, the zero address, stands for the chain's coin.
-    """
-
-    pool: Wei
-    budget: Wei
-    max_reward: Wei
-    bond: Wei
-    fee: Wei
-    min_gain: Micro = Micro(1_000)
-    worse_tolerance: Micro = Micro(1_000)
-    tolerance: Micro = Micro(2)
-    rounds: int = 32
-    alpha_ppm: Ppm = Ppm(10_000)
-    quorum_bps: Bps = Bps(6_600)
-    seed_delay: int = 4
-    max_attempts: int = 4
-    attempt_blocks: int = 30
-    reveal_blocks: int = 50
-    dispute_blocks: int = 7_200
-    open_blocks: int = 100_000
-    reward_rule: RewardRule = RewardRule.FIXED
-    reward_rate: Wei = Wei(0)
-    owner_pays_misses: bool = False
-    token: Address = ZERO_ADDRESS
-    gate: Address = ZERO_ADDRESS  # the contract for whose data submissions wait; zero: they wait for none
-    gate_blocks: int = 100_000
-    deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden
 
 
 def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:

@@ -6,7 +6,6 @@ An `evaluator/2` contains no code and its engine is bit-exact, so this needs no 
 import asyncio
 from collections.abc import Sequence
 from dataclasses import replace
-from typing import TYPE_CHECKING
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
@@ -23,14 +22,12 @@ from zarathustra.formats.work import validate_work
 from zarathustra.scoring.exact.digest import name_engine
 from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
+from zarathustra.sdk.owning.offer import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
-if TYPE_CHECKING:  # publishing imports this module
-    from zarathustra.sdk.owning.owner import Artefacts
 
-
-async def score_test_set(artefacts: "Artefacts", test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
+async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
     """Score the baseline, `artefacts.parameters`, against each challenger, or against itself if there is none.
 
     A challenger that cannot be scored gets the code INVALID. Raises Invalid if the file is not what the evaluator
@@ -39,12 +36,12 @@ async def score_test_set(artefacts: "Artefacts", test_set: bytes, challengers: S
     return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
 
 
-def validate_test_set(artefacts: "Artefacts", test_set: bytes) -> None:
+def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
     _load(parse_architecture(artefacts.architecture), artefacts.evaluator, test_set)
 
 
-def _score_all(artefacts: "Artefacts", test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
+def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
     name_engine()  # a bond depends on the last digit
     architecture = parse_architecture(artefacts.architecture)
     evaluator = _load(architecture, artefacts.evaluator, test_set)

@@ -19,7 +19,7 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
     "bytes": st.binary(max_size=70),
     "string": st.text(max_size=40),
     "uint8": st.integers(0, 1),  # mostly enums, whose first members exist
-    **{f"uint{bits}": st.integers(0, 2**bits - 1) for bits in (32, 64, 96, 128, 256)},
+    **{f"uint{bits}": st.integers(0, 2**bits - 1) for bits in (32, 40, 64, 96, 128, 256)},
     "int64": st.integers(-(2**63), 2**63 - 1),
 }
 

@@ -21,9 +21,9 @@ def test_answers__each_comment_in_src__gives_a_reason() -> None:
     lines = [line for path in CONTRACTS.glob("src/**/*.sol") for line in path.read_text().splitlines() if mark in line]
     assert lines
     for line in lines:
-        kind, detector, reason = line.strip().removeprefix("// ").split(" ", 2)
+        kind, detectors, reason = line.strip().removeprefix("// ").split(" ", 2)
         assert kind == "slither-disable-next-line", line
-        assert detector.replace("-", "").isalpha(), line
+        assert all(name.replace("-", "").isalpha() for name in detectors.split(",")), line
         assert reason.endswith("."), line
 
 

@@ -1,0 +1,57 @@
+"""The two inputs of publishing a project: its artefacts and its terms."""
+
+from dataclasses import dataclass
+
+from zarathustra.core.project import RewardRule
+from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
+
+
+@dataclass(frozen=True)
+class Artefacts:
+    """The artefacts that a project owner publishes, as bytes.
+
+    `data` is empty if the evaluator names no data set, and `base` if the architecture names no base. `preprocessing`
+    turns raw rows into the model's inputs; it is empty unless the project was built from data. A hidden test set is
+    never part of the artefacts, so nothing that publishes them can leak it.
+    """
+
+    architecture: bytes
+    parameters: bytes
+    evaluator: bytes
+    metadata: bytes
+    data: bytes = b""
+    base: bytes = b""
+    preprocessing: bytes = b""
+
+
+@dataclass(frozen=True)
+class Terms:
+    """What a project owner offers and requires. Scores are in micro, periods in blocks.
+
+    Amounts are in the smallest unit of `token`; its default, the zero address, stands for the chain's coin.
+    """
+
+    pool: Wei
+    budget: Wei
+    max_reward: Wei
+    bond: Wei
+    fee: Wei
+    min_gain: Micro = Micro(1_000)
+    worse_tolerance: Micro = Micro(1_000)
+    tolerance: Micro = Micro(2)
+    rounds: int = 32
+    alpha_ppm: Ppm = Ppm(10_000)
+    quorum_bps: Bps = Bps(6_600)
+    seed_delay: int = 4
+    max_attempts: int = 4
+    attempt_blocks: int = 30
+    reveal_blocks: int = 50
+    dispute_blocks: int = 7_200
+    open_blocks: int = 100_000
+    reward_rule: RewardRule = RewardRule.FIXED
+    reward_rate: Wei = Wei(0)
+    owner_pays_misses: bool = False
+    token: Address = ZERO_ADDRESS
+    gate: Address = ZERO_ADDRESS  # the contract for whose data submissions wait; zero: they wait for none
+    gate_blocks: int = 100_000
+    deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden

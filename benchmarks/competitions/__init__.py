@@ -1,0 +1,1 @@
+"""Benchmarks of competitions on a hidden test set."""

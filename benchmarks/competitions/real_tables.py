@@ -26,11 +26,11 @@ from zarathustra.core.texts.amounts import WEI_PER_ETHER
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.parameters import parse_model
-from zarathustra.formats.preprocessing import Array, NumberColumn, TablePreprocessing, parse_preprocessing
+from zarathustra.formats.preprocessing import Array, TablePreprocessing, parse_preprocessing
 from zarathustra.scoring.exact.graph import Graph
 from zarathustra.sdk.owning.drafts import BASELINES, Draft, Options, PseudoValues, score_outputs
 from zarathustra.sdk.tables.competition import Encoded, build_competition, encode_rows
-from zarathustra.sdk.tables.sources import Kind, load_rows
+from zarathustra.sdk.tables.sources import load_fitted_rows
 from zarathustra.sdk.tables.start import INPUT, TARGET
 from zarathustra.sdk.tables.training import Training, has_classes, train_mlp
 from zarathustra.sdk.trying.holdout import score_test_set
@@ -117,12 +117,9 @@ def encode_file(draft: Draft, path: Path) -> Encoded:
     """Apply the project's published preprocessing to a file of raw rows."""
     fitted = parse_preprocessing(draft.artefacts.preprocessing)
     assert isinstance(fitted, TablePreprocessing)
-    kinds: dict[str, Kind] = {one.name: "text" for one in fitted.columns}
-    kinds |= {
-        one.name: "date" if one.date_order else "number" for one in fitted.columns if isinstance(one, NumberColumn)
-    }
-    kinds[fitted.target.name] = "text" if fitted.target.classes else "number"
-    return encode_rows(fitted, load_rows(path, kinds), fitted.target.name, {})
+    target = fitted.target
+    columns = load_fitted_rows(path, fitted, {target.name: "text" if target.classes else "number"})
+    return encode_rows(fitted, columns, target.name, {})
 
 
 def train_entrants(architecture: bytes, inputs: Array, targets: Array) -> dict[str, bytes]:

@@ -6,8 +6,10 @@ from dataclasses import replace
 from pathlib import Path
 
 import numpy as np
+import pyarrow as pa
 import pytest
 from click.testing import CliRunner
+from pyarrow import parquet
 from safetensors.numpy import load
 
 from tests.kit.tables import write_credit_table
@@ -211,3 +213,18 @@ def test_init_next_round__old_rows_again__are_refused(table: Path, draft: Draft,
     second = init_next_round(tmp_path / "next", last, new, Options(deadline=1, holdout=0.6, time="day"))
     validate_test_set(second.artefacts, second.test_set)
     assert second.notes["rows"] == "3,400 public, 600 hidden"
+
+
+def test_next_round__date_column_of_a_parquet_file__is_read_as_in_the_first_round(tmp_path: Path) -> None:
+    rng = np.random.default_rng(0)
+    for name in ("first", "second"):
+        days = rng.integers(0, 3_000, 1_200)
+        columns = {"sold": np.datetime64("2015-01-01") + days, "price": days + rng.normal(size=len(days))}
+        parquet.write_table(pa.table(columns), tmp_path / f"{name}.parquet")
+    first = build_competition(
+        tmp_path / "first.parquet", Options(deadline=1, holdout=0.5, target="price", baseline="linear")
+    )
+    last = FinishedRound(first.artefacts, first.test_set, has_winner=False)
+    second = init_next_round(tmp_path / "next", last, tmp_path / "second.parquet", Options(deadline=1, holdout=1))
+    hidden = load(second.test_set)
+    assert np.corrcoef(hidden["x"].ravel(), hidden["target"].ravel())[0, 1] > 0.99

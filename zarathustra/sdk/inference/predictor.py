@@ -20,7 +20,6 @@ from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import (
     Columns,
     ImagePreprocessing,
-    NumberColumn,
     Preprocessing,
     TablePreprocessing,
     TextPreprocessing,
@@ -31,7 +30,7 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.scoring.exact.graph import Graph
 from zarathustra.sdk.tables.images import load_images
-from zarathustra.sdk.tables.sources import Kind, load_rows
+from zarathustra.sdk.tables.sources import load_fitted_rows, load_rows
 
 ARRAY_FILES: Final = (".npz", ".parquet")  # images that are stored as arrays
 IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
@@ -96,8 +95,9 @@ class Predictor:
         source = Path(rows) if isinstance(rows, str | PathLike) else rows
         files: Sequence[str] = ()
         unseen: Mapping[str, int] = {}
+        columns: Columns
         if isinstance(preprocessing, TablePreprocessing):
-            columns = _read_table(preprocessing, source)
+            columns = load_fitted_rows(source, preprocessing)
             unseen = count_unseen(preprocessing, columns)
         else:
             columns, files = _read_images(preprocessing, source)
@@ -146,14 +146,6 @@ def _validate_fit(architecture: Architecture, preprocessing: TablePreprocessing 
     if sizes != [classes or 1] and (sizes, classes) != ([1], 2):  # as in the metrics, two classes may share one logit
         message = "the architecture's output does not fit the target that preprocessing.json describes"
         raise Invalid(Reason.BAD_SHAPE, message, found=sizes, expected=classes or 1)
-
-
-def _read_table(table: TablePreprocessing, source: Any) -> Columns:
-    numbers = [column for column in table.columns if isinstance(column, NumberColumn)]
-    kinds: dict[str, Kind] = {column.name: "text" for column in table.columns}
-    kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}
-    dates = {column.name: column.date_order for column in numbers if column.date_order}
-    return load_rows(source, kinds, decimal=table.decimal or ".", dates=dates)
 
 
 def _read_images(images: ImagePreprocessing, source: Any) -> tuple[Columns, Sequence[str]]:

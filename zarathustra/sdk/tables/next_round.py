@@ -26,7 +26,6 @@ from zarathustra.formats.preprocessing import (
     TEXT,
     Columns,
     ImagePreprocessing,
-    NumberColumn,
     TextPreprocessing,
     is_present,
     parse_preprocessing,
@@ -64,7 +63,7 @@ from zarathustra.sdk.tables.competition import (
 )
 from zarathustra.sdk.tables.features import HEADER_BYTES, Fitted, take_rows
 from zarathustra.sdk.tables.images import load_images
-from zarathustra.sdk.tables.sources import Kind, is_image_folder, load_rows
+from zarathustra.sdk.tables.sources import Kind, is_image_folder, load_fitted_rows, load_rows
 from zarathustra.sdk.tables.splits import MAX_HIDDEN_ROWS
 from zarathustra.sdk.tables.start import INPUT, TARGET, describe_network, encode_document
 from zarathustra.sdk.tables.tokens import load_tokens
@@ -232,17 +231,13 @@ def _load_columns(fitted: Fitted, data: Path, options: Options) -> Columns:
         channels, height, width = fitted.shape
         pixels, names = load_images(data, (width, height), "L" if channels == 1 else "RGB")
         return {fitted.name: pixels, target.name: np.array([(data / name).parent.name for name in names], object)}
-    dates = {one.name: one.date_order for one in fitted.columns if isinstance(one, NumberColumn) and one.date_order}
-    for column in fitted.columns:
-        kinds[column.name] = (
-            "date" if column.name in dates else "number" if isinstance(column, NumberColumn) else "text"
-        )
 
     def read(extra: Mapping[str, Kind]) -> Columns:
-        return load_rows(data, {**extra, **kinds}, decimal=options.decimal or fitted.decimal or ".", dates=dates)
+        return load_fitted_rows(data, fitted, {**extra, **kinds}, decimal=options.decimal)
 
+    names = [target.name, *(column.name for column in fitted.columns)]
     key = options.group or options.time
-    if key is None or key.casefold() in map(str.casefold, kinds):
+    if key is None or key.casefold() in map(str.casefold, names):
         return read({})
     if options.time:
         with suppress(Invalid):

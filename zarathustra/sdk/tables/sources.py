@@ -9,6 +9,7 @@ from typing import Any, Final
 import pyarrow as pa
 from numpy.typing import NDArray
 
+from zarathustra.formats.preprocessing import NumberColumn, TablePreprocessing
 from zarathustra.sdk.files import describe_content
 from zarathustra.sdk.tables import arrow_files
 from zarathustra.sdk.tables.cells import POINT
@@ -20,7 +21,7 @@ from zarathustra.sdk.tables.json_file import read_json
 from zarathustra.sdk.tables.table import Kind, RawTable, Request, Table, find_column, refuse
 from zarathustra.sdk.tables.workbooks import read_workbook
 
-__all__ = ["Kind", "Table", "is_image_folder", "load_rows", "load_table"]
+__all__ = ["Kind", "Table", "is_image_folder", "load_fitted_rows", "load_rows", "load_table"]
 
 MAX_TABLE_BYTES: Final = 1 << 30  # unpacked; a CSV file needs about four times its size in memory. Parquet is streamed
 HEAD_BYTES: Final = 4_096  # from which the format is recognized
@@ -74,6 +75,18 @@ def load_rows(
             orders={names[name]: order for name, order in (dates or {}).items() if name in names},
         )
     return {name: table.columns[found] for name, found in names.items()}
+
+
+def load_fitted_rows(
+    source: Any, fitted: TablePreprocessing, others: Mapping[str, Kind] | None = None, *, decimal: str | None = None
+) -> dict[str, NDArray[Any]]:
+    """Read a model's input columns with the types that they had in training, and `others` too. See `load_rows`."""
+    numbers = [column for column in fitted.columns if isinstance(column, NumberColumn)]
+    kinds: dict[str, Kind] = dict(others or {})
+    kinds |= {column.name: "text" for column in fitted.columns}
+    kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}
+    dates = {column.name: column.date_order for column in numbers if column.date_order}
+    return load_rows(source, kinds, decimal=decimal or fitted.decimal or POINT, dates=dates)
 
 
 def is_image_folder(path: Path) -> bool:

@@ -13,6 +13,7 @@ from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.paths import ROOT
 from tests.kit.store.stores import serve_store
+from tests.kit.waiting import within
 from zarathustra.sdk.client import open_client
 from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
 from zarathustra.sdk.owning.initial import build_random_parameters
@@ -59,6 +60,14 @@ async def start_command(folder: Path, account: str, *arguments: str) -> asyncio.
         stderr=asyncio.subprocess.PIPE,
         preexec_fn=heed_interrupts,
     )
+
+
+async def run_command(folder: Path, account: str, *arguments: str, status: int = 0) -> tuple[str, str]:
+    """Run `zarathustra` as an account, check its exit status, and return its standard output and standard error."""
+    process = await start_command(folder, account, *arguments)
+    out, err = await within(process.communicate())
+    assert process.returncode == status, err.decode()
+    return out.decode(), err.decode()
 
 
 def heed_interrupts() -> None:

@@ -13,10 +13,9 @@ from safetensors.numpy import load
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.competition import BAD, BEST, ENTRANTS, Contest, prepare_contest
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket
-from tests.kit.command_line import PASSWORD, start_command
+from tests.kit.command_line import PASSWORD, run_command
 from tests.kit.scoring.holdout import TRAINING_FILE
 from tests.kit.store.stores import serve_store
-from tests.kit.waiting import within
 from zarathustra import Zarathustra
 from zarathustra.core.competition import Phase
 from zarathustra.core.entrant import Stage
@@ -43,10 +42,8 @@ class Shell:
 
     async def run(self, account: str, *arguments: str, status: int = 0) -> str:
         """Return the command's output, with its line breaks and alignment removed."""
-        process = await start_command(self.folder, account, *arguments)
-        out, err = await within(process.communicate())
-        assert process.returncode == status, err.decode()
-        return " ".join((err if status == 1 else out).decode().split())
+        out, err = await run_command(self.folder, account, *arguments, status=status)
+        return " ".join((err if status == 1 else out).split())
 
     async def resume(self, account: str) -> str:
         """Do what is due, and return the stage."""

@@ -9,8 +9,7 @@ import pytest_asyncio
 from devnet.parts.anvil import Anvil
 from tests.kit.chain.accounts import TERMS
 from tests.kit.chain.market import ACCOUNTS, CONTRIBUTOR, IMPROVED, OWNER, TestMarket
-from tests.kit.command_line import fill_folder, start_command
-from tests.kit.waiting import within
+from tests.kit.command_line import fill_folder, run_command
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import RewardStatus
@@ -33,10 +32,8 @@ class Shell:
 
     async def run(self, account: str, *arguments: str, status: int = 0) -> str:
         """Run a command as an account; return what it prints."""
-        process = await start_command(self.folder, account, *arguments)
-        out, err = await within(process.communicate())
-        assert process.returncode == status, err.decode()
-        return (out or err).decode()
+        out, err = await run_command(self.folder, account, *arguments, status=status)
+        return out or err
 
 
 @pytest_asyncio.fixture

@@ -44,10 +44,10 @@ _ROOMS: Final = {
         "kafka_admin:admin kafka_batches:batches kafka_connection:connection kafka_membership:membership "
         "kafka_reading:reading kafka_records:records topic_settings access grants"
     ),
-    "zarathustra.scoring.exact": "ops graph digest",
     "devnet.parts": "anvil anvil_program chain chains geth kafka kafka_jars monitoring ports",
     "devnet.running": "children processes memory progress ledger",
 }
+_LEGACY_ENGINES: Final = {"exact": "ops graph digest", "pinned": "cuda_worker engine rounds warmup worker"}
 
 
 def _list_moves() -> Iterator[tuple[str, str]]:
@@ -55,6 +55,12 @@ def _list_moves() -> Iterator[tuple[str, str]]:
         for module in modules.split():
             old, _, new = module.partition(":")
             yield f"{room.rpartition('.')[0]}.{old}", f"{room}.{new or old}"
+    for engine, modules in _LEGACY_ENGINES.items():
+        for name in (engine, *(f"{engine}.{module}" for module in modules.split())):
+            yield f"zarathustra.scoring.{name}", f"zarathustra.scoring.legacy.{name}"
+    for name in _LEGACY_ENGINES["exact"].split():
+        yield f"zarathustra.scoring.{name}", f"zarathustra.scoring.legacy.exact.{name}"
+    yield "zarathustra.exact.attention", "zarathustra.scoring.legacy.exact.attention"
 
 
 MOVED: Final = dict(_list_moves())
@@ -93,5 +99,5 @@ def look_into(module: str) -> Callable[[str], Any]:
 
 def keep_old_names() -> None:
     """Let programs import what moved. Those that list a package find them too, once its name is in its `__path__`."""
-    sys.meta_path.append(_OldNames())
+    sys.meta_path.insert(0, _OldNames())  # first, or a module of a moved package would be loaded a second time
     sys.path_hooks.append(_List)

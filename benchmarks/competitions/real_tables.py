@@ -27,7 +27,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import Array, TablePreprocessing, parse_preprocessing
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.owning.drafts import BASELINES, Draft, Options, PseudoValues, score_outputs
 from zarathustra.sdk.tables.competition import Encoded, build_competition, encode_rows
 from zarathustra.sdk.tables.sources import load_fitted_rows

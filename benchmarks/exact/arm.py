@@ -1,4 +1,4 @@
-"""Computes the digests of `scoring/exact/digest.py` on an emulated ARM processor, and says which differ. None should.
+"""Computes the digests of the engine `exact` on an emulated ARM processor, and says which differ. None should.
 
     python -m benchmarks.exact.arm
 
@@ -10,7 +10,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from zarathustra.scoring.exact.digest import DIGESTS
+from zarathustra.scoring.legacy.exact.digest import DIGESTS
 
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / ".cache/arm"
@@ -19,7 +19,7 @@ PYTHON = SYSTEM / "bin/python3"
 LIBRARIES = SYSTEM / "aarch64-conda-linux-gnu/sysroot"
 PROGRAM = """
 import json, platform
-from zarathustra.scoring.exact.digest import compute_digests
+from zarathustra.scoring.legacy.exact.digest import compute_digests
 print(json.dumps([platform.machine(), compute_digests()]))
 """
 

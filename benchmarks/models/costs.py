@@ -23,7 +23,7 @@ from numpy.typing import NDArray
 from benchmarks.models.corners import Case, build_corners
 from zarathustra.formats.architecture import CPU, EXACT, Architecture
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.pins import PINS, PLAIN
 
 REFERENCE_SIZE = 512
@@ -93,8 +93,8 @@ def prepare_exact(architecture: Architecture, tensors: Tensors, inputs: Inputs) 
 def prepare_torch(architecture: Architecture, tensors: Tensors, inputs: Inputs) -> Act:
     import torch
 
+    from zarathustra.scoring.legacy.pinned.engine import configure_torch
     from zarathustra.scoring.model import build_with
-    from zarathustra.scoring.pinned.engine import configure_torch
 
     configure_torch()
     loaded = {name: torch.from_numpy(values) for name, values in tensors.items()}

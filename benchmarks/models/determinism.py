@@ -27,7 +27,7 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.formats.architecture import BATCH_ELEMENTS, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.parameters import Tensors, parse_parameters
-from zarathustra.scoring.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.pins import PINS
 
 ROUNDS = 16
@@ -116,8 +116,8 @@ def score_models(threads: int, batch: int) -> Measurement:
     """Score every model, and ask the guard for its verdict on the hostile ones."""
     import torch
 
-    from zarathustra.scoring.pinned.engine import configure_torch
-    from zarathustra.scoring.pinned.rounds import score_model
+    from zarathustra.scoring.legacy.pinned.engine import configure_torch
+    from zarathustra.scoring.legacy.pinned.rounds import score_model
 
     configure_torch()
     torch.set_num_threads(threads)
@@ -138,8 +138,8 @@ def score_models(threads: int, batch: int) -> Measurement:
 
 def score_official(model: Architecture, evaluation: Evaluator, tensors: Tensors, batch: int) -> float:
     """Return the mean score, in micro, without the guard."""
+    from zarathustra.scoring.legacy.pinned.rounds import build_official, run_module
     from zarathustra.scoring.metrics import score_rounds
-    from zarathustra.scoring.pinned.rounds import build_official, run_module
 
     if batch:
         model = replace(model, live_elements=BATCH_ELEMENTS // batch)

@@ -24,8 +24,8 @@ from safetensors.numpy import save
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import LARGE, parse_architecture
 from zarathustra.formats.parameters import parse_parameters
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.owning.initial import build_random_parameters

@@ -23,7 +23,7 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE, ROUND_METRICS
 from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     MICRO,

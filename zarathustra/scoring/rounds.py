@@ -16,8 +16,8 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples, Targets
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, Goal
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import score_blocks
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     Outputs,

@@ -36,8 +36,8 @@ from zarathustra.scoring.shares import NOTHING, WHOLE, Share, join_shares
 
 Program = tuple[str, Mapping[str, str]]  # the worker's module, and its environment
 WORKER: Program = ("zarathustra.scoring.worker", PLAIN)
-PINNED_WORKER: Program = ("zarathustra.scoring.pinned.worker", PINS)  # for projects whose engine is not exact
-CUDA_WORKER: Program = ("zarathustra.scoring.pinned.cuda_worker", CUDA_PINS)  # the same, on a GPU too
+PINNED_WORKER: Program = ("zarathustra.scoring.legacy.pinned.worker", PINS)  # for projects whose engine is not exact
+CUDA_WORKER: Program = ("zarathustra.scoring.legacy.pinned.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
 LARGE_TIMES = 4  # as much work as the budget of `exact` has, `exact-large` has so often
 MAX_KNOWN_ARCHITECTURES = 64  # whose engine is remembered

@@ -16,8 +16,8 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.sandbox import jail
 from zarathustra.sandbox.worker import serve_jailed
 from zarathustra.scoring.desk import Desk, Engine, find_reason
-from zarathustra.scoring.exact.digest import name_engine
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.legacy.exact.digest import name_engine
 from zarathustra.scoring.rounds import load_model, score_model
 
 # Scored before the jail closes: in it, nothing can be loaded late.

@@ -6,9 +6,9 @@ import sys
 from tests.kit.sandbox.attacker import QUESTION_HEADER, attack
 from zarathustra.sandbox import jail
 from zarathustra.sandbox.worker import Read, serve_jailed
-from zarathustra.scoring.pinned import warmup
-from zarathustra.scoring.pinned.engine import configure_torch, name_engine
-from zarathustra.scoring.pinned.worker import LIMITS
+from zarathustra.scoring.legacy.pinned import warmup
+from zarathustra.scoring.legacy.pinned.engine import configure_torch, name_engine
+from zarathustra.scoring.legacy.pinned.worker import LIMITS
 
 
 def answer(read: Read) -> bytes:

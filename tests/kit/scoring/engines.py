@@ -5,7 +5,7 @@ from zarathustra.formats.architecture import EXACT, parse_architecture
 from zarathustra.scoring import worker
 from zarathustra.scoring.desk import Desk
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.pinned import worker as pinned_worker
+from zarathustra.scoring.legacy.pinned import worker as pinned_worker
 
 PINNED_DESK, EXACT_DESK = Desk(pinned_worker.ENGINE), Desk(worker.ENGINE)
 

@@ -18,9 +18,9 @@ from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_p
 from zarathustra.formats.parameters import Tensors, parse_model
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.evaluation import evaluate as attribute_faults
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import score_blocks
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.metrics import Round, join_rounds, score_rounds
 from zarathustra.scoring.owner_code.program import run as run_owner_code
 from zarathustra.scoring.owner_code.runner import build_round_job

@@ -42,7 +42,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.report import conclude
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.jobs import ScoringJob, encode_run
-from zarathustra.scoring.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.pins import PLAIN
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.wire.evaluator import EvaluateRequest

@@ -28,7 +28,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.runtime.settings import _PARSERS, list_variables, setting
-from zarathustra.scoring.pinned.warmup import build_every_op
+from zarathustra.scoring.legacy.pinned.warmup import build_every_op
 
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 DOCUMENTS = [

@@ -32,9 +32,9 @@ from zarathustra.formats.report import compute_scores, conclude
 from zarathustra.scoring import worker
 from zarathustra.scoring.desk import Desk
 from zarathustra.scoring.evaluation import evaluate
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.jobs import ScoringJob, encode_run, parse_run
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.shares import Share, join_shares
 from zarathustra.sdk.trying.trials import judge
 from zarathustra.wire.evaluator import EvaluateResult, decode_result, encode_result

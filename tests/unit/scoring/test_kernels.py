@@ -13,7 +13,7 @@ from tests.kit.scoring.coins import SOURCES, coin_model
 from tests.kit.scoring.engines import score_job
 from zarathustra.core.errors import Invalid
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.pinned.engine import configure_torch
+from zarathustra.scoring.legacy.pinned.engine import configure_torch
 from zarathustra.scoring.pins import PINS
 
 CANDIDATES = 30

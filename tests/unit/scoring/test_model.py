@@ -32,9 +32,9 @@ from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.parameters import parse_parameters
+from zarathustra.scoring.legacy.pinned.rounds import Guard, build_official, score_model
+from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.model import build_module, build_with, name_tensors, save_parameters, validate_count
-from zarathustra.scoring.pinned.rounds import Guard, build_official, score_model
-from zarathustra.scoring.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
 
 # op, arguments, shape of each input
 CASES: list[tuple[str, dict[str, Any], list[list[int]]]] = [

@@ -36,10 +36,10 @@ from zarathustra.scoring.jobs import (
     encode_refusal,
     encode_run,
 )
+from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.legacy.pinned.worker import explain
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind
-from zarathustra.scoring.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
-from zarathustra.scoring.pinned.worker import explain
 from zarathustra.scoring.worker import ENGINE
 
 TOKENS = architecture(

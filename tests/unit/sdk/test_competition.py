@@ -19,7 +19,7 @@ from zarathustra.core.texts.amounts import parse_amount
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import list_features, parse_preprocessing
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.owning.folder import UNFINISHED, create_competition, load_artefacts, locate_test_set
 from zarathustra.sdk.owning.owner import check_artefacts
 from zarathustra.sdk.tables.competition import Draft, Options, build_competition

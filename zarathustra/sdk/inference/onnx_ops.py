@@ -12,7 +12,7 @@ from zarathustra.exact.rows import EPSILON
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.exact.ops import compute_turns
+from zarathustra.scoring.legacy.exact.ops import compute_turns
 from zarathustra.sdk.inference.onnx_graph import GraphBuilder
 
 SAME: Final = 0  # in the target shape of a Reshape: keep the size of this dimension

@@ -28,7 +28,7 @@ from zarathustra.formats.preprocessing import (
     decode_target,
     list_features,
 )
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.tables.images import load_images
 from zarathustra.sdk.tables.sources import load_fitted_rows, load_rows
 

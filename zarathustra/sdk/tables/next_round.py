@@ -32,8 +32,8 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import score_blocks
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.owning import folder as files
 from zarathustra.sdk.owning.bigrams import validate_counts

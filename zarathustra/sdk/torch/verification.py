@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 
 SAMPLES: Final = 3  # in a batch: more than one, so that a module which mixes samples is found
 BATCHES: Final = 4  # for a cheap model; others get one

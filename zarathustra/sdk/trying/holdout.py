@@ -19,9 +19,9 @@ from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.report import ZERO
 from zarathustra.formats.work import validate_work
-from zarathustra.scoring.exact.digest import name_engine
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
+from zarathustra.scoring.legacy.exact.digest import name_engine
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.owning.offer import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid

@@ -21,10 +21,10 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.scoring.exact.digest import name_engine
-from zarathustra.scoring.exact.graph import Graph
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.legacy.exact.digest import name_engine
+from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.trying.advice import Advice, advise

@@ -4,7 +4,7 @@ import pytest
 from benchmarks.exact.cases import encode
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.scoring.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.graph import Graph
 
 
 def build_chain(*ops: str) -> Architecture:

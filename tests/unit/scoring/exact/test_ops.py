@@ -9,9 +9,9 @@ from benchmarks.exact.cases import CASES, WIDE, build_architecture, draw
 from benchmarks.models.corners import Case
 from zarathustra.formats.architecture import CPU
 from zarathustra.formats.ops.operations import OPERATIONS
-from zarathustra.scoring.exact.graph import Graph
-from zarathustra.scoring.exact.ops import BUILDERS
-from zarathustra.scoring.pinned.rounds import build_official, run_module
+from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.legacy.exact.ops import BUILDERS
+from zarathustra.scoring.legacy.pinned.rounds import build_official, run_module
 
 TOLERANCE = 1e-5  # of the largest output
 WIDE_TOLERANCE = 1e-4  # where 65,536 terms share 53 bits

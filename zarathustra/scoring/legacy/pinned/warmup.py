@@ -15,9 +15,9 @@ from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.parameters import Tensors
+from zarathustra.scoring.legacy.pinned.rounds import build_official, run_module, score_model
 from zarathustra.scoring.metrics import LOSSES, WHOLE_ROUND, score_round
 from zarathustra.scoring.model import validate_count
-from zarathustra.scoring.pinned.rounds import build_official, run_module, score_model
 
 
 def build_every_op(engine: str = CPU) -> bytes:

@@ -1,7 +1,7 @@
 """The jailed worker of an operator with a GPU. It computes the models of both engines, those of `cpu` as `worker` does.
 
-`scorer` starts it as `python -m zarathustra.scoring.pinned.cuda_worker <socket fd> <parent pid>`. Its environment is
-`pins.CUDA_PINS` and nothing else. All that the GPU's driver needs is opened before the jail closes: kernels, memory and
+`scorer` starts it as `python -m zarathustra.scoring.legacy.pinned.cuda_worker <socket fd> <parent pid>`.
+Its environment is `pins.CUDA_PINS` and nothing else. All that the GPU's driver needs is opened before the jail closes: kernels, memory and
 descriptors. The jail leaves these descriptors open, and the process can control the driver through them.
 """
 
@@ -13,9 +13,9 @@ from zarathustra.formats.architecture import CUDA
 from zarathustra.sandbox import jail
 from zarathustra.sandbox.worker import list_descriptors, serve_jailed
 from zarathustra.scoring.desk import Desk
-from zarathustra.scoring.pinned import warmup
-from zarathustra.scoring.pinned.engine import configure_torch, name_engine
-from zarathustra.scoring.pinned.worker import ENGINE, LIMITS
+from zarathustra.scoring.legacy.pinned import warmup
+from zarathustra.scoring.legacy.pinned.engine import configure_torch, name_engine
+from zarathustra.scoring.legacy.pinned.worker import ENGINE, LIMITS
 
 # Reserved on the GPU: the largest model and its guard in float64, and activations.
 LARGE_BLOCK_BYTES = 4 * 1024**3

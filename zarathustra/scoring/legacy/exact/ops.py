@@ -13,7 +13,6 @@ from functools import partial
 from typing import cast
 
 from zarathustra.exact import activations, functions
-from zarathustra.exact.attention import attend
 from zarathustra.exact.blocks import apply_in_blocks
 from zarathustra.exact.grids import (
     VALUE_BITS,
@@ -31,6 +30,7 @@ from zarathustra.exact.grids import (
 from zarathustra.exact.rows import EPSILON, compute_log_shares, compute_shares, normalise
 from zarathustra.exact.windows import cut_windows, pad
 from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
+from zarathustra.scoring.legacy.exact.attention import attend
 
 Run = Callable[..., Array]
 Tensors = Mapping[str, Array]  # of one node, by their short names

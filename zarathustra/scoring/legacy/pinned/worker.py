@@ -1,6 +1,6 @@
 """The jailed worker of the engine `cpu`: it computes with torch, on one code path, and each round twice for the guard.
 
-`scorer` starts it as `python -m zarathustra.scoring.pinned.worker <socket fd> <parent pid>`. Its environment is
+`scorer` starts it as `python -m zarathustra.scoring.legacy.pinned.worker <socket fd> <parent pid>`. Its environment is
 `pins.PINS` and nothing else. The worker imports torch and runs every op once before `sandbox.worker` jails it: nothing
 can be loaded inside the jail.
 """
@@ -13,10 +13,10 @@ from zarathustra.formats.architecture import CUDA, EXACT, Architecture
 from zarathustra.sandbox import jail
 from zarathustra.sandbox.worker import serve_jailed
 from zarathustra.scoring.desk import Desk, Engine, find_reason
+from zarathustra.scoring.legacy.pinned import warmup
+from zarathustra.scoring.legacy.pinned.engine import configure_torch, has_gpu, name_engine
+from zarathustra.scoring.legacy.pinned.rounds import load_model, score_model
 from zarathustra.scoring.model import validate_count
-from zarathustra.scoring.pinned import warmup
-from zarathustra.scoring.pinned.engine import configure_torch, has_gpu, name_engine
-from zarathustra.scoring.pinned.rounds import load_model, score_model
 
 # Beyond what is loaded: a file with 50 million parameters, its tensors and the guard's in float64, and activations.
 LIMITS = jail.Limits(memory_bytes=1536 * 1024 * 1024)

@@ -19,7 +19,7 @@ from zarathustra.formats.evaluators.goals import METRIC_NAMES, NEXT_TOKEN
 from zarathustra.formats.evaluators.random_stream import RandomStream
 from zarathustra.formats.ops.costs import Arguments, Shape
 from zarathustra.formats.ops.operations import OPERATIONS
-from zarathustra.scoring.exact.ops import BUILDERS
+from zarathustra.scoring.legacy.exact.ops import BUILDERS
 from zarathustra.scoring.metrics import EXACT_LOSSES, REGRESSION, score_round
 
 ENGINE = "exact/1"  # another number if any digest changes: reports name it

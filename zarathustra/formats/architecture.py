@@ -13,9 +13,9 @@ Two nodes may share their tensors, as a language model's first and last layer do
 
      {"id": "logits", "op": "Linear", "in": ["h"], "args": {…, "bias": false}, "weights": "tokens"}
 
-It may name the engine that computes it. With `exact` every machine finds the same bits. `cpu`, which it is if none is
-named, and `cuda` are torch's, and need operators whose processors or GPUs are alike. `exact-large` is `exact` for
-models that take longer, which not all operators compute.
+It may name the engine that computes it. `float32` gives the same bits on every machine, and `float32-large` is the same
+engine with higher limits, which not all operators serve. The others are legacy engines: `exact` and `exact-large` are
+bit-exact too, while `cpu` (the default) and `cuda` use torch and need operators with similar CPUs or GPUs.
 
 Pure Python: costs, limits and errors need no torch.
 """
@@ -47,10 +47,20 @@ from zarathustra.formats.strict_json import expect_list, expect_object, parse_ob
 
 FORMAT = "architecture/1"
 REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
-# Append-only: published architectures name them. `exact-large` computes as `exact` does, and has other limits.
-CPU, CUDA, EXACT, LARGE = ENGINES = ("cpu", "cuda", "exact", "exact-large")
-EXACT_ENGINES = frozenset({EXACT, LARGE})
-PRICES: Mapping[str, ScorePrice] = {CPU: PINNED_PRICE, CUDA: PINNED_PRICE, EXACT: EXACT_PRICE, LARGE: LARGE_PRICE}
+# Append-only: published architectures name them.
+ENGINES = ("cpu", "cuda", "exact", "exact-large", "float32", "float32-large")
+CPU, CUDA, EXACT, LARGE, FLOAT32, FLOAT32_LARGE = ENGINES
+FLOAT32_ENGINES = frozenset({FLOAT32, FLOAT32_LARGE})
+EXACT_ENGINES = FLOAT32_ENGINES | {EXACT, LARGE}  # bit-exact on every machine
+LARGE_ENGINES = frozenset({LARGE, FLOAT32_LARGE})  # the same arithmetic with higher limits; operators opt in
+PRICES: Mapping[str, ScorePrice] = {
+    CPU: PINNED_PRICE,
+    CUDA: PINNED_PRICE,
+    EXACT: EXACT_PRICE,
+    LARGE: LARGE_PRICE,
+    FLOAT32: EXACT_PRICE,
+    FLOAT32_LARGE: LARGE_PRICE,
+}
 BATCH_ELEMENTS = 2**22  # live in a batch: 32 MiB; part of the score's definition, because kernels depend on its size
 LEAST_BATCH_ELEMENTS = 2**19  # with `exact`, and as many as there are parameters: each is read for many samples
 MAX_BATCH = 4096  # samples; more save nothing
@@ -152,7 +162,8 @@ def parse_architecture(raw: bytes) -> Architecture:
     nodes = _parse_nodes(document["nodes"], inputs, engine)
     outputs = _parse_node_ids(document["outputs"], "outputs", nodes, high=MAX_OUTPUTS)
     _refuse_dead_nodes(inputs, nodes, outputs)
-    is_late = engine == LARGE and len(outputs) == 1 and nodes[-1].op == "Linear" and len(nodes[-1].cost.shape) == 2
+    ends_in_logits = len(outputs) == 1 and nodes[-1].op == "Linear" and len(nodes[-1].cost.shape) == 2
+    is_late = engine in LARGE_ENGINES and ends_in_logits
     held = (nodes[:-1], nodes[-1].sources) if is_late and len(nodes) > 1 else (nodes, outputs)
     live_elements = _compute_live_elements(inputs, *held)
 

@@ -12,7 +12,7 @@ from zarathustra.core.bounds.newest import Newest
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, LARGE
+from zarathustra.formats.architecture import CPU, CUDA, LARGE_ENGINES
 from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator, is_python
 from zarathustra.sandbox.process import JailedProcess, start_jailed
 from zarathustra.scoring.evaluation import Score
@@ -174,7 +174,7 @@ class Scorer:
                 return NOTHING
             job = replace(job, share=WHOLE)
         await worker.start()  # takes none of the model's time
-        seconds = self._score_seconds * (LARGE_TIMES if self._engines[job.architecture] == LARGE else 1)
+        seconds = self._score_seconds * (LARGE_TIMES if self._engines[job.architecture] in LARGE_ENGINES else 1)
         try:
             async with asyncio.timeout(seconds):
                 body = await worker.ask(job, max_bytes=max_answer_bytes(job.rounds))
@@ -202,8 +202,8 @@ class Scorer:
         if architecture not in self._engines:
             answer = await self._worker.ask(EngineQuestion(architecture), max_bytes=MAX_ENGINE_ANSWER_BYTES)
             self._engines[architecture] = parse_engine_answer(answer)
-        if self._engines[architecture] == LARGE and not self._takes_large:
-            raise Retry(Reason.TOO_LARGE, "this operator computes no models of this engine", engine=LARGE)
+        if (engine := self._engines[architecture]) in LARGE_ENGINES and not self._takes_large:
+            raise Retry(Reason.TOO_LARGE, "this operator computes no models of this engine", engine=engine)
         if self._engines[architecture] not in (CPU, CUDA):
             return self._worker
         if find_spec("torch") is None:

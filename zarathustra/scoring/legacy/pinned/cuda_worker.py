@@ -1,8 +1,9 @@
 """The jailed worker of an operator with a GPU. It computes the models of both engines, those of `cpu` as `worker` does.
 
 `scorer` starts it as `python -m zarathustra.scoring.legacy.pinned.cuda_worker <socket fd> <parent pid>`.
-Its environment is `pins.CUDA_PINS` and nothing else. All that the GPU's driver needs is opened before the jail closes: kernels, memory and
-descriptors. The jail leaves these descriptors open, and the process can control the driver through them.
+Its environment is `pins.CUDA_PINS` and nothing else. All that the GPU's driver needs is opened before the jail closes:
+kernels, memory and descriptors. The jail leaves these descriptors open, and the process can control the driver through
+them.
 """
 
 import sys

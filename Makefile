@@ -47,6 +47,8 @@ locks: prepare ## resolve the lock files anew
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    pyproject.toml --extra portal --extra notifier --extra tracing -c locks/python.txt -o locks/runtime.txt
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
+	    --group compiler -o locks/compiler.txt
+	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    locks/torch.in -c locks/python.txt -o locks/torch.txt
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    locks/uv.in -o locks/uv.txt

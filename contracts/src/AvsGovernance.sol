@@ -223,7 +223,21 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         nonReentrant
         returns (uint96 amount)
     {
-        return _slash(_operators.idOf(signer), bps, 0, caseId, isJailed);
+        address operator = _operators.idOf(signer);
+        if (!_operators.isSeated(operator) || !_cases.open(caseId, _operators.records[operator].slot)) return 0;
+        amount = _slash(operator, bps, 0, caseId);
+        _jailIfDue(operator, isJailed);
+    }
+
+    /// @inheritdoc IAvsGovernance
+    function slashPerformer(address signer, uint16 bps, bytes32 caseId)
+        external
+        onlyCenter
+        nonReentrant
+        returns (uint96 amount)
+    {
+        address operator = _operators.idOf(signer);
+        if (bps != 0 && _openCase(operator, caseId, Cases.Kind.REJECTION)) amount = _slash(operator, bps, 0, caseId);
     }
 
     /// @inheritdoc IAvsGovernance
@@ -233,9 +247,10 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         nonReentrant
         returns (uint96 amount)
     {
+        if (offence.bps == 0) return 0;
+        Cases.Kind kind = offence.isRuling ? Cases.Kind.RULING : Cases.Kind.CONFLICT;
         // Each pays it besides its slash, and the informer gets it once: nobody can dispute a part of its slash back.
-        uint96 share = offence.bps == 0 ? 0 : informerReward();
-        uint96 reward = share;
+        uint96 reward = informerReward();
         address set = OperatorSet.addressOf(address(this), offence.setVersion);
         for (uint128 slots = offence.slots; slots != 0;) {
             uint8 slot = slots.lowest();
@@ -244,9 +259,9 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
             (address signer,) = OperatorSet.entryIn(set, slot);
             address operator = _operators.idOf(signer);
             if (offence.informer == signer || offence.informer == _operators.records[operator].owner) reward = 0;
-            if (!_operators.isSeated(operator)) continue;
-            if (offence.isRuling && !_cases.openRuling(slot, epochBlocks)) continue;
-            amount += _slash(operator, offence.bps, share, offence.caseId, false);
+            if (!_openCase(operator, offence.caseId, kind)) continue;
+            amount += _slash(operator, offence.bps, informerReward(), offence.caseId);
+            _jailIfDue(operator, false);
         }
         if (reward > amount) reward = amount;
         if (reward != 0) _credits.creditFromPot(offence.informer, reward);
@@ -311,21 +326,26 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         _sets.isDue = true;
     }
 
-    /// @dev Take `bps` of the stake and `extra`. Calls no hook: one ruling can jail 128 operators, and has to fit into a
-    ///      transaction.
-    function _slash(address operator, uint16 bps, uint96 extra, bytes32 caseId, bool isJailed)
-        private
-        returns (uint96 amount)
-    {
-        if (!_operators.isSeated(operator)) return 0;
+    /// @dev Return whether the operator may be slashed in this case, and count it towards the limits if so.
+    function _openCase(address operator, bytes32 caseId, Cases.Kind kind) private returns (bool) {
+        if (!_operators.isSeated(operator)) return false;
         uint8 slot = _operators.records[operator].slot;
-        if (!_cases.open(caseId, slot)) return 0;
-        _operators.backings.owe(operator, slot, bps, caseId);
+        return _cases.openLimited(caseId, slot, kind, _operators.isLeaving(operator), epochBlocks);
+    }
+
+    /// @dev Take `bps` of the stake and `extra`.
+    function _slash(address operator, uint16 bps, uint96 extra, bytes32 caseId) private returns (uint96 amount) {
+        _operators.backings.owe(operator, _operators.records[operator].slot, bps, caseId);
         uint96 stake;
         (amount, stake) = _operators.cut(operator, bps, extra);
         _credits.pot += amount;
         emit OperatorSlashed(operator, caseId, amount, stake);
-        if (_operators.isActive(operator) && (isJailed || stake < minStake)) {
+    }
+
+    /// @dev Calls no hook: one ruling can jail 128 operators, and has to fit into a transaction.
+    function _jailIfDue(address operator, bool isForced) private {
+        uint96 stake = _operators.entries[_operators.records[operator].slot].stake;
+        if (_operators.isActive(operator) && (isForced || stake < minStake)) {
             _leave(operator, OperatorStatus.JAILED);
             emit OperatorJailed(operator);
         }
@@ -334,7 +354,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     function _exit(address operator, address to) private returns (uint96 stake) {
         uint64 untilBlock = _sets.unbondedAt(_operators.lastVersionOf(operator), unbondingBlocks);
         stake = _operators.exit(operator, untilBlock);
-        _cases.forgetRulings(_operators.records[operator].slot, epochBlocks);
+        _cases.clear(_operators.records[operator].slot);
         emit OperatorExited(operator, to, stake);
     }
 

@@ -11,13 +11,13 @@ import {ISignatureVerifier} from "./ISignatureVerifier.sol";
 
 /// @title Tasks, certificates, settlements, disputes and proofs of conflicting votes. Holds no money.
 interface IAttestationCenter is ISignatureVerifier, ISeedSource {
-    /// @notice Settings. `minOperators` counts for later tasks, the others at once.
+    /// @notice Settings. `minOperators` counts for later tasks, the others at once. A slash of 0 is turned off.
     struct Parameters {
         uint8 minOperators;
         uint32 turnBlocks; // length of one operator's turn to post
-        uint16 guiltySlashBps; // of a performer whose evaluation more than the quorum rejected
-        uint16 conflictSlashBps; // of an operator that voted both ways
-        uint16 overturnedSlashBps; // of a signer of a verdict that the resolver overturned
+        uint16 guiltySlashBps; // of a performer whose evaluation more than the quorum rejected; at most 500
+        uint16 conflictSlashBps; // of an operator that voted both ways; at most 2,000
+        uint16 overturnedSlashBps; // of a signer of a verdict that the resolver overturned; at most 2,000
     }
 
     /// @notice Open a task with the latest sealed set. Only by the market of its project. Refused during a pause, and with
@@ -31,8 +31,9 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     /// @notice Settle a task (approved) or end its attempt (rejected) by a certificate of the task's operator set.
     /// @dev Any operator of the task's set may call. An approval counts until the deadline, for any attempt that has
     ///      begun. A rejection counts only for the effective attempt, and starts the next attempt at once. If the
-    ///      rejecters too are over the quorum, the performer is slashed and jailed, unless it said UNAVAILABLE or
-    ///      EVALUATOR_FAILED or UNFINISHED: those can be true for one operator alone. Refused during a pause.
+    ///      rejecters too are over the quorum, the performer is slashed (`AvsGovernance.slashPerformer`), unless it
+    ///      said UNAVAILABLE or EVALUATOR_FAILED or UNFINISHED: those can be true for one operator alone. Refused during a
+    ///      pause.
     ///
     ///      An approved UNFINISHED settles nothing, and pays nobody. It counts in the last `attemptBlocks` before the
     ///      deadline, and needs only so much stake that the rest cannot approve. `expireTask` then tells the market.
@@ -66,7 +67,8 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     /// @notice Slash all operators that signed both votes. Anyone may call, and gets `AvsGovernance.informerReward`.
     /// @dev Two votes of one attempt conflict if they approve two evaluations, or approve and reject the same one. Both
     ///      evaluations must be of the task's own input: a vote on a branch that was reorganised away is no offence.
-    ///      One operator's two votes and two certificates are the same to this call.
+    ///      One operator's two votes and two certificates are the same to this call. An operator that was slashed for a
+    ///      conflict within `epochBlocks` is skipped, and the same proof can be sent again later.
     /// @param header As for fixSeed.
     function proveConflict(SignedVote calldata first, SignedVote calldata second, bytes calldata header) external;
 

@@ -68,7 +68,8 @@ interface IAvsGovernance {
 
     /// @notice Read the stake that backs an operator, and return the votes that it gives from the next set on.
     /// @dev Less stake counts at once. More counts if it is still there at a reading `activationDelay` later. Without a
-    ///      reading, also when the source fails, votes stay as they are: read before a seal.
+    ///      reading, also when the source fails, votes stay as they are: read before a seal. Votes do not grow while
+    ///      the account has a slash that `slashBacking` has not carried out.
     function readBacking(address operator) external returns (uint96 votes);
 
     /// @notice Have the stake source carry out a slash that `BackingSlashed` announced. If it fails, try again.
@@ -88,11 +89,20 @@ interface IAvsGovernance {
 
     /// @notice Take `bps` of an operator's stake, once for each case. `signer`: its address in a sealed set.
     /// @dev The operator is jailed if `isJailed`, or if less than the minimum is left. What is taken waits in a pot.
+    ///      This release's AttestationCenter never calls it: it uses the rate-limited `slashPerformer` and `slashAll`.
     /// @return amount What was taken; 0 for an operator that has left, and for a case that was slashed before.
     function slash(address signer, uint16 bps, bytes32 caseId, bool isJailed) external returns (uint96 amount);
 
-    /// @notice Slash several operators in one case, which jails only those whose stake falls below the minimum. Rulings
-    ///         take from an operator at most once within `epochBlocks`, and again at the latest two epochs later.
+    /// @notice Take `bps` of the stake of a performer whose evaluation was rejected. Never jails, even if less than the
+    ///         minimum is left.
+    /// @dev Rejections, conflicts and rulings are rate-limited separately. Each takes from an operator at most once
+    ///      within `epochBlocks`, again at the latest two epochs later, and only once after it deregistered or was ejected.
+    /// @return amount What was taken; 0 if `bps` is 0, the operator has exited, the case was slashed before or the limit is
+    ///         reached.
+    function slashPerformer(address signer, uint16 bps, bytes32 caseId) external returns (uint96 amount);
+
+    /// @notice Slash several operators in one case, which jails only those whose stake falls below the minimum. The limits
+    ///         of `slashPerformer` apply.
     /// @dev Each loses `informerReward` besides its slash, as far as it has that. The informer gets it once, or nothing if
     ///      it is known as one of them, and the treasury the rest. So nobody gets a part of its own slash back, whatever
     ///      account it uses.

@@ -27,6 +27,7 @@ library Backings {
         mapping(uint256 slot => Backing) backings;
         mapping(address account => uint8) slotOf; // an account backs one operator: its stake counts once
         mapping(bytes32 => Debt) debts; // by keccak256(operator, case)
+        mapping(address account => uint256) debtCount;
     }
 
     /// @notice Let the caller's stake count in this slot, until its operator has exited.
@@ -40,10 +41,12 @@ library Backings {
     }
 
     /// @notice Read the stake behind a slot and return its votes. Less stake counts at once, more after a delay.
+    /// @dev Votes do not grow while the account owes a slash: the source still reports the slashed stake.
     function read(State storage self, uint8 slot, uint64 activationDelay) internal returns (uint96 votes) {
         if (!self.backed.has(slot)) return 0;
         Backing memory backing = self.backings[slot];
         uint96 stake = address(self.source) == address(0) ? 0 : self.source.stakeOf(backing.account);
+        if (stake > backing.votes && self.debtCount[backing.account] != 0) stake = backing.votes;
         if (stake < backing.rising) backing.rising = stake;
         if (backing.rising != 0 && block.number >= backing.countsFrom) {
             (backing.votes, backing.rising) = (backing.rising, 0);
@@ -64,6 +67,7 @@ library Backings {
         backing.votes -= (uint256(backing.votes) * bps / 10_000).toUint96();
         backing.rising = 0;
         self.debts[_idOf(operator, caseId)] = Debt(backing.account, bps);
+        ++self.debtCount[backing.account];
         emit IAvsGovernance.BackingSlashed(operator, backing.account, caseId, bps);
     }
 
@@ -72,6 +76,7 @@ library Backings {
         Debt memory debt = self.debts[_idOf(operator, caseId)];
         if (debt.account == address(0)) revert IAvsGovernance.NothingToCollect();
         delete self.debts[_idOf(operator, caseId)];
+        --self.debtCount[debt.account];
         self.source.slash(debt.account, debt.bps, caseId);
     }
 

@@ -1,19 +1,38 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
+
 import {Bits} from "../Bits.sol";
 
-/// @title Who was slashed before: in each case, and by rulings in each epoch.
-/// @dev One word a case, whatever the number of its operators. A slot names one operator of a case: the next one in the
-///      slot registers when all tasks of the sets before it are over.
+/// @title Slashing history and rate limits: an operator is slashed once per case, and for each kind of offence at most
+///        once per epoch and once more after it has left.
+/// @dev Operators are bits of a word, so that a ruling against 128 of them writes little storage. A slot names one operator
+///      of a case: the next one in the slot registers when all tasks of the sets before it are over.
 library Cases {
     using Bits for uint128;
 
-    struct State {
-        mapping(bytes32 caseId => uint128 slots) slashed; // an epoch's number is the case of all its rulings
+    /// Each kind has its own limit, so that a small slash gives no immunity from a large one.
+    enum Kind {
+        REJECTION,
+        CONFLICT,
+        RULING
     }
 
-    /// @notice Note a case against the operator in a slot. Return false if it was noted before.
+    /// The slots that were slashed for one kind of offence.
+    struct Recent {
+        uint128 inEpoch;
+        uint128 inEpochBefore;
+        uint128 afterLeaving;
+        uint64 epoch;
+    }
+
+    struct State {
+        mapping(bytes32 caseId => uint128 slots) slashed;
+        Recent[3] recent; // by Kind
+    }
+
+    /// @notice Record a case against the operator in a slot. Return false if it was recorded before.
     function open(State storage self, bytes32 caseId, uint8 slot) internal returns (bool) {
         uint128 slots = self.slashed[caseId];
         if (slots.has(slot)) return false;
@@ -21,22 +40,36 @@ library Cases {
         return true;
     }
 
-    /// @notice Note a ruling against the operator in a slot. Return false if one was noted in this epoch or the last one.
-    /// @dev So a resolver that lies slashes nobody twice within `epochBlocks`, not even around the end of an epoch: there
-    ///      is time to replace it.
-    function openRuling(State storage self, uint8 slot, uint64 epochBlocks) internal returns (bool) {
-        uint256 epoch = _epochOf(epochBlocks);
-        return !self.slashed[bytes32(epoch - 1)].has(slot) && open(self, bytes32(epoch), slot);
+    /// @notice As `open`, but also return false, and record nothing, if the limit of this kind is reached.
+    /// @dev The previous epoch counts too: otherwise two slashes could come a block apart, around the end of an epoch. The
+    ///      limit after leaving keeps a hostile timelock from slashing in every epoch of the unbonding period.
+    function openLimited(State storage self, bytes32 caseId, uint8 slot, Kind kind, bool hasLeft, uint64 epochBlocks)
+        internal
+        returns (bool)
+    {
+        Recent storage recent = self.recent[uint256(kind)];
+        _advance(recent, SafeCast.toUint64(block.number / (uint256(epochBlocks) + 1))); // `epochBlocks` may be 0
+        uint128 exempt = recent.inEpoch | recent.inEpochBefore | recent.afterLeaving;
+        if (exempt.has(slot) || !open(self, caseId, slot)) return false;
+        recent.inEpoch |= Bits.only(slot);
+        if (hasLeft) recent.afterLeaving |= Bits.only(slot);
+        return true;
     }
 
-    /// @notice Forget the rulings against an operator that is gone: the next one in its slot answers for itself.
-    function forgetRulings(State storage self, uint8 slot, uint64 epochBlocks) internal {
-        uint256 epoch = _epochOf(epochBlocks);
-        self.slashed[bytes32(epoch - 1)] &= ~Bits.only(slot);
-        self.slashed[bytes32(epoch)] &= ~Bits.only(slot);
+    /// @notice Reset the limits of a slot whose operator has exited, so that the next one inherits no immunity.
+    function clear(State storage self, uint8 slot) internal {
+        uint128 others = ~Bits.only(slot);
+        for (uint256 kind = 0; kind < self.recent.length; ++kind) {
+            Recent storage recent = self.recent[kind];
+            recent.inEpoch &= others;
+            recent.inEpochBefore &= others;
+            recent.afterLeaving &= others;
+        }
     }
 
-    function _epochOf(uint64 epochBlocks) private view returns (uint256) {
-        return 1 + block.number / (uint256(epochBlocks) + 1); // `epochBlocks` may be 0
+    function _advance(Recent storage recent, uint64 epoch) private {
+        if (epoch == recent.epoch) return;
+        recent.inEpochBefore = epoch == recent.epoch + 1 ? recent.inEpoch : 0;
+        (recent.inEpoch, recent.epoch) = (0, epoch);
     }
 }

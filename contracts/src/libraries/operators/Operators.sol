@@ -206,6 +206,12 @@ library Operators {
         return self.records[operator].status == OperatorStatus.ACTIVE;
     }
 
+    /// @notice Return whether the operator has deregistered or was ejected, and its stake is still unbonding.
+    function isLeaving(State storage self, address operator) internal view returns (bool) {
+        OperatorStatus status = self.records[operator].status;
+        return status == OperatorStatus.EXITING || status == OperatorStatus.EJECTED;
+    }
+
     /// @notice Return whether the operator has a slot, and so a stake.
     function isSeated(State storage self, address operator) internal view returns (bool) {
         OperatorStatus status = self.records[operator].status;
@@ -234,11 +240,8 @@ library Operators {
 
     /// @notice Return the last version that may hold the key of an operator that is leaving.
     function lastVersionOf(State storage self, address operator) internal view returns (uint32) {
-        Record storage record = self.records[operator];
-        if (record.status != OperatorStatus.EXITING && record.status != OperatorStatus.EJECTED) {
-            revert IAvsGovernance.OperatorNotLeaving(operator);
-        }
-        return SafeCast.toUint32(record.mark); // a version, once it left
+        if (!isLeaving(self, operator)) revert IAvsGovernance.OperatorNotLeaving(operator);
+        return SafeCast.toUint32(self.records[operator].mark); // a version, once it left
     }
 
     /// @notice Return the operator of a signing address; the address itself unless it came by a rotation.

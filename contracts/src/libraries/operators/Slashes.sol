@@ -22,7 +22,7 @@ library Slashes {
     bytes32 internal constant CONFLICT = "CONFLICT";
     bytes32 internal constant OVERTURNED = "OVERTURNED";
 
-    /// @notice Slash and jail the performer of an evaluation that more than the quorum rejected.
+    /// @notice Slash the performer of an evaluation that more than the quorum rejected. It is never jailed for that.
     /// @dev The rejecters get what approvers of the truth would: a part of the slash, up to the attesters' half of the
     ///      fee. Where fee and stake are in different tokens, they cannot be compared, and half of the slash is the limit.
     function punish(
@@ -35,8 +35,8 @@ library Slashes {
     ) internal {
         Evaluation memory evaluation = posting.evaluation;
         bytes32 caseId = caseOf(GUILTY, evaluation.taskId);
-        uint96 amount = governance.slash(evaluation.performer, self.guiltySlashBps, caseId, true);
-        if (amount == 0) return; // it has left, or was guilty before in this task
+        uint96 amount = governance.slashPerformer(evaluation.performer, self.guiltySlashBps, caseId);
+        if (amount == 0) return; // this slash is off, the performer has exited, or its limit is reached
         // slither-disable-next-line reentrancy-events As in `proveConflict`.
         emit IAttestationCenter.PerformerGuilty(evaluation.taskId, evaluation.attempt, evaluation.performer, amount);
 

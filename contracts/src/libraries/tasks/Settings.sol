@@ -8,15 +8,17 @@ import {OperatorSet} from "../operators/OperatorSet.sol";
 
 /// @title The parameters of AttestationCenter, which its timelock may change, and the pause.
 library Settings {
-    uint16 private constant MAX_SLASH_BPS = 10_000;
-    uint16 private constant MAX_RULING_BPS = 2_000; // nothing proves a ruling, and the timelock chooses who rules
+    // Caps on one slash; `Cases` limits how often each happens. The timelock chooses the resolver and, in time, the
+    // quorum, so these caps are all that protects an honest operator's stake from it.
+    uint16 private constant MAX_SLASH_BPS = 2_000;
+    uint16 private constant MAX_REJECTION_BPS = 500; // lower, because the quorum that rejects can also receive it
 
     function setParameters(Center storage self, IAttestationCenter.Parameters memory next) internal {
         _require(next.minOperators != 0 && next.minOperators <= OperatorSet.SLOTS, "minOperators");
         _require(next.turnBlocks != 0, "turnBlocks");
-        _require(next.guiltySlashBps <= MAX_SLASH_BPS, "guiltySlashBps");
+        _require(next.guiltySlashBps <= MAX_REJECTION_BPS, "guiltySlashBps");
         _require(next.conflictSlashBps <= MAX_SLASH_BPS, "conflictSlashBps");
-        _require(next.overturnedSlashBps <= MAX_RULING_BPS, "overturnedSlashBps");
+        _require(next.overturnedSlashBps <= MAX_SLASH_BPS, "overturnedSlashBps");
         self.minOperators = next.minOperators;
         self.turnBlocks = next.turnBlocks;
         self.guiltySlashBps = next.guiltySlashBps;

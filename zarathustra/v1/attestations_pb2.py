@@ -24,7 +24,7 @@ _sym_db = _symbol_database.Default()
 
 
 
-DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n!zarathustra/v1/attestations.proto\x12\x0ezarathustra.v1\"\x95\x01\n\x11\x41ttestationSigned\x12\x0f\n\x07task_id\x18\x01 \x01(\x0c\x12\x0f\n\x07\x61ttempt\x18\x02 \x01(\r\x12\x17\n\x0f\x65valuation_hash\x18\x03 \x01(\x0c\x12\x10\n\x08\x61pproved\x18\x04 \x01(\x08\x12\x10\n\x08operator\x18\x05 \x01(\x0c\x12\x11\n\tsignature\x18\x06 \x01(\x0c\x12\x0e\n\x06reason\x18\x07 \x01(\t\"h\n\tAbstained\x12\x0f\n\x07task_id\x18\x01 \x01(\x0c\x12\x0f\n\x07\x61ttempt\x18\x02 \x01(\r\x12\x17\n\x0f\x65valuation_hash\x18\x03 \x01(\x0c\x12\x10\n\x08operator\x18\x04 \x01(\x0c\x12\x0e\n\x06reason\x18\x05 \x01(\tb\x06proto3')
+DESCRIPTOR = _descriptor_pool.Default().AddSerializedFile(b'\n!zarathustra/v1/attestations.proto\x12\x0ezarathustra.v1\"\xaf\x01\n\x11\x41ttestationSigned\x12\x0f\n\x07task_id\x18\x01 \x01(\x0c\x12\x0f\n\x07\x61ttempt\x18\x02 \x01(\r\x12\x17\n\x0f\x65valuation_hash\x18\x03 \x01(\x0c\x12\x10\n\x08\x61pproved\x18\x04 \x01(\x08\x12\x10\n\x08operator\x18\x05 \x01(\x0c\x12\x11\n\tsignature\x18\x06 \x01(\x0c\x12\x0e\n\x06reason\x18\x07 \x01(\t\x12\x18\n\x10\x65valuation_proof\x18\x08 \x01(\x0c\"h\n\tAbstained\x12\x0f\n\x07task_id\x18\x01 \x01(\x0c\x12\x0f\n\x07\x61ttempt\x18\x02 \x01(\r\x12\x17\n\x0f\x65valuation_hash\x18\x03 \x01(\x0c\x12\x10\n\x08operator\x18\x04 \x01(\x0c\x12\x0e\n\x06reason\x18\x05 \x01(\tb\x06proto3')
 
 _globals = globals()
 _builder.BuildMessageAndEnumDescriptors(DESCRIPTOR, _globals)
@@ -32,7 +32,7 @@ _builder.BuildTopDescriptorsAndMessages(DESCRIPTOR, 'zarathustra.v1.attestations
 if not _descriptor._USE_C_DESCRIPTORS:
   DESCRIPTOR._loaded_options = None
   _globals['_ATTESTATIONSIGNED']._serialized_start=54
-  _globals['_ATTESTATIONSIGNED']._serialized_end=203
-  _globals['_ABSTAINED']._serialized_start=205
-  _globals['_ABSTAINED']._serialized_end=309
+  _globals['_ATTESTATIONSIGNED']._serialized_end=229
+  _globals['_ABSTAINED']._serialized_start=231
+  _globals['_ABSTAINED']._serialized_end=335
 # @@protoc_insertion_point(module_scope)

@@ -5,7 +5,7 @@ from typing import ClassVar as _ClassVar, Optional as _Optional
 DESCRIPTOR: _descriptor.FileDescriptor
 
 class AttestationSigned(_message.Message):
-    __slots__ = ("task_id", "attempt", "evaluation_hash", "approved", "operator", "signature", "reason")
+    __slots__ = ("task_id", "attempt", "evaluation_hash", "approved", "operator", "signature", "reason", "evaluation_proof")
     TASK_ID_FIELD_NUMBER: _ClassVar[int]
     ATTEMPT_FIELD_NUMBER: _ClassVar[int]
     EVALUATION_HASH_FIELD_NUMBER: _ClassVar[int]
@@ -13,6 +13,7 @@ class AttestationSigned(_message.Message):
     OPERATOR_FIELD_NUMBER: _ClassVar[int]
     SIGNATURE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
+    EVALUATION_PROOF_FIELD_NUMBER: _ClassVar[int]
     task_id: bytes
     attempt: int
     evaluation_hash: bytes
@@ -20,7 +21,8 @@ class AttestationSigned(_message.Message):
     operator: bytes
     signature: bytes
     reason: str
-    def __init__(self, task_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., evaluation_hash: _Optional[bytes] = ..., approved: _Optional[bool] = ..., operator: _Optional[bytes] = ..., signature: _Optional[bytes] = ..., reason: _Optional[str] = ...) -> None: ...
+    evaluation_proof: bytes
+    def __init__(self, task_id: _Optional[bytes] = ..., attempt: _Optional[int] = ..., evaluation_hash: _Optional[bytes] = ..., approved: _Optional[bool] = ..., operator: _Optional[bytes] = ..., signature: _Optional[bytes] = ..., reason: _Optional[str] = ..., evaluation_proof: _Optional[bytes] = ...) -> None: ...
 
 class Abstained(_message.Message):
     __slots__ = ("task_id", "attempt", "evaluation_hash", "operator", "reason")

@@ -35,7 +35,7 @@ class EvaluateRequest(_message.Message):
     def __init__(self, input_hash: _Optional[bytes] = ..., architecture: _Optional[bytes] = ..., evaluator: _Optional[bytes] = ..., champion: _Optional[bytes] = ..., challenger: _Optional[bytes] = ..., seed: _Optional[bytes] = ..., rounds: _Optional[int] = ..., k: _Optional[int] = ..., alpha_ppm: _Optional[int] = ..., data: _Optional[bytes] = ..., base: _Optional[bytes] = ..., formats: _Optional[_Iterable[str]] = ...) -> None: ...
 
 class EvaluateResult(_message.Message):
-    __slots__ = ("code", "reason", "champion_rounds", "challenger_rounds", "engine", "gain", "detail")
+    __slots__ = ("code", "reason", "champion_rounds", "challenger_rounds", "engine", "gain", "detail", "losses_digest")
     CODE_FIELD_NUMBER: _ClassVar[int]
     REASON_FIELD_NUMBER: _ClassVar[int]
     CHAMPION_ROUNDS_FIELD_NUMBER: _ClassVar[int]
@@ -43,6 +43,7 @@ class EvaluateResult(_message.Message):
     ENGINE_FIELD_NUMBER: _ClassVar[int]
     GAIN_FIELD_NUMBER: _ClassVar[int]
     DETAIL_FIELD_NUMBER: _ClassVar[int]
+    LOSSES_DIGEST_FIELD_NUMBER: _ClassVar[int]
     code: int
     reason: str
     champion_rounds: _containers.RepeatedScalarFieldContainer[int]
@@ -50,7 +51,8 @@ class EvaluateResult(_message.Message):
     engine: str
     gain: Gain
     detail: str
-    def __init__(self, code: _Optional[int] = ..., reason: _Optional[str] = ..., champion_rounds: _Optional[_Iterable[int]] = ..., challenger_rounds: _Optional[_Iterable[int]] = ..., engine: _Optional[str] = ..., gain: _Optional[_Union[Gain, _Mapping]] = ..., detail: _Optional[str] = ...) -> None: ...
+    losses_digest: bytes
+    def __init__(self, code: _Optional[int] = ..., reason: _Optional[str] = ..., champion_rounds: _Optional[_Iterable[int]] = ..., challenger_rounds: _Optional[_Iterable[int]] = ..., engine: _Optional[str] = ..., gain: _Optional[_Union[Gain, _Mapping]] = ..., detail: _Optional[str] = ..., losses_digest: _Optional[bytes] = ...) -> None: ...
 
 class Gain(_message.Message):
     __slots__ = ("lower_bound", "other_bound", "is_approximate", "is_limited", "is_jackknife")

@@ -1,7 +1,8 @@
 """The request and the result of the evaluator service, and their bytes."""
 
 import re
-from dataclasses import asdict, dataclass, fields
+from dataclasses import asdict, dataclass, field, fields
+from enum import IntEnum
 
 from google.protobuf.message import DecodeError
 
@@ -16,12 +17,22 @@ from zarathustra.wire.serialize import serialize
 from zarathustra.wire.varint import encode_varint
 
 WORKERS_HEADER = "X-Workers"  # of an answer: how many models are scored at one time
+PRIORITY_HEADER = "X-Priority"  # of a request: a `Priority`. Not in the body, which is the key of the cache
 MAX_RESULT_BYTES = 64 * 1024  # two scores per round (at most 128 rounds) and a few words need far less
 MAX_DETAIL_LENGTH = 200  # the report has 4 KiB for it and the rounds
 _CODE = re.compile("[a-z][a-z0-9_]{0,63}")
 LENGTH_DELIMITED = 2  # protobuf's wire type of bytes
 # Two models, a data set and a base, with 2 MiB for the rest.
 MAX_REQUEST_BYTES = 2 * MAX_ARTEFACT_BYTES + 2 * MAX_DATA_BYTES + 2 * 1024 * 1024
+
+
+class Priority(IntEnum):
+    """The order in which an operator's evaluations are served: lower numbers first."""
+
+    PROPOSAL = 0  # the whole network waits for the performer
+    VOTE = 1  # also the default
+    EARLY = 2  # started at the seed block, before there is a proposal
+    LOW = 3  # of a deprioritized project
 
 
 @dataclass(frozen=True)
@@ -55,7 +66,7 @@ class EvaluateResult:
 
     INVALID has the champion's rounds if the challenger failed while it was scored, because the champion runs first.
     `engine` names what computed the rounds. `detail` says where a Python evaluator failed: a stranger's words, made
-    fit for reports.
+    fit for reports. `losses_digest` is the secret behind an attester's evaluation proof; earlier evaluators send none.
     """
 
     code: Code
@@ -65,6 +76,7 @@ class EvaluateResult:
     gain: Gain | None = None
     engine: str = ""
     detail: str = ""
+    losses_digest: bytes = field(default=b"", repr=False)
 
     def __post_init__(self) -> None:
         validate_range("length of detail", len(self.detail), 0, MAX_DETAIL_LENGTH)
@@ -117,7 +129,7 @@ def decode_request(data: bytes | bytearray) -> EvaluateRequest:
         message.ParseFromString(data)  # type: ignore[arg-type]  # takes any buffer; its stubs say bytes
     except DecodeError as error:
         raise Invalid(Reason.UNPARSABLE, "parse protobuf", type="EvaluateRequest") from error
-    values = {field.name: getattr(message, field.name) for field in fields(EvaluateRequest)}
+    values = {one.name: getattr(message, one.name) for one in fields(EvaluateRequest)}
     return EvaluateRequest(**values | {"formats": tuple(message.formats)})
 
 
@@ -130,6 +142,7 @@ def encode_result(result: EvaluateResult) -> bytes:
         challenger_rounds=result.challenger_rounds,
         engine=result.engine,
         detail=result.detail,
+        losses_digest=result.losses_digest,
         gain=None if gain is None else evaluator_pb2.Gain(**asdict(gain)),
     )
     return serialize(message)
@@ -152,6 +165,7 @@ def decode_result(data: bytes) -> EvaluateResult:
         gain=_decode_gain(message.gain) if message.HasField("gain") else None,
         engine=message.engine,
         detail=message.detail,
+        losses_digest=message.losses_digest,
     )
 
 

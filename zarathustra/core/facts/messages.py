@@ -43,6 +43,7 @@ class AttestationSigned:
     operator: OperatorId
     signature: BlsSignature
     reason: str  # of a rejection: a reason code; empty for an approval
+    evaluation_proof: bytes = b""  # `decision.compute_proof`; empty if the result is not bit-exact, and before 0.3.0
 
     def __post_init__(self) -> None:
         validate_length("task_id", self.task_id, 32)

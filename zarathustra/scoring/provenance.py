@@ -1,0 +1,40 @@
+"""Where a result comes from: the platform that computed it, and a digest that only an evaluation yields."""
+
+import hashlib
+import platform
+from collections.abc import Iterable
+from functools import cache
+from importlib.metadata import version
+from importlib.util import find_spec
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.promotion import ModelRun
+
+MAX_PLATFORM_LENGTH = 120  # a report has 4 KiB for everything
+
+
+@cache
+def describe_platform() -> str:
+    """Return the machine and library versions for a report's `engine`. Workers use the same Python as their parent."""
+    machine = " ".join(filter(None, (platform.system(), platform.machine(), *platform.libc_ver())))
+    libraries = ", ".join(f"{name} {version(name)}" for name in ("numpy", "scipy") if find_spec(name))
+    return f"{machine}, Python {platform.python_version()}, {libraries}"[:MAX_PLATFORM_LENGTH]
+
+
+def compute_checksum(values: NDArray[np.floating]) -> int:
+    """Return 64 bits that depend on every value, but not on the sign of a zero or the bits of a NaN."""
+    canonical = np.nan_to_num(values.astype("<f8")) + 0.0
+    return int.from_bytes(hashlib.sha256(canonical.tobytes()).digest()[:8], "little")
+
+
+def digest_losses(runs: Iterable[ModelRun]) -> bytes:
+    """Return SHA-256 over the models' losses on all samples, or over their checksums if they keep no losses.
+
+    Operators of all releases compare values derived from this, so its bytes must never change.
+    """
+    digest = hashlib.sha256()
+    for run in runs:
+        digest.update(run.checksum.to_bytes(8, "little") if run.losses is None else run.losses.astype("<i8").tobytes())
+    return digest.digest()

@@ -27,10 +27,11 @@ if TYPE_CHECKING:
 MIN_ROUNDS = 16  # the mean of fewer is far from normal, and their spread says little
 MAX_K = 2**32 - 1  # keeps the level α_k above 10⁻²⁶, where PRECISION still leaves 50 correct digits
 MAX_ALPHA_PPM = 499_999  # a level of 50 % or more gives no lower bound
-JACKKNIFE_LEVEL = Decimal("0.001")  # one-sided, the same for every entry on a hidden test set
+LEVEL = Decimal("0.001")  # one-sided, for every entry on a hidden test set, and by default with `evaluator/3`
+MIN_LEVEL = Decimal("1e-12")
 GAIN_TOLERANCE_FACTOR = 6  # the bound combines two means and a spread: each moves by at most the tolerance
 
-BORDERLINE = 1000  # a capital within a thousandth of 1/α_k may fall on the other side on another machine
+BORDERLINE = 1000  # a capital within a thousandth of 1/level may fall on the other side on another machine
 MAX_LOSS_NANO = 1000 * 10**9  # a sample's loss cannot cost more than the worst score
 MAX_LOSSES = 2**22  # of one model, in all rounds: 32 MiB
 
@@ -128,25 +129,24 @@ def mean_score(rounds: Sequence[Micro]) -> Micro:
     return Micro(quotient + is_up)
 
 
-def compute_gain(champion: ModelRun, challenger: ModelRun, *, k: int, alpha_ppm: Ppm) -> Gain:
+def compute_gain(
+    champion: ModelRun, challenger: ModelRun, *, k: int, alpha_ppm: Ppm, level: Decimal | None = None
+) -> Gain:
     """Return the one-sided lower confidence bound of the gain, challenger − champion.
 
-    The level of a project's task number k is α_k = α · 6 / (π² (k+1)²). The levels sum to α, so over all tries the
-    chance of one false promotion is at most α. With losses a positive bound needs two locks to open: the means of the
-    rounds (`gain_lower_bound`) and the bets on single samples (`promotion_bets`).
+    `level` is an evaluator's constant significance level: the largest chance that this entry is falsely promoted.
+    Without one, a project's task number k has the level α_k = α · 6 / (π² (k+1)²). Those sum to α, so over all tries
+    the chance of one false promotion is at most α.
+
+    With losses, a positive bound must pass two tests: Student's t on the rounds, and the bets on single samples.
 
     On a hidden test set the bound is `jackknife_lower_bound` alone, whatever k and α are.
     """
     if champion.is_jackknife:
         bound = jackknife_lower_bound(champion.scores, challenger.scores)
         return Gain(bound, bound, is_approximate=True, is_jackknife=True)
-    bound = gain_lower_bound(
-        champion=champion.scores,
-        challenger=challenger.scores,
-        k=k,
-        alpha_ppm=alpha_ppm,
-        quantum=champion.quantum,
-    )
+    level = level or _compute_level(k, alpha_ppm)
+    bound = _compute_student_bound(champion.scores, challenger.scores, level, champion.quantum)
     if champion.losses is None and challenger.losses is None:
         return Gain(bound, bound, is_approximate=True)
     if champion.losses is None or challenger.losses is None or champion.losses.size != challenger.losses.size:
@@ -162,7 +162,7 @@ def compute_gain(champion: ModelRun, challenger: ModelRun, *, k: int, alpha_ppm:
         largest_loss = min(champion.largest_loss, challenger.largest_loss)
         capital = compute_best_capital(champion.losses, challenger.losses, largest_loss)
     with localcontext(ARITHMETIC):
-        needed = float(1 / _compute_level(k, alpha_ppm))
+        needed = float(1 / level)
     open_bound, closed_bound = bound, min(bound, Micro(0))
     ours, other = (open_bound, closed_bound) if capital >= needed else (closed_bound, open_bound)
     is_borderline = abs(capital - needed) * BORDERLINE <= needed
@@ -172,20 +172,16 @@ def compute_gain(champion: ModelRun, challenger: ModelRun, *, k: int, alpha_ppm:
 def gain_lower_bound(
     *, champion: Sequence[Micro], challenger: Sequence[Micro], k: int, alpha_ppm: Ppm, quantum: Micro = Micro(0)
 ) -> Micro:
-    """Return the Student-t bound of the mean paired difference of the rounds, rounded down once.
+    """Return the Student-t bound of the mean paired difference of the rounds at the level α_k, rounded down once.
 
     The standard deviation counts as at least one `quantum`: rounds that happen to be equal prove nothing.
     """
-    validate_range("k", k, 0, MAX_K)
-    validate_range("alpha_ppm", alpha_ppm, 1, MAX_ALPHA_PPM)
-    with localcontext(ARITHMETIC):
-        level = _compute_level(k, alpha_ppm)
-    return _compute_student_bound(champion, challenger, level, quantum)
+    return _compute_student_bound(champion, challenger, _compute_level(k, alpha_ppm), quantum)
 
 
 def jackknife_lower_bound(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
-    """Return the Student-t bound of the gain from two models' pseudo-values, at JACKKNIFE_LEVEL."""
-    return _compute_student_bound(champion, challenger, JACKKNIFE_LEVEL, Micro(0))
+    """Return the Student-t bound of the gain from two models' pseudo-values, at LEVEL."""
+    return _compute_student_bound(champion, challenger, LEVEL, Micro(0))
 
 
 def _compute_student_bound(
@@ -208,4 +204,7 @@ def _compute_student_bound(
 
 
 def _compute_level(k: int, alpha_ppm: int) -> Decimal:
-    return Decimal(6 * alpha_ppm) / (Decimal(1_000_000) * PI * PI * (k + 1) * (k + 1))
+    validate_range("k", k, 0, MAX_K)
+    validate_range("alpha_ppm", alpha_ppm, 1, MAX_ALPHA_PPM)
+    with localcontext(ARITHMETIC):
+        return Decimal(6 * alpha_ppm) / (Decimal(1_000_000) * PI * PI * (k + 1) * (k + 1))

@@ -1,22 +1,77 @@
-"""The evaluator formats that this release knows, for services that do not parse evaluators and load no numpy."""
+"""An evaluator's format and significance level, for services that do not parse evaluators and load no numpy.
 
+`evaluator/3` is `evaluator/1`, or a Python evaluator, whose entries are all tested at one significance level:
+
+    {"format": "evaluator/3", "level": 0.001, …}        from zarathustra.formats.versions import EVALUATOR_3
+                                                        LEVEL = 0.001
+
+Python declares it with an import because earlier releases refuse that. They would ignore a constant, and compute
+another bound than this release.
+"""
+
+import re
+from contextlib import suppress
+from decimal import Decimal
 from typing import Final
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import LEVEL, MIN_LEVEL
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import parse_object
 
+EVALUATOR_1: Final = "evaluator/1"
+EVALUATOR_3: Final = "evaluator/3"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_FORMATS: Final = (holdout.FORMAT,)
-JSON_FORMATS: Final = ("evaluator/1", *OPT_IN_FORMATS)
+OPT_IN_EVALUATORS: Final = (holdout.FORMAT, EVALUATOR_3)
+OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32)  # `float32` also enables `float32-large`
+JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
+
+DECLARATION: Final = f"from {__name__} import EVALUATOR_3"
+# Only docstrings, comments and imports may come first. So a match is never inside a string, where earlier releases
+# would accept it.
+_DECLARED: Final = re.compile(
+    rb'(?:(?:"""(?:[^"\\]|\\.|"(?!""))*+"""|(?!%b\b)(?:import|from) [\w.,* ]++)?[ \t]*+(?:#[^\r\n]*+)?\r?\n)*+%b\b'
+    % (2 * (re.escape(DECLARATION).encode(),)),
+    re.DOTALL,
+)
+_LEVEL_LINE: Final = re.compile(rb"^LEVEL = (\d+\.?\d*(?:[eE]-\d+)?)", re.MULTILINE)
 
 
 def find_format(evaluator: bytes) -> str:
     """Return the format that a JSON evaluator names, or "" for Python and for a malformed file."""
-    try:
-        name = parse_object(evaluator, max_bytes=MAX_EVALUATOR_BYTES).get("format")
-    except Invalid:
-        return ""
+    name = _read_json(evaluator).get("format")
     return name if isinstance(name, str) else ""
+
+
+def find_opt_in_format(evaluator: bytes) -> str:
+    """Return the format that operators must have enabled for a JSON or Python evaluator, or "" if it needs none."""
+    name = EVALUATOR_3 if _DECLARED.match(evaluator) else find_format(evaluator)
+    return name if name in OPT_IN_EVALUATORS else ""
+
+
+def find_level(evaluator: bytes) -> Decimal | None:
+    """Return the constant significance level of an `evaluator/3`, or None for another format.
+
+    Raises Invalid(BAD_EVALUATOR) if the level is out of range.
+    """
+    if _DECLARED.match(evaluator):
+        line = _LEVEL_LINE.search(evaluator)
+        return LEVEL if line is None else _parse_level(float(line[1]))
+    document = _read_json(evaluator)
+    return _parse_level(document.get("level", float(LEVEL))) if document.get("format") == EVALUATOR_3 else None
+
+
+def _parse_level(value: object) -> Decimal:
+    if not isinstance(value, float) or not float(MIN_LEVEL) <= value <= float(LEVEL):
+        raise Invalid(Reason.BAD_EVALUATOR, f"the level must be a number from {MIN_LEVEL:g} to {LEVEL}")
+    return Decimal(repr(value))
+
+
+def _read_json(evaluator: bytes) -> dict[str, object]:
+    with suppress(Invalid):
+        return parse_object(evaluator, max_bytes=MAX_EVALUATOR_BYTES)
+    return {}

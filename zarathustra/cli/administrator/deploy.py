@@ -18,7 +18,7 @@ from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import FILE, NEW_FILE, Account, WholeRange, account_options, echo_answer, json_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.evaluators import holdout
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.files import WriteFile, reserve_file
 from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, dump_network
 from zarathustra.sdk.operating.deployer import deploy_contracts
@@ -73,9 +73,9 @@ class Outputs:
 @click.option(
     "--format",
     "formats",
-    type=click.Choice([holdout.FORMAT]),
+    type=click.Choice(OPT_IN_FORMATS),
     multiple=True,
-    help="A format that all operators have enabled in FORMATS, for the network file. Hidden test sets need it.",
+    help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated.",
 )
 @click.option("--upload-url", default="", help="The operators' upload service, for the network file.")
 @click.option("--force", is_flag=True, help="Overwrite existing files.")

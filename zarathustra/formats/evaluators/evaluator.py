@@ -8,7 +8,8 @@
  "samples": 1024}                                                      per round; optional
 
 Inputs may also come from a data set, whose labels a target may name: see `data_set`. An architecture with several
-outputs has a target and a metric for each: see `goals`. For a hidden test set, see `holdout`.
+outputs has a target and a metric for each: see `goals`. For a hidden test set, see `holdout`. `evaluator/3` adds a
+constant significance level: see `versions`.
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -42,8 +43,9 @@ from zarathustra.formats.evaluators.random_stream import Random, RandomStream
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.pinned.arithmetic import PINNED_FUNCTIONS, open_generator
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
+from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_3, JSON_FORMATS, find_level
 
-FORMAT = "evaluator/1"
+FORMAT = EVALUATOR_1
 MIN_SAMPLES = 256  # with fewer, chance decides a round's score; R² of one sample is 0/0
 MIN_DEALT_SAMPLES = 4  # if each row is used once: the rounds of a small data set are small too
 DEFAULT_SAMPLES = 1024
@@ -152,11 +154,12 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
     document = parse_object(raw, max_bytes=MAX_EVALUATOR_BYTES)
     if document.get("format") == holdout.FORMAT:
         return _parse_holdout_evaluator(document, engine)
-    if document.get("format") != FORMAT:
-        raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT} or {holdout.FORMAT}")
+    if document.get("format") not in (EVALUATOR_1, EVALUATOR_3):
+        raise Invalid(Reason.BAD_FORMAT, f"format is not one of {', '.join(JSON_FORMATS)}")
+    level_keys = ("level",) if find_level(raw) else ()
     goal_keys, more = (("outputs",), ()) if "outputs" in document else (("target", "metric"), GOAL_OPTIONS)
     required = ("format", "inputs", *goal_keys)
-    validate_keys(document, "evaluator", required=required, optional=("data", "samples", *more))
+    validate_keys(document, "evaluator", required=required, optional=("data", "samples", *more, *level_keys))
 
     inputs = expect_object(document["inputs"], "inputs")
     fields = {name: expect_object(value, "an input") for name, value in inputs.items()}

@@ -15,15 +15,19 @@ gives is rounded to multiples of `GRID`, if there is one.
 
 With a line `DATA = "bafk…"` it reads a data set, and is `evaluate(model, rng, data)`: the arrays of that file by name.
 
+`versions` shows how a file declares `evaluator/3`, which gives it a constant significance level.
+
 Whether a file is Python or JSON follows from its first character: every `evaluator/1` file starts with a brace.
 """
 
 import ast
-from collections.abc import Iterator, Mapping
+from collections.abc import Collection, Iterator, Mapping
 from dataclasses import dataclass
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
+from zarathustra.formats import versions
 from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES, Architecture
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES, MAX_SAMPLES, MIN_DEALT_SAMPLES, MIN_SAMPLES
@@ -90,10 +94,11 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
         raise Invalid(Reason.OVERSIZE, "evaluator is too long", length=len(raw), limit=MAX_EVALUATOR_BYTES)
     tree = _parse(raw)
     imports = dict(_iter_imports(tree))
+    _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
     for name, line in imports.items():
         if name not in (EXACT_IMPORTS if engine in EXACT_ENGINES else ALLOWED_IMPORTS):
             raise _refuse("the evaluator may not import this module", module=name[:64], line=line)
-    constants = dict(_iter_constants(tree))
+    constants = dict(_iter_constants(tree, CONSTANTS))
     if constants.get("DATA") != find_named_cid(raw):
         raise _refuse('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
@@ -133,6 +138,15 @@ def _iter_imports(tree: ast.Module) -> Iterator[tuple[str, int]]:
             yield "." * node.level + (node.module or ""), node.lineno
 
 
+def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
+    """Raise Invalid unless the code means what services find without parsing it. Other formats may use LEVEL freely."""
+    level = versions.find_level(raw)
+    if is_declared and level is None:
+        raise _refuse(f"`{versions.DECLARATION}` must be on a line of its own, among the first imports")
+    if level and dict(_iter_constants(tree, {"LEVEL"})).get("LEVEL", float(LEVEL)) != float(level):
+        raise _refuse("LEVEL must be set once, on a line of its own, such as LEVEL = 0.0001")
+
+
 def _validate_function(tree: ast.Module, *, has_data: bool) -> None:
     names = ("model", "rng", "data") if has_data else ("model", "rng")
     for node in tree.body:
@@ -143,13 +157,13 @@ def _validate_function(tree: ast.Module, *, has_data: bool) -> None:
     raise _refuse(f"the evaluator defines no function evaluate({', '.join(names)})")
 
 
-def _iter_constants(tree: ast.Module) -> Iterator[tuple[str, object]]:
+def _iter_constants(tree: ast.Module, names: Collection[str]) -> Iterator[tuple[str, object]]:
     for node in tree.body:
         match node:
             case (
                 ast.Assign(targets=[ast.Name(id=name)], value=value)
                 | ast.AnnAssign(target=ast.Name(id=name), value=value)
-            ) if name in CONSTANTS:
+            ) if name in names:
                 if not isinstance(value, ast.Constant):
                     raise _refuse(f"{name} is not a plain value", line=node.lineno)
                 yield name, value.value

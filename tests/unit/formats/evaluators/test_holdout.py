@@ -67,7 +67,7 @@ def test_parse_evaluator__rmse_in_the_first_format__is_refused_as_by_earlier_rel
 
 def test_find_holdout__only_the_second_format__has_one() -> None:
     assert find_holdout(holdout_evaluator()) == Holdout(HIDDEN_ROWS, "raw")
-    others = [evaluator(), PYTHON_EVALUATOR, holdout_evaluator(format="evaluator/3"), holdout_evaluator(holdout=5)]
+    others = [evaluator(), PYTHON_EVALUATOR, holdout_evaluator(format="evaluator/9"), holdout_evaluator(holdout=5)]
     assert [find_holdout(raw) for raw in others] == [None] * 4
 
 

@@ -17,7 +17,7 @@ from importlib import import_module
 from itertools import chain
 
 from benchmarks.exact.cases import digest_outputs
-from benchmarks.exact.networks import build_network
+from benchmarks.exact.networks import Family, build_network
 from zarathustra.scoring.legacy.exact.graph import Graph
 
 NETWORKS = 10_000
@@ -35,7 +35,7 @@ def main(count: int) -> None:
             compared += len(results)
             different += sum(len(digests) > 1 for digests in results)
             print(f"{compared:,} networks: {different} differ in a bit", flush=True)
-    ops = Counter(node.op for number in range(count) for node in build_network(number, 1)[0].nodes)
+    ops = Counter(node.op for number in range(count) for node in build_network(number, 1, Family())[0].nodes)
     print(f"{len(ops)} ops, each at least {min(ops.values()):,} times")
 
 
@@ -56,7 +56,7 @@ def run_child(threads: int, start: int, stop: int) -> list[list[str]]:
 
 
 def compute_digests(number: int) -> list[str]:
-    architecture, tensors, samples = build_network(number, SAMPLES)
+    architecture, tensors, samples = build_network(number, SAMPLES, Family())
     return [
         digest_outputs(Graph(architecture, tensors, import_module(library)), samples, size) for library, size in RUNS
     ]

@@ -115,18 +115,19 @@ def digest_outputs(graph: Graph, samples: Samples, batch: int) -> str:
     return hashlib.sha256(b"".join(outputs)).hexdigest()[:16]
 
 
-def build_architecture(case: Case) -> Architecture:
+def build_architecture(case: Case, engine: str = EXACT) -> Architecture:
     """Build the architecture whose only node is the case's op."""
     dtype = "int64" if case.op == "Embedding" else "float32"
     inputs = [{"id": f"x{index}", "shape": [*shape], "dtype": dtype} for index, shape in enumerate(case.shapes)]
-    return encode(inputs, [{"id": "y", "op": case.op, "in": [item["id"] for item in inputs], "args": case.arguments}])
+    node = {"id": "y", "op": case.op, "in": [item["id"] for item in inputs], "args": case.arguments}
+    return encode(inputs, [node], engine)
 
 
-def encode(inputs: Sequence[object], nodes: Sequence[Mapping[str, object]]) -> Architecture:
+def encode(inputs: Sequence[object], nodes: Sequence[Mapping[str, object]], engine: str = EXACT) -> Architecture:
     """Build an architecture whose last node is its output."""
     document = {
         "format": "architecture/1",
-        "engine": EXACT,
+        "engine": engine,
         "inputs": inputs,
         "nodes": nodes,
         "outputs": [nodes[-1]["id"]],

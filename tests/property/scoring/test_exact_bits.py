@@ -8,7 +8,7 @@ import sys
 import pytest
 
 from benchmarks.exact.cases import SAMPLES, digest_cases, digest_outputs
-from benchmarks.exact.networks import build_network
+from benchmarks.exact.networks import Family, build_network
 from tests.kit.paths import ROOT
 from zarathustra.scoring.legacy.exact.graph import Graph
 
@@ -40,7 +40,7 @@ def test_ops__other_batches__same_bits(digests: dict[str, str], batch: int) -> N
 
 @pytest.mark.parametrize("number", range(NETWORKS))
 def test_graph__random_network_in_other_batches__same_bits(number: int) -> None:
-    architecture, tensors, samples = build_network(number, 9)
+    architecture, tensors, samples = build_network(number, 9, Family())
     graph = Graph(architecture, tensors)
 
     assert len({digest_outputs(graph, samples, batch) for batch in (9, 4, 1)}) == 1

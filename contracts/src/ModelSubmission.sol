@@ -42,14 +42,14 @@ import {
 ///     commit → COMMITTED ── reveal, which opens its task ──→ EVALUATING ── settle ──→ FINAL (six outcomes)
 ///                  │                                          │      ↑
 ///                  │ silent, though all else was there        │ first expiry: REVEALED, then advance
-///                  ├───────→ UNREVEALED                       ↓ second expiry
+///                  ├───────→ UNREVEALED, also by forfeit      ↓ second expiry, unless extended
 ///                  └───────→ CANCELLED: cannot open        EXPIRED
 ///
 ///     project: BASELINE → OPEN → CLOSED;  OPEN | CLOSED → SUSPENDED → CLOSED;  BASELINE → CANCELLED
 ///     reward:  settle → WITHHELD ── release ──→ credited;  WITHHELD → DISPUTED ── resolve, release ──→ credited or back
 ///
-/// Money enters by createProject, topUp, commit and dispute, and leaves only by withdraw. All other calls move it between
-/// pools, budgets, bonds, withheld rewards, attesters' fees and credits.
+/// Money enters by createProject, topUp, commit, extend and dispute, and leaves only by withdraw. All other calls move it
+/// between pools, budgets, bonds, withheld rewards, attesters' fees and credits.
 contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     using Champions for Market;
     using Consents for Market;
@@ -197,6 +197,16 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         _market.reveal(projectId, index, parametersCid, attestationCenter);
     }
 
+    /// @inheritdoc IModelSubmission
+    function forfeit(uint256 projectId, uint32 index) external {
+        _callDesk(abi.encodeCall(ProjectDesk.forfeit, (projectId, index)));
+    }
+
+    /// @inheritdoc IModelSubmission
+    function extend(uint256 projectId, uint32 index, uint8 tasks) external payable {
+        _callDesk(abi.encodeCall(ProjectDesk.extend, (projectId, index, tasks)));
+    }
+
     /// @dev Whether this is what the next submission committed to. Return its contributor, whose consent is still to check.
     function _checkReveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt)
         private
@@ -260,19 +270,17 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     }
 
     /// @inheritdoc IModelSubmission
-    function dispute(uint40 projectId, uint32 index, address disputer) external payable onlyAvsLogic nonReentrant {
-        _market.dispute(projectId, index, disputer);
-        _market.escrow.collect(Tokens.COIN, _market.limits.disputeBond);
+    function dispute(uint40 projectId, uint32 index, address disputer) external payable onlyAvsLogic {
+        _callDesk(abi.encodeCall(ProjectDesk.dispute, (projectId, index, disputer)));
     }
 
     /// @inheritdoc IModelSubmission
     function resolve(uint40 projectId, uint32 index, bool isOverturned)
         external
         onlyAvsLogic
-        nonReentrant
         returns (address disputer)
     {
-        return _market.resolve(projectId, index, isOverturned);
+        return abi.decode(_callDesk(abi.encodeCall(ProjectDesk.resolve, (projectId, index, isOverturned))), (address));
     }
 
     /// @inheritdoc IModelSubmission
@@ -340,6 +348,17 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     /// @inheritdoc IModelSubmission
     function latestTaskOf(uint256 projectId, uint32 index) external view returns (bytes32) {
         return _market.entryOf(projectId).lastTaskOf(projectId, index);
+    }
+
+    /// @inheritdoc IModelSubmission
+    function isOvertaken(uint256 projectId, uint32 index) external view returns (bool) {
+        ProjectEntry storage entry = _market.entryOf(projectId);
+        return index >= entry.project.head && entry.isOvertaken(index);
+    }
+
+    /// @inheritdoc IModelSubmission
+    function prepaidTasks(uint256 projectId, uint32 index) external view returns (uint8) {
+        return _market.entryOf(projectId).extensions[index].prepaid;
     }
 
     /// @inheritdoc IModelSubmission

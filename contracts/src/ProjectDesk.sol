@@ -6,21 +6,25 @@ import {ReentrancyGuardTransient} from "@openzeppelin/contracts/utils/Reentrancy
 import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
+import {Champions} from "./libraries/projects/Champions.sol";
 import {Escrow} from "./libraries/projects/Escrow.sol";
+import {Extensions} from "./libraries/projects/Extensions.sol";
 import {Gates} from "./libraries/projects/Gates.sol";
 import {ProjectRules} from "./libraries/projects/ProjectRules.sol";
 import {Projects} from "./libraries/projects/Projects.sol";
 import {Queue} from "./libraries/projects/Queue.sol";
 import {Roles} from "./libraries/Roles.sol";
+import {Tokens} from "./libraries/Tokens.sol";
 import {Ledger, Market, ProjectEntry, ProjectRecord, Sponsor} from "./types/Market.sol";
 import {ProjectParams, ProjectStatus} from "./types/Types.sol";
 
-/// @title The rare calls of ModelSubmission: those of project owners, and the list of tokens.
+/// @title The rare calls of ModelSubmission: owners' calls, forfeits, extensions, disputes and the list of tokens.
 /// @dev A contract may have 24,576 bytes, and ModelSubmission needs them for what happens often. It creates this contract
 ///      and runs its code on its own storage, so `_market` is the first variable of both. `IModelSubmission` documents
 ///      each call. Called directly, this contract knows no token and no project, and refuses everything.
 // slither-disable-next-line locked-ether Coins that are sent to this contract itself are refused with the call.
 contract ProjectDesk is ReentrancyGuardTransient {
+    using Champions for Market;
     using Escrow for Ledger;
     using Gates for ProjectEntry;
     using Projects for Market;
@@ -121,6 +125,24 @@ contract ProjectDesk is ReentrancyGuardTransient {
         if (entry.pendingIn() > 0) revert IModelSubmission.SubmissionsPending(projectId);
         if (uint256(project.poolFree) + project.budgetFree == 0) revert IModelSubmission.NothingToWithdraw();
         _market.refund(projectId);
+    }
+
+    function forfeit(uint256 projectId, uint32 index) external nonReentrant {
+        _market.forfeit(projectId, index, _treasury);
+    }
+
+    function extend(uint256 projectId, uint32 index, uint8 tasks) external payable nonReentrant {
+        Extensions.prepay(_market, projectId, index, tasks);
+    }
+
+    /// @dev ModelSubmission has checked the caller, here and in `resolve`.
+    function dispute(uint40 projectId, uint32 index, address disputer) external payable nonReentrant {
+        _market.dispute(projectId, index, disputer);
+        _market.escrow.collect(Tokens.COIN, _market.limits.disputeBond);
+    }
+
+    function resolve(uint40 projectId, uint32 index, bool isOverturned) external nonReentrant returns (address) {
+        return _market.resolve(projectId, index, isOverturned);
     }
 
     function setToken(address token, uint96 minFee) external {

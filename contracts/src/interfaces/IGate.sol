@@ -5,6 +5,6 @@ pragma solidity ^0.8.30;
 /// @dev Entries wait hidden, so that nobody can have trained on data which does not exist yet.
 interface IGate {
     /// @notice Return the hash that names the data for a submission; zero while the data are not there.
-    /// @dev ModelSubmission asks until it gets an answer, and keeps that answer.
+    /// @dev ModelSubmission asks until it gets an answer, and keeps that answer. A call gets 100,000 gas.
     function dataFor(uint256 projectId, uint32 index) external view returns (bytes32 data);
 }

@@ -88,6 +88,17 @@ interface IModelSubmission {
         bytes calldata signature
     ) external;
 
+    /// @notice Give up the hidden head without revealing it, if it is overtaken. Contributor only.
+    /// @dev The outcome is UNREVEALED, and one fee goes to the treasury. If the project is suspended or cannot pay, the
+    ///      outcome is CANCELLED, which is free.
+    function forfeit(uint256 projectId, uint32 index) external;
+
+    /// @notice Prepay one fee each for further tasks of a pending challenger. Anyone may pay.
+    /// @dev A revealed submission that would end without a verdict is reopened instead while a prepaid task is left: until
+    ///      the published `openUntil`, even in a closed project, and for at most 255 tasks in all. If that task gets no
+    ///      verdict either, its fee goes to the treasury. All other prepaid fees are credited to the contributor.
+    function extend(uint256 projectId, uint32 index, uint8 tasks) external payable;
+
     // ---- anyone
 
     /// @notice Start the time of a head that waits, make it final when its time is over, or open its task. Anyone may call.
@@ -114,7 +125,8 @@ interface IModelSubmission {
     ///      is not charged for it.
     function settle(Verdict calldata verdict) external;
 
-    /// @notice After the head's first task expired, put it back to REVEALED; after the second, make it EXPIRED.
+    /// @notice After the head's first task expired, put it back to REVEALED; after the second, make it EXPIRED
+    ///         unless a further task was prepaid.
     function expire(uint40 projectId, uint32 index) external;
 
     /// @notice Hold a withheld reward back until the resolver rules. msg.value is the dispute's bond.
@@ -150,6 +162,13 @@ interface IModelSubmission {
     /// @notice Return the id of a submission's latest task; zero if none was opened.
     function latestTaskOf(uint256 projectId, uint32 index) external view returns (bytes32);
 
+    /// @notice Return whether the submission is pending and the champion has changed since its commit. WORSE and UNREVEALED
+    ///         then cost one fee instead of the bond.
+    function isOvertaken(uint256 projectId, uint32 index) external view returns (bool);
+
+    /// @notice Return how many of a submission's prepaid tasks have not started.
+    function prepaidTasks(uint256 projectId, uint32 index) external view returns (uint8);
+
     /// @notice Return how many submissions pool and budget can still pay, beside the one that is evaluated now.
     function coveredEntries(uint256 projectId) external view returns (uint256);
 
@@ -165,8 +184,8 @@ interface IModelSubmission {
     /// @notice Return the amount that the account can withdraw.
     function creditOf(address account, address token) external view returns (uint256);
 
-    /// @notice Return all that the contract owes in a token: pools + budgets + bonds + withheld rewards + fees not yet
-    ///         claimed + credits.
+    /// @notice Return all that the contract owes in a token: pools + budgets + bonds + withheld rewards + prepaid and
+    ///         unclaimed fees + credits.
     function escrowOf(address token) external view returns (uint256);
 
     /// @notice Return the least fee of a project in this token; zero: the token is not allowed.
@@ -197,6 +216,7 @@ interface IModelSubmission {
     event SubmissionRevealed(uint256 indexed projectId, uint32 indexed index, string parametersCid);
     event HeadWaits(uint256 indexed projectId, uint32 indexed index, Need need, uint256 until);
     event SubmissionReopened(uint256 indexed projectId, uint32 indexed index);
+    event SubmissionExtended(uint256 indexed projectId, uint32 indexed index, uint8 tasks);
     event SubmissionSettled(
         uint256 indexed projectId,
         uint32 indexed index,
@@ -237,6 +257,7 @@ interface IModelSubmission {
     error DataKnown(uint256 projectId);
     error EnterThroughHoldout(uint256 projectId);
     error SubmissionNotNext(uint32 head);
+    error NotOvertaken(uint32 index);
     error RevealTooEarly();
     error TooManyPending(uint256 maximum);
     error TooManyPendingOfAccount(uint256 maximum);

@@ -26,7 +26,7 @@ struct Ledger {
 
 /// One project. `Project` in `Types.sol` explains the fields. Its owner, the block of its creation and its `termsHash`
 /// are its baseline's `contributor`, `since` and `content`. Fields that are used together lie together: with the rule
-/// FIXED, a settlement writes the first two words, reads the third and touches no other. LINEAR alone uses the last.
+/// FIXED, a settlement writes only the first two words. LINEAR alone uses the last.
 struct ProjectRecord {
     uint96 poolFree;
     uint96 budgetFree;
@@ -47,7 +47,7 @@ struct ProjectRecord {
     int32 worseTolerance;
     bool ownerPaysMisses;
     uint16 attemptBlocks;
-    bool hasExtras; // a gate, a sponsor, or a submission that another account paid for: looked up only then
+    bool hasExtras; // a gate, a sponsor, an extension, or a bond that another account paid: looked up only then
     //
     uint96 rewardRate;
     uint32 submissionCount;
@@ -74,6 +74,15 @@ struct ProjectEntry {
     Gate gate;
     Wait wait;
     uint40 closedAt; // in Unix seconds: a week in blocks is another time on each chain
+    uint40 originalUntil; // `openUntil` as published, once an early close has overwritten it; otherwise zero
+    uint32 overtakenBelow; // submissions with a lower index were committed before the champion last changed
+    mapping(uint32 index => Extension) extensions;
+}
+
+/// The fees that are held for a submission's further tasks: `prepaid` that have not started, and one more if `isRunning`.
+struct Extension {
+    uint8 prepaid;
+    bool isRunning;
 }
 
 /// An account that may pay for the submissions of many authors, `places` at one time.
@@ -121,7 +130,7 @@ struct BondShares {
     bool ownerPays;
 }
 
-/// The parts of an evaluation fee. `unearned` is what absent stake would have earned.
+/// The parts of an evaluation fee. `unearned`, the share of absent stake, goes to the treasury.
 struct FeeParts {
     uint96 performer;
     uint96 aggregator;

@@ -250,7 +250,7 @@ struct ProjectParams {
 /// One project as readers see it: all but its texts, which `ProjectCreated` has, in block `createdAt`. `head` is the
 /// first submission that is not final; `evaluated` counts the tasks opened so far without the baseline's: the next
 /// task's k. `openUntil`: no commits from this block on. `termsHash` = Digests.termsHash of the published terms.
-/// `baselineScore` and `rewardsPaid` are counted for LINEAR alone, which needs them.
+/// `baselineScore` and `rewardsPaid` are recorded for LINEAR only.
 struct Project {
     ProjectStatus status;
     address owner;
@@ -314,7 +314,7 @@ enum RewardStatus {
     DISPUTED
 }
 
-/// The reward and bond of an IMPROVED submission while its verdict can be disputed. `until`: the block from which
+/// The reward of an IMPROVED submission while its verdict can be disputed. `until`: the block from which
 /// `release` credits it.
 struct WithheldReward {
     RewardStatus status;

@@ -31,7 +31,7 @@ library Champions {
         });
         project.poolFree -= withheld.reward;
         if (project.rewardRule == RewardRule.LINEAR) project.rewardsPaid += withheld.reward;
-        crown(project, index, evaluation.challengerScore);
+        crown(entry, index, evaluation.challengerScore);
         emit IModelSubmission.ModelImproved(projectId, index, evaluation.gainLowerBound);
 
         if (project.disputeBlocks == 0) return _payReward(self, projectId, index, withheld);
@@ -39,10 +39,11 @@ library Champions {
         emit IModelSubmission.RewardWithheld(projectId, index, withheld.reward, withheld.until);
     }
 
-    /// @notice Make a submission the model to beat.
-    function crown(ProjectRecord storage self, uint32 index, int64 score) internal {
-        self.championIndex = index;
-        self.championScore = SafeCast.toInt32(score);
+    /// @notice Make a submission the model to beat. All pending submissions are then overtaken.
+    function crown(ProjectEntry storage self, uint32 index, int64 score) internal {
+        self.project.championIndex = index;
+        self.project.championScore = SafeCast.toInt32(score);
+        if (self.pendingIn() > 0) self.overtakenBelow = self.project.submissionCount;
     }
 
     /// @notice Hold a withheld reward back until the resolver rules.
@@ -112,7 +113,7 @@ library Champions {
         // In a suspended project, the champion may be the lie of another verdict.
         bool isLast = project.status != ProjectStatus.SUSPENDED && project.evaluated == entry.submissions[index].k + 1;
         if (!isLast) return entry.suspend(projectId);
-        crown(project, withheld.previousChampion, withheld.previousScore);
+        crown(entry, withheld.previousChampion, withheld.previousScore);
         emit IModelSubmission.ChampionRestored(projectId, withheld.previousChampion);
     }
 }

@@ -7,6 +7,7 @@ import {BondShares, Ledger, Market, ProjectEntry, ProjectRecord} from "../../typ
 import {Code, Evaluation, Outcome, ProjectStatus, RewardRule, Verdict} from "../../types/Types.sol";
 import {Champions} from "./Champions.sol";
 import {Escrow} from "./Escrow.sol";
+import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
 import {Outcomes} from "./Outcomes.sol";
 import {Projects} from "./Projects.sol";
@@ -29,8 +30,11 @@ library Endings {
         _finishUnevaluated(self, projectId, index, outcome);
         if (index == Submissions.BASELINE) return _cancel(self, projectId);
         BondShares memory shares = Rewards.splitBond(outcome, bond, fee, false);
-        // A gate may name data that nobody has. Then nobody should show a model, and silence costs no more than a task.
-        if (outcome == Outcome.UNREVEALED && entry.data[index] != 0) shares = BondShares(bond - fee, fee, false);
+        // Silence costs only a fee where it can be honest: a gate may name data that nobody has, and an overtaken model
+        // may no longer be able to win.
+        if (outcome == Outcome.UNREVEALED && (entry.data[index] != 0 || entry.isOvertaken(index))) {
+            shares = BondShares(bond - fee, fee, false);
+        }
         _returnBond(self, projectId, index, shares, treasury);
     }
 
@@ -50,7 +54,8 @@ library Endings {
         // First of all, so that the rows of the outcome table take what they pay from free pool and budget.
         entry.unreserve(index);
         // The operators claim the rest of the fee later: crediting it now would cost two new words for each task.
-        project.budgetFree += Rewards.splitFee(project.fee, verdict).unearned;
+        // The share of absent signers is not the owner's, who may be an operator and leave their signatures out.
+        self.escrow.credit(treasury, self.tokenOf(project), Rewards.splitFee(project.fee, verdict).unearned);
         entry.finish(index, outcome);
         _emitSettled(projectId, index, outcome, verdict.evaluation);
         if (index == Submissions.BASELINE) {
@@ -58,11 +63,11 @@ library Endings {
         }
         if (outcome == Outcome.IMPROVED) self.promote(projectId, index, verdict.evaluation);
         else if (outcome == Outcome.EVALUATOR_FAILED) entry.suspend(projectId);
-        _returnBond(self, projectId, index, _payFee(self, entry, outcome), treasury);
+        _returnBond(self, projectId, index, _payFee(self, entry, index, outcome), treasury);
     }
 
-    /// @notice End the head's task without a verdict. The head gets one more task: after one missed deadline, a copy must
-    ///         not be evaluated before its original.
+    /// @notice End the head's task without a verdict. The head gets a second task for free, and then those that were
+    ///         prepaid: a copy must not be evaluated before its original.
     function expire(
         Market storage self,
         uint256 projectId,
@@ -86,8 +91,7 @@ library Endings {
         ProjectEntry storage entry = self.entries[projectId];
         entry.requireRunning(projectId, index);
         entry.unreserve(index);
-        bool isSecond = entry.submissions[index].opening > 1 && !_wasFirstPaused(entry, index, administration);
-        if (isSecond && entry.wait.pausedUntil == administration.pausedUntil()) {
+        if (_hasNoFreeTask(entry, index, administration) && !Extensions.renew(self, projectId, index, treasury)) {
             // In a suspended project nobody can win, so nobody loses.
             bool isCharged = isUnfinished && entry.project.status != ProjectStatus.SUSPENDED;
             // In a competition the owner has chosen both the architecture and the size of the test set.
@@ -95,8 +99,18 @@ library Endings {
             if (isCharged) return _giveUp(self, projectId, index, treasury);
             return drop(self, projectId, index, Outcome.EXPIRED, treasury);
         }
-        entry.reopen(index);
-        emit IModelSubmission.SubmissionReopened(projectId, index);
+        entry.reopen(projectId, index);
+    }
+
+    function _hasNoFreeTask(ProjectEntry storage entry, uint32 index, IAdministration administration)
+        private
+        view
+        returns (bool)
+    {
+        uint8 opening = entry.submissions[index].opening;
+        if (opening == Submissions.MAX_TASKS) return true;
+        bool isSecond = opening > 1 && !_wasFirstPaused(entry, index, administration);
+        return isSecond && entry.wait.pausedUntil == administration.pausedUntil();
     }
 
     /// @dev The first task lasted from the reveal to `headSince`, while the second one runs. The third one counts.
@@ -158,7 +172,7 @@ library Endings {
         project.budgetFree -= project.fee;
         if (outcome != Outcome.NOT_IMPROVED) return _cancel(self, projectId);
         project.status = ProjectStatus.OPEN;
-        Champions.crown(project, Submissions.BASELINE, score);
+        Champions.crown(self.entries[projectId], Submissions.BASELINE, score);
         if (project.rewardRule == RewardRule.LINEAR) project.baselineScore = score;
         emit IModelSubmission.ProjectOpened(projectId, score);
     }
@@ -170,11 +184,15 @@ library Endings {
     }
 
     /// @dev Take the fee of an evaluated submission from the budget or from its bond. Return what becomes of the bond.
-    function _payFee(Market storage self, ProjectEntry storage entry, Outcome outcome)
+    function _payFee(Market storage self, ProjectEntry storage entry, uint32 index, Outcome outcome)
         private
         returns (BondShares memory shares)
     {
         ProjectRecord storage project = entry.project;
+        // The model may well have beaten the champion that its contributor saw.
+        if (outcome == Outcome.WORSE && entry.isOvertaken(index)) {
+            return BondShares(project.bond - project.fee, 0, false);
+        }
         shares = Rewards.splitBond(outcome, project.bond, project.fee, entry.paysMisses(self.limits));
         if (shares.ownerPays) project.budgetFree -= project.fee;
     }
@@ -187,12 +205,11 @@ library Endings {
         address treasury
     ) private {
         ProjectEntry storage entry = self.entries[projectId];
-        if (shares.treasury > 0) emit IModelSubmission.BondSlashed(projectId, index, shares.treasury);
-        address token = self.tokenOf(entry.project);
-        self.escrow.credit(treasury, token, shares.treasury);
+        self.slash(projectId, index, shares.treasury, treasury);
+        Extensions.refund(self, projectId, index);
         if (shares.contributor == 0) return;
         address payer = entry.payerOf(index);
         emit IModelSubmission.BondReturned(projectId, index, payer, shares.contributor);
-        self.escrow.credit(payer, token, shares.contributor);
+        self.escrow.credit(payer, self.tokenOf(entry.project), shares.contributor);
     }
 }

@@ -1,8 +1,6 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-import {LowLevelCall} from "@openzeppelin/contracts/utils/LowLevelCall.sol";
-
 import {IGate} from "../../interfaces/IGate.sol";
 import {IHoldout} from "../../interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
@@ -14,13 +12,16 @@ import {ProjectStatus, RewardRule} from "../../types/Types.sol";
 ///      cannot close again for a submission that it let through, whose time to reveal then runs. Only the market's own
 ///      Holdout is trusted: it decides who enters, and it can demand a gain.
 library Gates {
+    /// The gas for one call of a gate. Keepers and contributors pay for it, and the owner chose the code.
+    uint256 internal constant GATE_GAS = 100_000;
+
     /// @notice Name the project's gate, once.
     /// @dev Only while no commit is accepted: whoever pays a bond must have seen what it can wait for.
     function setGate(ProjectEntry storage self, uint256 projectId, address gate, uint40 until, address holdout)
         internal
     {
         if (gate == address(0)) revert IModelSubmission.ZeroAddress();
-        // LINEAR rewards follow from scores on one kind of data, and another gate may name other data for each entry.
+        // A LINEAR rate prices gains on one data set, and another gate may name different data for each entry.
         if (self.project.rewardRule == RewardRule.LINEAR && gate != holdout) {
             revert IModelSubmission.BadParameter("rewardRule");
         }
@@ -69,11 +70,15 @@ library Gates {
         return int64(uint64(gain));
     }
 
-    /// @dev Zero also for an answer without an end and for a revert: neither may stop `advance`.
-    function _ask(ProjectEntry storage self, uint256 projectId, uint32 index) private view returns (bytes32) {
-        bytes memory question = abi.encodeCall(IGate.dataFor, (projectId, index));
-        // slither-disable-next-line unused-return The answer is one word.
-        (bool succeeded, bytes32 data,) = LowLevelCall.staticcallReturn64Bytes(self.gate.where, question);
-        return succeeded && LowLevelCall.returnDataSize() >= 32 ? data : bytes32(0);
+    /// @dev A gate that reverts, runs out of gas or returns less than a word has no data: it must not stop `advance`. A
+    ///      caller that starves the gate gains nothing, because the 1/64 of its gas that is left cannot write storage.
+    function _ask(ProjectEntry storage self, uint256 projectId, uint32 index) private view returns (bytes32 data) {
+        bytes memory request = abi.encodeCall(IGate.dataFor, (projectId, index));
+        address gate = self.gate.where;
+        // Solidity's own call would copy a response of any length.
+        assembly ("memory-safe") {
+            let succeeded := staticcall(GATE_GAS, gate, add(request, 0x20), mload(request), 0, 0x20)
+            if and(succeeded, gt(returndatasize(), 0x1f)) { data := mload(0) }
+        }
     }
 }

@@ -15,7 +15,6 @@ library ProjectRules {
     uint256 internal constant MAX_REVEAL_BLOCKS = 7_200; // a day at 12 s: a hidden head delays all others
     // A year where blocks take 2 s, six years where they take 12 s. Later, anyone can bring the owner's money out.
     uint256 internal constant MAX_OPEN_BLOCKS = 15_768_000;
-    // What absent stake would have earned comes back to the budget. The other half of uint96 is room for it.
     uint256 internal constant MAX_BUDGET = type(uint96).max / 2;
     int256 internal constant MIN_GAIN_TOLERANCES = 10; // a performer can shift the bound by at most 6 tolerances
     int256 internal constant MAX_GAIN = 2 * 10 ** 9; // scores are within ±10⁹, so no gain is larger

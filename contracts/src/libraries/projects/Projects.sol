@@ -84,7 +84,9 @@ library Projects {
 
         project.status = ProjectStatus.CLOSED;
         self.closedAt = uint40(block.timestamp);
-        if (block.number < project.openUntil) project.openUntil = uint40(block.number);
+        if (block.number >= project.openUntil) return;
+        self.originalUntil = project.openUntil;
+        project.openUntil = uint40(block.number);
     }
 
     /// @notice Stop a project whose evaluator or champion cannot be trusted. Only its owner can go on, by closing it.
@@ -106,6 +108,13 @@ library Projects {
         self.escrow.credit(ownerOf(entry), tokenOf(self, project), left);
     }
 
+    /// @notice Credit money that was locked for a submission to the treasury.
+    function slash(Market storage self, uint256 projectId, uint32 index, uint96 amount, address treasury) internal {
+        if (amount == 0) return;
+        emit IModelSubmission.BondSlashed(projectId, index, amount);
+        self.escrow.credit(treasury, tokenOf(self, self.entries[projectId].project), amount);
+    }
+
     // ---- readers
 
     /// @notice Return a project that exists.
@@ -120,6 +129,11 @@ library Projects {
 
     function ownerOf(ProjectEntry storage self) internal view returns (address) {
         return self.submissions[Submissions.BASELINE].contributor;
+    }
+
+    /// @notice Return `openUntil` as it was published, even if the project was closed earlier.
+    function publishedUntil(ProjectEntry storage self) internal view returns (uint40) {
+        return self.originalUntil != 0 ? self.originalUntil : self.project.openUntil;
     }
 
     function pendingIn(ProjectEntry storage self) internal view returns (uint256) {

@@ -6,6 +6,7 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Market, Need, ProjectEntry, Wait} from "../../types/Market.sol";
 import {Outcome, ProjectStatus, Submission, SubmissionStatus, TaskRequest} from "../../types/Types.sol";
 import {Endings} from "./Endings.sol";
+import {Extensions} from "./Extensions.sol";
 import {Gates} from "./Gates.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
@@ -33,9 +34,17 @@ library Queue {
         ProjectEntry storage entry = self.entries[projectId];
         entry.show(index, parametersCid);
         emit IModelSubmission.SubmissionRevealed(projectId, index, parametersCid);
-        bool isLive = entry.project.status != ProjectStatus.SUSPENDED && entry.canPay(index);
-        isLive = isLive && entry.hasData(projectId, index);
+        bool isLive = _canServe(entry, index) && entry.hasData(projectId, index);
         if (!isLive || !_tryOpen(entry, projectId, index, center)) revert IModelSubmission.OpeningFailed();
+    }
+
+    /// @notice End an overtaken head at its contributor's request, as its silence would have ended it later.
+    function forfeit(Market storage self, uint256 projectId, uint32 index, address treasury) internal {
+        ProjectEntry storage entry = self.entryOf(projectId);
+        entry.requireNext(index);
+        if (msg.sender != entry.submissions[index].contributor) revert IModelSubmission.NotContributor(msg.sender);
+        if (!entry.isOvertaken(index)) revert IModelSubmission.NotOvertaken(index);
+        self.drop(projectId, index, _canServe(entry, index) ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
     }
 
     /// @notice Do one step at the head. Return false if there is nothing to do now.
@@ -52,7 +61,7 @@ library Queue {
         if (status == SubmissionStatus.NONE || status == SubmissionStatus.EVALUATING) return false;
 
         // What is hidden stays hidden, and its bond returns.
-        if (entry.project.status == ProjectStatus.SUSPENDED || !entry.canPay(head)) {
+        if (!_canServe(entry, head)) {
             self.drop(projectId, head, Outcome.CANCELLED, treasury);
             return true;
         }
@@ -66,6 +75,10 @@ library Queue {
             need = entry.hasData(projectId, head) ? Need.REVEAL : Need.DATA;
         }
         return _wait(self, projectId, Wait(head, need, uint40(block.number), pausedUntil), treasury);
+    }
+
+    function _canServe(ProjectEntry storage entry, uint32 head) private view returns (bool) {
+        return entry.project.status != ProjectStatus.SUSPENDED && entry.canPay(head);
     }
 
     /// @dev Open the head's next task, unless AttestationCenter refuses (too few operators, pause).
@@ -112,7 +125,10 @@ library Queue {
             return true;
         }
         if (block.number <= _endOf(self, entry, entry.wait)) return false;
-        self.drop(projectId, wait.index, isRevealDue ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
+        // Operators can also block a verdict by leaving, so a prepaid fee buys a public model another wait for them.
+        bool isPublic = entry.submissions[wait.index].status == SubmissionStatus.REVEALED;
+        if (isPublic && Extensions.renew(self, projectId, wait.index, treasury)) entry.reopen(projectId, wait.index);
+        else self.drop(projectId, wait.index, isRevealDue ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
         return true;
     }
 

@@ -5,7 +5,6 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {BondShares, FeeParts, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../types/Types.sol";
-import {Gates} from "./Gates.sol";
 
 /// @title Shares of rewards, fees and bonds. Rounds down.
 library Rewards {
@@ -14,18 +13,11 @@ library Rewards {
     uint32 internal constant WHOLE = type(uint32).max;
 
     /// @notice Return the reward of an IMPROVED submission.
-    /// @dev FIXED: each pays `maxReward`. LINEAR: `rate` × gain, at most `maxReward`, and all rewards together at most
-    ///      `rate` × the gain over the baseline: a gain that is won, lost and won again is not paid twice. A
-    ///      competition has no limit on the total: it pays once, and its baseline's score is of other rows.
+    /// @dev FIXED pays `maxReward`. LINEAR pays `rewardRate` × the gain's lower bound, up to `maxReward`.
     function rewardOf(ProjectEntry storage entry, Evaluation calldata evaluation) internal view returns (uint96) {
         ProjectRecord storage project = entry.project;
         if (project.rewardRule == RewardRule.FIXED) return project.maxReward;
-        uint256 rate = project.rewardRate;
-        uint256 reward = rate * uint64(evaluation.gainLowerBound); // positive, because minGain is
-        int256 totalGain = int256(evaluation.challengerScore) - project.baselineScore;
-        uint256 total = totalGain > 0 ? rate * SafeCast.toUint256(totalGain) : 0;
-        uint256 left = total > project.rewardsPaid ? total - project.rewardsPaid : 0;
-        if (reward > left && !Gates.isCompetition(entry)) reward = left;
+        uint256 reward = uint256(project.rewardRate) * uint64(evaluation.gainLowerBound); // positive, as minGain is
         return reward < project.maxReward ? SafeCast.toUint96(reward) : project.maxReward;
     }
 

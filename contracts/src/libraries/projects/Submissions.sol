@@ -11,6 +11,7 @@ import {Digests} from "../Digests.sol";
 /// @title One submission of a project, and what its task reserves.
 library Submissions {
     uint32 internal constant BASELINE = 0;
+    uint8 internal constant MAX_TASKS = type(uint8).max; // of one submission: a task's id counts them in one byte
 
     // ---- verbs, in the order of a submission's life
 
@@ -81,11 +82,12 @@ library Submissions {
         if (index != BASELINE) project.poolFree += project.maxReward;
     }
 
-    /// @notice Let the head wait for its second task, whatever it waited for before the first.
-    function reopen(ProjectEntry storage self, uint32 index) internal {
+    /// @notice Let the head wait for its next task, with a new time limit.
+    function reopen(ProjectEntry storage self, uint256 projectId, uint32 index) internal {
         self.submissions[index].status = SubmissionStatus.REVEALED;
         self.project.headSince = uint40(block.number);
         self.wait.need = Need.NOTHING;
+        emit IModelSubmission.SubmissionReopened(projectId, index);
     }
 
     /// @notice Make the head final.
@@ -141,6 +143,11 @@ library Submissions {
             revert IModelSubmission.SubmissionNotCommitted(index);
         }
         if (index != self.project.head) revert IModelSubmission.SubmissionNotNext(self.project.head);
+    }
+
+    /// @notice Return whether the champion has changed since the submission was committed.
+    function isOvertaken(ProjectEntry storage self, uint32 index) internal view returns (bool) {
+        return index < self.overtakenBelow;
     }
 
     /// @notice Return whether pool and budget cover the highest reward and the fee of the head's task.

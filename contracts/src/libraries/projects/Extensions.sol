@@ -1,0 +1,61 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
+import {Extension, Ledger, Market, ProjectEntry} from "../../types/Market.sol";
+import {ProjectStatus} from "../../types/Types.sol";
+import {Escrow} from "./Escrow.sol";
+import {Projects} from "./Projects.sol";
+import {Submissions} from "./Submissions.sol";
+
+/// @title Prepaid tasks, which keep a revealed model first in the queue while it has no verdict.
+/// @dev A third of the stake can block every verdict by staying silent. Without extensions, it could let a public model
+///      expire and then win with a copy. The fees are paid in advance, so that the queue never waits for a payment.
+library Extensions {
+    using Escrow for Ledger;
+    using Projects for Market;
+    using Projects for ProjectEntry;
+
+    /// @notice Collect one fee from the caller for each further task.
+    function prepay(Market storage self, uint256 projectId, uint32 index, uint8 tasks) internal {
+        ProjectEntry storage entry = self.entryOf(projectId);
+        bool isPending = index >= entry.project.head && index < entry.project.submissionCount;
+        if (!isPending || index == Submissions.BASELINE) revert IModelSubmission.BadParameter("index");
+        if (block.number >= entry.publishedUntil()) revert IModelSubmission.ProjectNotOpen(projectId);
+        Extension storage extension = entry.extensions[index];
+        if (tasks == 0 || tasks > Submissions.MAX_TASKS - extension.prepaid) {
+            revert IModelSubmission.BadParameter("tasks");
+        }
+
+        entry.project.hasExtras = true;
+        extension.prepaid += tasks;
+        emit IModelSubmission.SubmissionExtended(projectId, index, tasks);
+        self.escrow.collect(self.tokenOf(entry.project), uint256(tasks) * entry.project.fee);
+    }
+
+    /// @notice Charge for the prepaid task that just ended without a verdict, if any, and start the next one.
+    /// @return Whether the submission keeps its place.
+    function renew(Market storage self, uint256 projectId, uint32 index, address treasury) internal returns (bool) {
+        ProjectEntry storage entry = self.entries[projectId];
+        // In a suspended project nobody can win, so nobody loses.
+        if (entry.project.status == ProjectStatus.SUSPENDED) return false;
+        Extension storage extension = entry.extensions[index];
+        if (extension.isRunning) self.slash(projectId, index, entry.project.fee, treasury);
+
+        bool isRenewed = extension.prepaid != 0 && block.number < entry.publishedUntil()
+            && entry.submissions[index].opening < Submissions.MAX_TASKS;
+        extension.isRunning = isRenewed;
+        if (isRenewed) --extension.prepaid;
+        return isRenewed;
+    }
+
+    /// @notice Credit the prepaid fees that a final submission was not charged to its contributor.
+    function refund(Market storage self, uint256 projectId, uint32 index) internal {
+        ProjectEntry storage entry = self.entries[projectId];
+        if (!entry.project.hasExtras) return;
+        Extension memory extension = entry.extensions[index];
+        uint256 fees = uint256(extension.prepaid) + (extension.isRunning ? 1 : 0);
+        delete entry.extensions[index];
+        self.escrow.credit(entry.submissions[index].contributor, self.tokenOf(entry.project), fees * entry.project.fee);
+    }
+}

@@ -277,8 +277,8 @@ class CenterContract:
 class MarketContract:
     """ModelSubmission of every market, with the key of a project owner, a contributor or a keeper.
 
-    What pays is sent with one nonce: `create_project`, `top_up` and `commit` raise Retry with the fact `is_nonce_taken`
-    when another transaction took it. Look first whether that was the same payment, of an earlier process.
+    What pays is sent with one nonce: `create_project`, `top_up`, `commit` and `extend` raise Retry with the fact
+    `is_nonce_taken` when another transaction took it. Look first whether an earlier process made the same payment.
     """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
@@ -362,6 +362,21 @@ class MarketContract:
         return (
             await self._of(project_id).send("revealFor", project_id, index, parameters_cid, salt, signature)
         ).receipt
+
+    async def forfeit(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
+        """Give up an overtaken submission at its turn, for one fee, without revealing it. Needs contracts 0.3.0."""
+        return (await self._of(project_id).send("forfeit", project_id, index)).receipt
+
+    async def extend(
+        self, project_id: ProjectId, index: SubmissionIndex, tasks: int, token: Address, fee: Wei
+    ) -> Receipt:
+        """Prepay the project's `fee` for each of `tasks` further tasks. Needs contracts 0.3.0.
+
+        An ERC-20 must be approved first. Unused fees are credited to the contributor when the submission is final.
+        """
+        value = Wei(tasks * fee) if token == COIN else NO_VALUE
+        market = self._of(project_id)
+        return (await market.send("extend", project_id, index, tasks, value=value, may_restart=False)).receipt
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt:
         """Do the steps that are due at the head of the project, at most `max_steps`."""

@@ -26,6 +26,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import (
     FIRST_MARKET,
+    FREE_TASKS,
+    MAX_TASKS,
     PROJECTS_OF_MARKET,
     Need,
     Project,
@@ -172,6 +174,34 @@ class MarketReader:
             return True
         # Once the time to reveal runs, the market keeps the gate's answer. Until then it may name other data.
         return await self.fetch_reveal_end(project_id, index) is not None
+
+    async def fetch_is_overtaken(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
+        """Return whether a pending submission risks one fee instead of its bond, because the champion has changed.
+
+        Always false before contracts 0.3.0, which have no such rule.
+        """
+        if not self._deployment.get_release(project_id).protects_contributors:
+            return False
+        return bool(await self._fetch_value(self._deployment.get_market(project_id), "isOvertaken", project_id, index))
+
+    async def fetch_prepaid_tasks(self, project_id: ProjectId, index: SubmissionIndex) -> int | None:
+        """Return how many prepaid tasks of a submission have not started; None before contracts 0.3.0."""
+        if not self._deployment.get_release(project_id).protects_contributors:
+            return None
+        return int(await self._fetch_value(self._deployment.get_market(project_id), "prepaidTasks", project_id, index))
+
+    async def fetch_is_extension_due(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
+        """Return whether a revealed challenger is on its last task, and `extend` can buy it another."""
+        if index == BASELINE_INDEX or await self.fetch_prepaid_tasks(project_id, index) != 0:
+            return False
+        submission = await self.fetch_stored_submission(project_id, index)
+        if submission.status not in {SubmissionStatus.REVEALED, SubmissionStatus.EVALUATING}:
+            return False
+        tasks = submission.opening + (submission.status is SubmissionStatus.REVEALED)  # with the one about to open
+        if not FREE_TASKS <= tasks < MAX_TASKS:
+            return False
+        project, head = await asyncio.gather(self.fetch_project(project_id), fetch_head(self._rpc))
+        return project.status is not ProjectStatus.SUSPENDED and head.number + 1 < project.params.open_until
 
     async def fetch_covered_entries(self, project_id: ProjectId) -> int | None:
         """Return how many more submissions pool and budget can pay; None if the contracts are too old to tell."""

@@ -86,6 +86,11 @@ class Deployment:
             raise Invalid(Reason.NOT_FOUND, "the deployment file names no market with this project", project=project_id)
         return market
 
+    def get_release(self, project_id: ProjectId) -> Release:
+        """Return the release of a project's market, which may be newer than that of the first market."""
+        number = market_of(project_id)
+        return next((market.release for market in self.later_markets if market.number == number), self.release)
+
     def find_holdout(self, project_id: ProjectId) -> Contract | None:
         """Return the Holdout of a project's market, or None if it has none. The project need not be a competition."""
         return self.holdouts.get(market_of(project_id))

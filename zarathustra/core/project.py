@@ -20,6 +20,8 @@ from zarathustra.core.types import (
 )
 
 MAX_TASK_BLOCKS = 8_000  # seed delay and all attempts together; no project may have longer tasks
+FREE_TASKS = 2  # of one submission; further tasks must be prepaid
+MAX_TASKS = 255  # of one submission, free and prepaid together
 MAX_OPEN_BLOCKS = 15_768_000  # how long a project may take submissions
 
 # Several markets can have the same operators. A project's number says which one it is in.

@@ -29,6 +29,7 @@ class Release:
     takes_unfinished: bool  # operators can certify that nobody finished a task
     has_exact_operators: bool = True  # every operator that can serve it has the engine `exact`
     has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
+    protects_contributors: bool = False  # overtaken submissions risk one fee; its market has `forfeit` and `extend`
 
     @property
     def contracts(self) -> tuple[str, ...]:
@@ -56,7 +57,7 @@ SECOND: Final = Release(
     takes_unfinished=True,
 )
 # What `deploy` deploys.
-NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST, has_holdout=True)
+NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST, has_holdout=True, protects_contributors=True)
 
 RELEASES: Final = (FIRST, SECOND, NEWEST)
 # Each market has its own; all else is shared. In the order of deployment.

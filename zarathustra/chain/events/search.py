@@ -21,13 +21,14 @@ from zarathustra.core.facts.events import (
     RewardPaid,
     RewardWithheld,
     SubmissionCommitted,
+    SubmissionReopened,
     TaskSubmitted,
 )
 from zarathustra.core.facts.timeline import Seen
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
 
-OPENINGS: Final = (0, 1)  # a submission has at most two tasks
+OPENINGS: Final = (0, 1)  # a submission's free tasks; each further one follows a `SubmissionReopened`
 WORD: Final = 32
 MS_PER_SECOND: Final = 1_000
 OF_SUBMISSION: Final = (
@@ -60,9 +61,10 @@ class EventSearch:
     ) -> Sequence[Seen]:
         """Return what happened to a submission from block `first` on, in the order of the chain."""
         market = self._deployment.get_market(project_id)
-        tasks = [task_id(self._deployment.chain_id, market.address, project_id, index, opening) for opening in OPENINGS]
         logs = await self._scan(market, OF_SUBMISSION, first, (_to_topic(project_id), _to_topic(index)))
-        for task in tasks:
+        reopened = sum(isinstance(self._decode(log), SubmissionReopened) for log in logs)
+        for opening in range(max(len(OPENINGS), reopened + 1)):
+            task = task_id(self._deployment.chain_id, market.address, project_id, index, opening)
             logs += await self._scan(self._center, OF_TASK, first, (task,))
         return await self._read(logs)
 

@@ -335,6 +335,15 @@ class SubmissionReopened:
 
 
 @dataclass(frozen=True)
+class SubmissionExtended:
+    """Further tasks were prepaid, at one fee each. Since contracts 0.3.0."""
+
+    project_id: ProjectId
+    index: SubmissionIndex
+    tasks: int
+
+
+@dataclass(frozen=True)
 class SubmissionSettled:
     project_id: ProjectId
     index: SubmissionIndex
@@ -551,6 +560,7 @@ MarketFact: TypeAlias = (
     | SubmissionRevealed
     | HeadWaits
     | SubmissionReopened
+    | SubmissionExtended
     | SubmissionSettled
     | ModelImproved
     | ChampionRestored

@@ -238,6 +238,16 @@ class Reason(Enum):
         "The chain's head has not moved for longer than the service allows: its nodes stand, or the chain does.",
     )
     REVERTED = _chain("reverted", "call reverts", "The contract refuses the call; the fact says why.")
+    GAS_CAP = _chain(
+        "gas_cap",
+        "call needs too much gas",
+        "The call needs more gas than a keeper pays: the project's gate or token uses it. Anyone else may send it.",
+    )
+    NO_EFFECT = _chain(
+        "no_effect",
+        "transaction achieved nothing",
+        "The call worked in a simulation but not in its block: someone else was first, or a gate or token misbehaves.",
+    )
     BAD_TICKET = _chain(
         "bad_ticket",
         "ticket not usable",
@@ -251,6 +261,11 @@ class Reason(Enum):
         "wrong_deployment",
         "contracts differ from the file",
         "The contracts on chain are not those of the deployment file; get the file again from a source that you trust.",
+    )
+    UNFIT_CHAIN = _chain(
+        "unfit_chain",
+        "chain is not supported",
+        "The chain's randomness, block numbers or headers do not work as Ethereum's do; deploy on another chain.",
     )
     EARLIER_CONTRACTS = _chain(
         "earlier_contracts",

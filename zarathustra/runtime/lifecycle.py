@@ -35,7 +35,7 @@ Job = Callable[[], Awaitable[None]]
 
 EXIT_FAILED = 1
 EXIT_BAD_SETTING = 2  # a restart does not help: a person must change something
-SETTING_REASONS = frozenset({Reason.BAD_SETTING, Reason.WRONG_DEPLOYMENT})
+SETTING_REASONS = frozenset({Reason.BAD_SETTING, Reason.WRONG_DEPLOYMENT, Reason.UNFIT_CHAIN})
 TURN_SECONDS = 180.0  # a loop without a turn for so long stands; a rebalance or dead nodes take up to a minute
 START_AGAIN_SECONDS = 3.0  # an exit instead would cost all services a new process each, just when the bus comes back
 DRAIN_SECONDS = 8.0  # below the 30 s of Kubernetes and the 10 s of the devnet, after which they kill

@@ -8,6 +8,7 @@ import asyncio
 from typing import Final
 
 from zarathustra.chain.contracts import COIN
+from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.tokens import Token
 from zarathustra.core.errors import Invalid
@@ -31,9 +32,11 @@ async def prepare_payment(
 ) -> Wei:
     """Let the contract `to`, by default the market of new projects, take `amount` of `token` from the account.
 
-    Returns the coins that must go with the call. Raises Invalid: LOW_BALANCE before anything is sent when the account
-    holds less, REVERTED when the token refuses the approval, NOT_APPROVED when it gives no allowance all the same.
+    Returns the coins that must go with the call. Raises Invalid: UNFIT_CHAIN on a chain where no task is safe,
+    LOW_BALANCE before anything is sent when the account holds less, REVERTED when the token refuses the approval,
+    NOT_APPROVED when it gives no allowance all the same.
     """
+    await validate_chain(client.reader.rpc)
     if token == COIN:
         return amount
     deployment = client.reader.deployment

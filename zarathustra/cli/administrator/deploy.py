@@ -86,7 +86,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
 
     `contracts/deployments/example.toml` has all parameters. Your account pays for six or seven transactions and gets
     no role. Send nothing else with it meanwhile. If the command fails, no file is written, and what was deployed until
-    then is without use: run it again.
+    then is without use: run it again. A chain whose randomness or block numbers do not fit is refused first.
     """
     outputs = Outputs(
         deployment=options["out"],

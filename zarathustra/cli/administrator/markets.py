@@ -1,6 +1,5 @@
 """`zarathustra admin deploy-market` and `admit-market`: a new market beside the old one, for the same operators."""
 
-from collections.abc import Awaitable
 from dataclasses import replace
 from pathlib import Path
 from typing import Any
@@ -11,6 +10,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy import deploy_market
 from zarathustra.chain.deployments.deployment import MAX_MARKET, DeploymentRecord, MarketRecord, to_document
+from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.governing import administration
 from zarathustra.cli.administrator.calls import administrate, call_options, make_call
 from zarathustra.cli.context import NEW_FILE, Account, WholeRange, echo_answer, owner_options
@@ -37,8 +37,9 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
     if number in [market.number for market in network.record.markets]:
         raise Invalid(Reason.BAD_SETTING, "the network file has a market of this number", number=number)
 
-    def run(administrator: Administrator) -> Awaitable[DeploymentRecord]:
-        return deploy_market(administrator.sender, administrator.rpc, network.record, number)
+    async def run(administrator: Administrator) -> DeploymentRecord:
+        await validate_chain(administrator.rpc)
+        return await deploy_market(administrator.sender, administrator.rpc, network.record, number)
 
     with reserve_file(out) as write:
         record = administrate(network, account, run)

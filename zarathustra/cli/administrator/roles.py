@@ -4,8 +4,10 @@ import click
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.deployments.wiring import Change, fetch_changes, format_value, list_contracts
 from zarathustra.chain.governing.roles import Role, RoleHolders, fetch_role_holders
+from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.cli.administrator.calls import read_checked
 from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import echo_answer, json_option, network_file_option
@@ -29,10 +31,16 @@ def roles(network: NetworkFile, as_json: bool) -> None:
 def check(network: NetworkFile, as_json: bool) -> None:
     """Compare the deployment in the network file with the chain: code, wiring, and all that never changes.
 
-    Fails with `wrong_deployment` at the first difference. Also shows what administrators changed since the deployment.
+    Fails with `wrong_deployment` at the first difference, and with `unfit_chain` if the chain's randomness or block
+    numbers do not fit the protocol. Also shows what administrators changed since the deployment.
     """
     record = network.record
-    changes = read_checked(network, lambda rpc: fetch_changes(rpc, record))
+
+    async def examine(rpc: Rpc) -> list[Change]:
+        await validate_chain(rpc)
+        return await fetch_changes(rpc, record)
+
+    changes = read_checked(network, examine)
     addresses = {name: contract.address for name, contract in list_contracts(record)}
     rows = {name: f"{format_address(address)}  as in the file" for name, address in addresses.items()}
     rows |= {f"{change.contract}.{change.getter}": _describe_change(change) for change in changes}

@@ -1,4 +1,4 @@
-"""The operator's own chain nodes, opened once per service, with metrics and a check of the deployment."""
+"""The operator's own chain nodes, opened once per service, with metrics and a check of deployment and chain."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -7,6 +7,7 @@ from typing import Any, Final
 from urllib.parse import urlsplit
 
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.nodes.rpc import DEFAULT_TIMEOUT_S, HttpRpc
 from zarathustra.core.errors import Invalid, Retry
@@ -28,7 +29,8 @@ async def open_nodes(
     """Open the nodes at the comma-separated `urls`; the next one is asked when one fails.
 
     Raises Invalid: BAD_SETTING if the node that answers serves another chain, WRONG_DEPLOYMENT if the contracts there
-    are not those of `record`. Raises Retry: RPC_UNREACHABLE if no node answers, RPC_ERROR if the node is behind.
+    are not those of `record`, UNFIT_CHAIN if the chain cannot supply seeds. Raises Retry: RPC_UNREACHABLE if no node
+    answers, RPC_ERROR if the node is behind.
     """
     seconds = metrics.histogram("rpc_request_seconds", "Time a node takes to answer", ["method", "host"])
     failures = metrics.counter("rpc_failures", "Requests that a node did not answer or refused", ["method", "host"])
@@ -53,6 +55,7 @@ async def open_nodes(
     listed = urls.reveal_list()
     async with HttpRpc(listed, chain_id=record.chain_id, timeout_s=timeout_s, on_request=observe) as rpc:
         await validate_deployment(rpc, record)
+        await validate_chain(rpc)
         watch = asyncio.create_task(_watch_versions(listed, record.chain_id, versions))
         try:
             yield rpc

@@ -2,9 +2,10 @@
 
 from collections.abc import Callable, Sequence
 
-from zarathustra.chain.deployments.deploy import Step, deploy
+from zarathustra.chain.deployments.deploy import Step, deploy, insist
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.fitness import TESTED_BLOCKS, validate_chain
 from zarathustra.chain.nodes.rpc import HttpRpc, validate_chain_id
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Sender
@@ -26,9 +27,14 @@ async def deploy_contracts(
 ) -> DeploymentRecord:
     """Deploy all contracts and compare them with the chain. Raises as `chain.deployments.deploy.deploy`.
 
-    Also raises Invalid(BAD_SETTING), before anything is sent, when the node is of another chain than `chain_id`.
+    Before anything is sent, it raises Invalid(BAD_SETTING) if the node is of another chain than `chain_id`, and
+    Invalid(UNFIT_CHAIN) if that chain cannot supply seeds. A new chain with too few blocks is tested again at the end.
     """
     async with HttpRpc(rpc_urls, chain_id=chain_id) as rpc:
         await validate_chain_id(rpc, chain_id)
+        tested = await validate_chain(rpc)
         sender = Sender(rpc, key.reveal(), chain_id=chain_id, on_intent=log_intent, poll_s=poll_seconds)
-        return await deploy(sender, rpc, parameters, chain_id=chain_id, on_step=on_step)
+        record = await deploy(sender, rpc, parameters, chain_id=chain_id, on_step=on_step)
+        if tested < TESTED_BLOCKS:
+            await insist(lambda: validate_chain(rpc))
+        return record

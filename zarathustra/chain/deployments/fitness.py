@@ -1,0 +1,78 @@
+"""Tests whether a chain can supply the seeds of tasks, by its behaviour and not by its id.
+
+A seed is the PREVRANDAO in a block's header, which the contract checks against BLOCKHASH. Contracts also count all
+deadlines in `block.number`, and programs count them in the node's block numbers. The tests find known faults of rollups
+and sidechains. They cannot prove that nobody is able to predict the randomness.
+"""
+
+from functools import partial
+from typing import Any, Final, NamedTuple
+
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.nodes.headers import encode_header
+from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_field
+from zarathustra.chain.nodes.rpc import Call, Rpc
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.facts.canonical import Header
+from zarathustra.core.keccak import keccak
+from zarathustra.core.reasons import Reason
+
+TESTED_BLOCKS: Final = 8
+MIN_DISTINCT_BYTES: Final = 13  # 32 random bytes have fewer once in 10²³ blocks; a counter or a timestamp always has
+# Creation code for eth_call that returns block.number and blockhash(n).
+PROBE: Final = "43 6000 52  67{n:016x} 40 6020 52  6040 6000 f3"
+
+
+class _Block(NamedTuple):
+    randomness: bytes
+    is_provable: bool  # the header that we encode has the block's hash
+
+
+async def validate_chain(rpc: Rpc) -> int:
+    """Raise Invalid(UNFIT_CHAIN) with the cause if tasks would be unsafe or could never settle. Sends no transaction.
+
+    Returns how many blocks were tested: fewer than TESTED_BLOCKS on a new chain. Raises Retry if no node answers.
+    """
+    head = await fetch_head(rpc)
+    await _validate_evm(rpc, head)
+    numbers = range(head.number, 0, -1)[:TESTED_BLOCKS]  # a genesis block has no randomness
+    calls = [Call("eth_getBlockByNumber", (format_quantity(number), False), _parse_block) for number in numbers]
+    blocks: list[_Block] = await rpc.call_many(calls)
+    if any(len(set(block.randomness)) < MIN_DISTINCT_BYTES for block in blocks):
+        raise _refuse("the chain's blocks have no randomness (PREVRANDAO), so anybody can predict the test data")
+    if len({block.randomness for block in blocks}) < len(blocks):
+        raise _refuse(
+            "several blocks have the same randomness (PREVRANDAO), as on Optimism and Base, so contributors can know "
+            "the test data before they commit"
+        )
+    if not all(block.is_provable for block in blocks):
+        raise _refuse("no seed can be proven: the chain's headers are not Ethereum's, or are newer than this release")
+    return len(numbers)
+
+
+async def _validate_evm(rpc: Rpc, head: Header) -> None:
+    """Compare what a contract sees with what the node reports."""
+    request = {"data": format_data(bytes.fromhex(PROBE.format(n=max(0, head.number - 1))))}
+    at = {"blockHash": format_data(head.block_hash)}
+    answer: bytes = await rpc.call("eth_call", request, at, parse=partial(parse_data, length=64))
+    number, parent_hash = int.from_bytes(answer[:32]), answer[32:]
+    if number not in (head.number, head.number + 1):  # some nodes run a call in the next block
+        raise _refuse(
+            "block.number in contracts differs from the node's block number, as on Arbitrum, so no task could settle",
+            in_contracts=number,
+            at_node=head.number,
+        )
+    if head.number and parent_hash != head.parent_hash:
+        raise _refuse("blockhash in contracts is not the block's hash, so no seed can be proven", block=head.number - 1)
+
+
+def _parse_block(answer: Any) -> _Block:
+    if answer is None:
+        raise Retry(Reason.STALE_HEAD, "node lacks a block that another one has")
+    block_hash = parse_data(parse_field(answer, "hash"), length=32)
+    randomness = parse_data(answer.get("mixHash") or "0x")
+    return _Block(randomness, is_provable=bool(randomness) and keccak(encode_header(answer)) == block_hash)
+
+
+def _refuse(message: str, **details: object) -> Invalid:
+    return Invalid(Reason.UNFIT_CHAIN, message, **details)

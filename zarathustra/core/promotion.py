@@ -43,7 +43,8 @@ class ModelRun:
     `losses` has one integer a sample, 10⁻⁹, round after round; None if the metric is a property of whole rounds.
     `quantum` is the least difference that one sample makes to a round's score, or 0 if the losses say it. No sample can
     lose more than `largest_loss`. `largest_difference` is what two models may differ by on a sample, or 0 for no limit.
-    With `is_jackknife`, the scores are the pseudo-values of a hidden test set's blocks.
+    With `is_jackknife`, the scores are the pseudo-values of a hidden test set's blocks. Without `losses`, `checksum`
+    has 64 bits that depend on the result of every sample.
     """
 
     scores: tuple[Micro, ...]
@@ -52,6 +53,7 @@ class ModelRun:
     largest_loss: int = MAX_LOSS_NANO
     largest_difference: int = 0
     is_jackknife: bool = False
+    checksum: int = 0
 
     def __post_init__(self) -> None:
         validate_range("quantum", self.quantum, 0, MAX_SCORE_MICRO)

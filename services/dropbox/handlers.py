@@ -12,7 +12,7 @@ operators check it. Of what is refused, nothing stays.
 """
 
 import asyncio
-from collections.abc import AsyncIterator, Awaitable, Callable, Collection, Mapping
+from collections.abc import AsyncIterator, Awaitable, Callable, Collection
 from contextlib import asynccontextmanager
 from dataclasses import asdict, dataclass
 from functools import partial
@@ -28,10 +28,9 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import MAX_PROJECT, Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId
-from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
-from zarathustra.formats.ops.costs import TensorSpec
-from zarathustra.formats.parameters import compute_max_bytes, parse_parameters
+from zarathustra.formats.parameters import compute_max_parameters_bytes, parse_trained
 from zarathustra.runtime.web.body import find_status, iter_body
 from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
@@ -101,7 +100,7 @@ class DropBox:
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
         self._reserved = asyncio.Semaphore(MAX_RESERVED)
         self._places = Places(MAX_OF_CLIENT)
-        self._checking = asyncio.Lock()  # a file can have 256 MiB, and only one is in memory
+        self._checking = asyncio.Lock()  # a file can have 288 MiB, and only one is in memory
 
     def build_routes(self) -> list[web.RouteDef]:
         """Build the three routes."""
@@ -115,7 +114,7 @@ class DropBox:
     async def on_project(self, request: web.Request) -> web.Response:
         """Say how large a file may be: who asks before paying learns whether the project is served and has room."""
         caller = await self._admit(request)
-        max_bytes = compute_max_bytes(await self._fetch_tensors(caller.project))
+        max_bytes = compute_max_parameters_bytes(await self._fetch_architecture(caller.project))
         length = validate_length(parse_length(request), max_bytes)
         self._quotas.address_bytes.validate(caller.client, length)
         if caller.model_in_turn is None:
@@ -126,10 +125,10 @@ class DropBox:
     async def on_submission(self, request: web.Request) -> web.Response:
         """Take one model. It is not pinned: the store forgets it unless it is revealed (`pinning`)."""
         caller = await self._admit(request)
-        tensors = await self._fetch_tensors(caller.project)
-        length = validate_length(request.content_length, compute_max_bytes(tensors))
+        architecture = await self._fetch_architecture(caller.project)
+        length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
         async with self._receive(request, caller, length) as content:
-            await asyncio.to_thread(parse_parameters, content, tensors)
+            await asyncio.to_thread(parse_trained, architecture, content)
             if caller.model_in_turn is None or caller.model_in_turn != await asyncio.to_thread(compute_cid, content):
                 self._quotas.project_bytes.take(str(caller.project_id), len(content))
             cid = await self._writer.add(content, is_pinned=False)
@@ -162,9 +161,9 @@ class DropBox:
         model = await self._competitions.find_model_in_turn(project_id, request.query) if self._competitions else None
         return Caller(client, project_id, project, model)
 
-    async def _fetch_tensors(self, project: Project) -> Mapping[str, TensorSpec]:
+    async def _fetch_architecture(self, project: Project) -> Architecture:
         raw = await self._artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-        return parse_architecture(raw).tensors
+        return parse_architecture(raw)
 
     @asynccontextmanager
     async def _receive(self, request: web.Request, caller: Caller, length: int) -> AsyncIterator[bytes]:

@@ -27,7 +27,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
-from zarathustra.formats.parameters import compute_max_bytes
+from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.kit.measures import describe_evaluator
@@ -98,7 +98,7 @@ def find_target_scale(raw: bytes) -> float | None:
 def describe_architecture(raw: bytes) -> ParametersForm:
     found = parse_architecture(raw)
     return ParametersForm(
-        max_bytes=compute_max_bytes(found.tensors),
+        max_bytes=compute_max_parameters_bytes(found),
         tensors={name: spec.shape for name, spec in found.tensors.items()},
         inputs={item.id: item.shape for item in found.inputs},
         parameters=found.parameters,

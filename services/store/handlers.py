@@ -17,6 +17,7 @@ from aiohttp import web
 
 from services.store.options import Options
 from services.store.uploads import open_file
+from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.version import VERSION
@@ -26,7 +27,7 @@ from zarathustra.store.cid import BlockId, Codec, compute_block_id, parse_cid
 from zarathustra.store.garbage import collect_garbage
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, MAX_BLOCK_BYTES, FileBuilder, Layout, iter_file
 
-MAX_FILE_BYTES = 256 << 20  # data sets may be larger than artefacts; stops one add from filling the disk
+MAX_FILE_BYTES = MAX_ARTEFACT_BYTES  # stops one add from filling the disk
 DEFAULT_KEEP_SECONDS = 3600.0  # time for a client to pin what it stored block by block
 
 _CODECS = {codec.label: codec for codec in Codec}

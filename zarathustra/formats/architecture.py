@@ -41,7 +41,7 @@ from zarathustra.formats.ops.operations import (
     Number,
     Operation,
 )
-from zarathustra.formats.ops.prices import EXACT_PRICE, LARGE_PRICE, ScorePrice
+from zarathustra.formats.ops.prices import EXACT_PRICE, FLOAT32_LARGE_PRICE, FLOAT32_PRICE, LARGE_PRICE, ScorePrice
 from zarathustra.formats.pinned.prices import PINNED_PRICE
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
@@ -53,20 +53,21 @@ CPU, CUDA, EXACT, LARGE, FLOAT32, FLOAT32_LARGE = ENGINES
 FLOAT32_ENGINES = frozenset({FLOAT32, FLOAT32_LARGE})
 EXACT_ENGINES = FLOAT32_ENGINES | {EXACT, LARGE}  # bit-exact on every machine
 LARGE_ENGINES = frozenset({LARGE, FLOAT32_LARGE})  # the same arithmetic with higher limits; operators opt in
+SUCCESSORS: Mapping[str, str] = {EXACT: FLOAT32, LARGE: FLOAT32_LARGE}
 PRICES: Mapping[str, ScorePrice] = {
     CPU: PINNED_PRICE,
     CUDA: PINNED_PRICE,
     EXACT: EXACT_PRICE,
     LARGE: LARGE_PRICE,
-    FLOAT32: EXACT_PRICE,
-    FLOAT32_LARGE: LARGE_PRICE,
+    FLOAT32: FLOAT32_PRICE,
+    FLOAT32_LARGE: FLOAT32_LARGE_PRICE,
 }
 BATCH_ELEMENTS = 2**22  # live in a batch: 32 MiB; part of the score's definition, because kernels depend on its size
 LEAST_BATCH_ELEMENTS = 2**19  # with `exact`, and as many as there are parameters: each is read for many samples
 MAX_BATCH = 4096  # samples; more save nothing
 
 # Each bounds what a stranger's file can make an operator spend before the operator earns a fee.
-MAX_NODES = 512
+MAX_NODES = max(price.max_nodes for price in PRICES.values())
 MAX_INPUTS = 8
 MAX_OUTPUTS = 4
 
@@ -212,7 +213,7 @@ def _parse_nodes(value: object, inputs: tuple[Input, ...], engine: str) -> tuple
     nodes: list[Node] = []
     parameters = flops = activations = 0
 
-    for item in expect_list(value, "nodes", low=1, high=MAX_NODES):
+    for item in expect_list(value, "nodes", low=1, high=price.max_nodes):
         node = _parse_node(item, shapes, integers, engine)
         node = replace(node, owner=_find_owner(node, expect_object(item, "a node"), nodes))
         shapes[node.id] = node.cost.shape
@@ -236,7 +237,7 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
 
     operation = OPERATIONS[op]
     if operation.is_exact and engine not in EXACT_ENGINES:
-        raise Invalid(Reason.UNKNOWN_OP, f"only the engine {EXACT} has this op", id=identifier, op=op)
+        raise Invalid(Reason.UNKNOWN_OP, f"this op needs the engine {FLOAT32} or {EXACT}", id=identifier, op=op)
     sources = _parse_sources(fields["in"], operation, shapes)
     if any((source in integers) != operation.is_indexed for source in sources):
         raise Invalid(Reason.BAD_SHAPE, "Embedding takes integers, and no other op does", id=identifier)

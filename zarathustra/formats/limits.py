@@ -7,5 +7,6 @@ from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 
 MAX_ARCHITECTURE_BYTES = 256 * 1024
 MAX_EVALUATOR_BYTES = 64 * 1024
-MAX_PARAMETERS_BYTES = MAX_ARTEFACT_BYTES
+MAX_PARAMETERS_BYTES = MAX_ARTEFACT_BYTES  # with any engine; `parameters` has the limit for an architecture
+STANDARD_MODEL_BYTES = 256 * 1024 * 1024  # parameters or a base, with every engine but `float32-large`
 MAX_REPORT_BYTES = 4096

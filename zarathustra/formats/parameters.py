@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.architecture import FLOAT32_LARGE, Architecture
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_tensors
 
@@ -26,17 +26,29 @@ DTYPES: Dtypes = {"F32": np.dtype("<f4"), "F16": np.dtype("<f2"), "BF16": np.dty
 Tensors = dict[str, NDArray[np.float32]]
 
 
-def compute_max_bytes(expected: Mapping[str, TensorSpec]) -> int:
+def compute_max_bytes(expected: Mapping[str, TensorSpec], *, limit: int = STANDARD_MODEL_BYTES) -> int:
     """Return the size above which no file can hold exactly these tensors."""
     elements = sum(prod(spec.shape) for spec in expected.values())
     item_bytes = max(dtype.itemsize for dtype in DTYPES.values())
-    return min(MAX_PARAMETERS_BYTES, LENGTH_BYTES + MAX_HEADER_BYTES + item_bytes * elements)
+    return min(limit, LENGTH_BYTES + MAX_HEADER_BYTES + item_bytes * elements)
+
+
+def compute_max_parameters_bytes(architecture: Architecture) -> int:
+    """Return the size above which no parameters file fits the architecture."""
+    return compute_max_bytes(architecture.tensors, limit=compute_parameters_limit(architecture))
+
+
+def compute_parameters_limit(architecture: Architecture) -> int:
+    """Return the engine's limit for a parameters file. An operator holds two of them, and the base."""
+    if architecture.engine != FLOAT32_LARGE:
+        return STANDARD_MODEL_BYTES
+    base = compute_max_bytes(architecture.base_tensors, limit=MAX_PARAMETERS_BYTES) if architecture.frozen else 0
+    return MAX_PARAMETERS_BYTES - base // 2
 
 
 def compute_max_base_bytes(architecture: Architecture) -> int:
     """Return the size above which a base is refused: what its tensors need, if that is more than any file may have."""
-    needed = compute_max_bytes(architecture.base_tensors)
-    return max(MAX_DATA_BYTES, min(architecture.price.max_base_bytes, needed))
+    return max(MAX_DATA_BYTES, compute_max_bytes(architecture.base_tensors, limit=architecture.price.max_base_bytes))
 
 
 def parse_model(architecture: Architecture, base: bytes, parameters: bytes) -> Tensors:
@@ -44,7 +56,12 @@ def parse_model(architecture: Architecture, base: bytes, parameters: bytes) -> T
 
     Raises Invalid as `parse_base`, then as `parse_parameters`.
     """
-    return parse_base(architecture, base) | parse_parameters(parameters, architecture.tensors)
+    return parse_base(architecture, base) | parse_trained(architecture, parameters)
+
+
+def parse_trained(architecture: Architecture, raw: bytes) -> Tensors:
+    """Return the tensors that contributors train. Raises as `parse_parameters`, with the engine's limit."""
+    return parse_parameters(raw, architecture.tensors, limit=compute_parameters_limit(architecture))
 
 
 def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
@@ -58,18 +75,18 @@ def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
     if len(raw) > limit:
         raise Invalid(Reason.OVERSIZE, "base is too large", length=len(raw), limit=limit)
     try:
-        return parse_parameters(raw, architecture.base_tensors)
+        return parse_parameters(raw, architecture.base_tensors, limit=limit)
     except Invalid as error:
         raise Invalid(Reason.BAD_DATA, f"base: {error.message}", **error.details) from error
 
 
-def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec]) -> Tensors:
+def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec], *, limit: int = STANDARD_MODEL_BYTES) -> Tensors:
     """Return the tensors in `raw` as float32; those that are float32 in the file are read-only views of it.
 
     Raises Invalid unless names and shapes are exactly the expected ones and all values are finite and in range.
     """
-    if len(raw) > MAX_PARAMETERS_BYTES:
-        raise Invalid(Reason.OVERSIZE, "parameters are too large", length=len(raw), limit=MAX_PARAMETERS_BYTES)
+    if len(raw) > limit:
+        raise Invalid(Reason.OVERSIZE, "parameters are too large", length=len(raw), limit=limit)
     stored = read_tensors(raw, {name: spec.shape for name, spec in expected.items()}, DTYPES)
     tensors = {name: _cast_up(values) for name, values in stored.items()}
     for name, values in tensors.items():

@@ -5,7 +5,6 @@
 
 import math
 from collections.abc import Callable, Iterable, Mapping
-from math import prod
 from typing import Any, Self, cast
 
 import torch
@@ -18,7 +17,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import CPU, CUDA, Architecture, compute_last_uses, parse_architecture
 from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
-from zarathustra.formats.parameters import Tensors, parse_base
+from zarathustra.formats.parameters import Tensors, compute_parameters_limit, parse_base
 from zarathustra.formats.tensor_file import MAX_HEADER_BYTES
 
 LAYERS = "layers"  # where a module keeps those of the nodes
@@ -109,21 +108,27 @@ def load_tensors(module: GraphModule, tensors: Tensors) -> None:
 
 
 def save_parameters(module: GraphModule) -> bytes:
-    """Return the module's parameters as the safetensors file that an evaluation expects: without those of a base."""
-    return _save(module, module.architecture.tensors, torch.float32)
+    """Return the module's parameters as the safetensors file that an evaluation expects: without those of a base.
+
+    They are in float32, or in 16 bits if the file is too large otherwise.
+    """
+    return _save(module, module.architecture.tensors, compute_parameters_limit(module.architecture))
 
 
 def save_base(module: GraphModule) -> bytes:
-    """Return the frozen tensors as a base: in float16 if the file is too large otherwise."""
-    tensors = module.architecture.base_tensors
-    count = sum(prod(spec.shape) for spec in tensors.values())
-    is_large = 4 * count > module.architecture.price.max_base_bytes - MAX_HEADER_BYTES
-    return _save(module, tensors, torch.float16 if is_large else torch.float32)
+    """Return the frozen tensors as a base: in 16 bits if the file is too large otherwise."""
+    architecture = module.architecture
+    return _save(module, architecture.base_tensors, architecture.price.max_base_bytes)
 
 
-def _save(module: GraphModule, names: Iterable[str], dtype: torch.dtype) -> bytes:
+def _save(module: GraphModule, names: Iterable[str], max_bytes: int) -> bytes:
     named = name_tensors(module)
-    return save({name: named[name].detach().to("cpu", dtype).contiguous().clone() for name in names})
+    tensors = {name: named[name].detach().cpu() for name in names}
+    dtype = torch.float32
+    if 4 * sum(one.numel() for one in tensors.values()) > max_bytes - MAX_HEADER_BYTES:
+        is_lossless = all(torch.equal(one.bfloat16().to(one.dtype), one) for one in tensors.values())
+        dtype = torch.bfloat16 if is_lossless else torch.float16
+    return save({name: one.to(dtype).contiguous().clone() for name, one in tensors.items()})
 
 
 def name_tensors(module: GraphModule) -> dict[str, Tensor]:

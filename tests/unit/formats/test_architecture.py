@@ -13,7 +13,6 @@ from tests.kit.scoring.artefacts import PINNED_SQUARE as SQUARE
 from tests.kit.scoring.artefacts import node
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats import architecture as limits
 from zarathustra.formats.architecture import EXACT, FORMAT, LARGE, MAX_BATCH, parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.ops import prices
@@ -279,11 +278,11 @@ def test_parse__over_a_limit__is_too_expensive(nodes: Nodes, inputs: Nodes, limi
         parse_architecture(architecture(nodes, inputs=inputs))
 
 
-@pytest.mark.parametrize("count", [limits.MAX_NODES, limits.MAX_NODES + 1])
+@pytest.mark.parametrize("count", [512, 513])
 def test_parse__chain_of_nodes__is_accepted_up_to_the_limit(count: int) -> None:
     chain = [node(f"n{i}", "ReLU", f"n{i - 1}") for i in range(1, count + 1)]
     raw = architecture(chain, inputs=[{"id": "n0", "shape": [1]}], outputs=[f"n{count}"])
-    if count > limits.MAX_NODES:
+    if count > 512:
         assert refused(raw) is Reason.BAD_JSON
     else:
         assert parse_architecture(raw).live_elements == 2

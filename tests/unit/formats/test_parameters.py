@@ -17,9 +17,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats import parameters
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.ops.costs import TensorSpec
-from zarathustra.formats.parameters import compute_max_bytes, parse_parameters
+from zarathustra.formats.parameters import (
+    compute_max_base_bytes,
+    compute_max_bytes,
+    compute_max_parameters_bytes,
+    parse_parameters,
+)
 from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES
 
 EXPECTED = parse_architecture(SQUARE).tensors
@@ -102,9 +107,9 @@ def test_parse__shared_bytes__are_refused() -> None:
         parse_parameters(raw, specs)
 
 
-def test_parse__over_64_mib__is_oversize() -> None:
-    assert refused(bytes(MAX_PARAMETERS_BYTES + 1)) is Reason.OVERSIZE
-    assert refused(bytes(MAX_PARAMETERS_BYTES)) is Reason.BAD_HEADER
+def test_parse__over_256_mib__is_oversize() -> None:
+    assert refused(bytes(STANDARD_MODEL_BYTES + 1)) is Reason.OVERSIZE
+    assert refused(bytes(STANDARD_MODEL_BYTES)) is Reason.BAD_HEADER
 
 
 def test_compute_max_bytes__any_tensors__the_largest_file_that_can_hold_them() -> None:
@@ -112,7 +117,28 @@ def test_compute_max_bytes__any_tensors__the_largest_file_that_can_hold_them() -
     spec = next(iter(EXPECTED.values()))
     sizes = [compute_max_bytes({"a": replace(spec, shape=(elements,))}) for elements in (0, 1_000, 10**9)]
     overhead = LENGTH_BYTES + MAX_HEADER_BYTES
-    assert sizes == [overhead, overhead + 4_000, MAX_PARAMETERS_BYTES]
+    assert sizes == [overhead, overhead + 4_000, STANDARD_MODEL_BYTES]
+
+
+@pytest.mark.parametrize(
+    ("engine", "frozen", "layers", "mebibytes"),
+    [
+        ("exact-large", 0, 5, (256, 64)),
+        ("exact-large", 4, 5, (65, 256)),
+        ("float32-large", 0, 8, (288, 64)),
+        ("float32-large", 7, 8, (65, 288)),
+        ("float32-large", 4, 8, (159, 257)),  # two such files and the base are all that an operator holds
+    ],
+)
+def test_file_limits__large_models__only_the_new_engine_exceeds_256_mib(
+    engine: str, frozen: int, layers: int, mebibytes: tuple[int, int]
+) -> None:
+    square = {"in_features": 4096, "out_features": 4096, "bias": False}
+    nodes = [{"id": f"n{n + 1}", "op": "Linear", "in": [f"n{n}"], "args": square} for n in range(layers)]
+    base = {"base": {"cid": "", "nodes": [node["id"] for node in nodes[:frozen]]}} if frozen else {}
+    document = {"format": "architecture/1", "engine": engine, "inputs": [{"id": "n0", "shape": [4096]}], **base}
+    model = parse_architecture(json.dumps(document | {"nodes": nodes, "outputs": [f"n{layers}"]}).encode())
+    assert (compute_max_parameters_bytes(model) >> 20, compute_max_base_bytes(model) >> 20) == mebibytes
 
 
 def test_parse__negative_variance__is_refused() -> None:

@@ -14,6 +14,7 @@ from dataclasses import dataclass, replace
 from math import prod
 
 from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
+from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape
 
 STORED_WORK = 40  # memory is slow, and each batch reads all weights
@@ -67,6 +68,7 @@ class ScorePrice:
     max_parameters: int = 50_000_000
     max_base_bytes: int = MAX_DATA_BYTES
     max_live_elements: int = 2**22  # of a sample, held at one time
+    max_nodes: int = 512
 
 
 # Five minutes on a core that multiplies matrices at 40 GFLOP/s.
@@ -89,6 +91,11 @@ LARGE_PRICE = replace(
     max_sample_flops=1_000_000_000_000,
     max_sample_activations=2_000_000_000,
     max_parameters=5 * 2**24,  # at 14 bytes each, and with all else, they fit into a worker's memory
-    max_base_bytes=MAX_ARTEFACT_BYTES,
+    max_base_bytes=STANDARD_MODEL_BYTES,
     max_live_elements=2**25,
+)
+
+FLOAT32_PRICE = replace(EXACT_PRICE, max_base_bytes=STANDARD_MODEL_BYTES)
+FLOAT32_LARGE_PRICE = replace(
+    LARGE_PRICE, max_parameters=150_000_000, max_base_bytes=MAX_ARTEFACT_BYTES, max_nodes=1024
 )

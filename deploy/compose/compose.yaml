@@ -178,7 +178,7 @@ services:
     command: [services.performer]
     environment:
       <<: *demo-settings
-      FORMATS: evaluator/2
+      FORMATS: evaluator/2,evaluator/3,float32
       KEEPER_KEY_FILE: /run/operator/development-keeper.json
       KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
       KEEPER_SWEEP_BLOCKS: "5"

@@ -8,9 +8,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Seed
 from zarathustra.duty.assessment import Assess, Assessment
-from zarathustra.formats.architecture import EXACT, parse_architecture
+from zarathustra.formats.architecture import EXACT, SUCCESSORS, parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
-from zarathustra.formats.versions import OPT_IN_FORMATS, find_format
+from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.store.port import ArtefactReader
 
 
@@ -27,12 +27,10 @@ def require_enabled(
         needed = list[str]()
         with suppress(Invalid):  # all releases refuse such an artefact, and the assessment says why
             evaluator = await artefacts.fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-            if (name := find_format(evaluator)) in OPT_IN_FORMATS:
-                needed.append(name)
-            if may_lack_exact and task.submission_index == 0:
-                architecture = await artefacts.fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-                if parse_architecture(architecture).is_exact:
-                    needed.append(EXACT)
+            architecture = await artefacts.fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+            needed += list_opt_ins(architecture, evaluator)
+            if may_lack_exact and task.submission_index == 0 and parse_architecture(architecture).engine in SUCCESSORS:
+                needed.append(EXACT)
         if missing := [name for name in needed if name not in enabled]:
             raise Invalid(Reason.NOT_ENABLED, f"FORMATS does not list {', '.join(missing)}")
         return await assess(task, seed, gives_up_on_challenger=gives_up_on_challenger)

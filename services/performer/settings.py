@@ -5,10 +5,10 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from zarathustra.duty.service import DutySettings
-from zarathustra.formats.architecture import EXACT
+from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.runtime.settings import Secret, setting
 
-_FORMAT = re.compile(f"{EXACT}|[a-z]+/[0-9]+")  # also one of a later release: its setting survives a rollback
+_FORMAT = re.compile(f"{EXACT}|{FLOAT32}|[a-z]+/[0-9]+")  # also a later release's: its setting survives a rollback
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -26,8 +26,9 @@ class Settings(DutySettings):
         default=(),
     )
     formats: tuple[str, ...] = setting(
-        "new formats to propose scores for, once all operators have upgraded: `evaluator/2`; on contracts of 0.1.0, "
-        "also the engine `exact`",
+        "new formats and engines to propose scores for, once all operators have upgraded: those in the network file, "
+        "such as `evaluator/2,evaluator/3,float32`; `float32` includes `float32-large`; on contracts of 0.1.0, also "
+        "`exact`",
         default=(),
     )
     sweep_seconds: float = setting("pause between two looks at the open tasks of the operator's node", default=30.0)
@@ -40,4 +41,4 @@ class Settings(DutySettings):
         has_half = self.keeper_key_file is not None and self.keeper_key_password is None
         problems = ["KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD"] if has_half else []
         wrong = [name for name in self.formats if not _FORMAT.fullmatch(name)]
-        return problems + [f"FORMATS has {name!r}, which is not a format such as evaluator/2" for name in wrong]
+        return problems + [f"FORMATS has {name!r}, not a format such as evaluator/2 or float32" for name in wrong]

@@ -27,14 +27,15 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.handwritten import decode_text, parse_json
 from zarathustra.core.texts.later import add_back, find_added, find_meant
-from zarathustra.formats.architecture import CPU, ENGINES, EXACT
+from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32, FLOAT32_ENGINES
 from zarathustra.sdk.files import read_file, write_file
 from zarathustra.store.endpoints import is_loopback
 
 MAX_NETWORK_BYTES: Final = 256 * 1024
 IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # at least one of them
 DEFAULT_ENGINES: Final = (CPU,)  # of a file that names none, as the first release wrote it
-PROCESSOR_ENGINES: Final = (EXACT, CPU)  # what operators of this release have without a GPU: a new network's
+PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # of a new network: what this release computes without a GPU
+LEGACY_ENGINES: Final = (EXACT, CPU)  # the default of SDK functions that are older than `float32`
 
 
 @dataclass(frozen=True)
@@ -48,6 +49,12 @@ class Network:
     engines: tuple[str, ...] = DEFAULT_ENGINES
     formats: tuple[str, ...] = ()
     upload_url: str = ""
+
+    @property
+    def required_formats(self) -> tuple[str, ...]:
+        """The names that each operator's FORMATS must list."""
+        engines = (FLOAT32,) if FLOAT32_ENGINES.intersection(self.engines) else ()
+        return tuple(dict.fromkeys((*self.formats, *engines)))
 
     @property
     def is_local(self) -> bool:
@@ -148,7 +155,7 @@ def _parse_deployment(value: Any, folder: Path) -> DeploymentRecord:
 def _parse_engines(value: Any) -> tuple[str, ...]:
     """Parse the engines. A later release may have more: `exact-2` beside `exact` is no misspelt name."""
     if not isinstance(value, list) or not value or not all(isinstance(name, str) and name for name in value):
-        raise ValueError(f"engines is not a list of names, such as {' and '.join(ENGINES)}")
+        raise ValueError(f"engines is not a list of names, such as {' and '.join(PROCESSOR_ENGINES)}")
     absent = set(ENGINES).difference(value)
     for name in set(value).difference(ENGINES):
         if meant := find_meant(name.lower(), absent):

@@ -69,7 +69,7 @@ class ParametersForm:
         default_factory=dict
     )
     parameters: Annotated[int, Meta(description="How many numbers the model has, frozen ones included.")] = 0
-    engine: Annotated[str, Meta(description="What computes it: exact, cpu or cuda.")] = ""
+    engine: Annotated[str, Meta(description="What computes it, such as float32.")] = ""
 
 
 @dataclass(frozen=True)

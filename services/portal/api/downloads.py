@@ -25,7 +25,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, ProjectId, SubmissionIndex
-from zarathustra.formats.architecture import CPU, EXACT
+from zarathustra.formats.architecture import CPU, EXACT, FLOAT32
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.named_file import find_named_cid
@@ -92,7 +92,7 @@ class Downloads:
         document = {
             "rpc_urls": self._settings.public_rpc_urls,
             "ipfs_gateway_urls": self._settings.public_gateway_urls,
-            "engines": [EXACT, CPU],
+            "engines": [FLOAT32, EXACT, CPU],
             "deployment": to_document(self._record) if self._record else {},
         }
         return respond(request, (json.dumps(document, indent=2) + "\n").encode(), JSON)

@@ -2,8 +2,9 @@
 
 import asyncio
 import json
+import os
 from collections.abc import Awaitable, Callable
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Any, TypeVar
 
@@ -188,6 +189,12 @@ def test_doctor__keys_in_the_sealed_set_but_no_services__names_only_what_is_miss
     save_ecdsa_keystore(keys.signing_file, OPERATOR_KEYS[0].ecdsa, "correct horse", cost=KeystoreCost.DEVELOPMENT)
     save_bls_keystore(keys.voting_file, OPERATOR_KEYS[0].bls, "correct horse", cost=KeystoreCost.DEVELOPMENT)
 
+    save_network(replace(shell.network, engines=("float32",)), Path(os.environ["ZARATHUSTRA_NETWORK"]))
+    skipped = [word for name in ("kafka", "topics", "store", "evaluator") for word in ("--skip", name)]
+    (finding,) = (one for one in shell.run("doctor", "keys", *skipped, status=FAILED) if not one["ok"])
+    assert "FORMATS=float32" in finding["message"]
+
+    monkeypatch.setenv("FORMATS", "evaluator/2, float32")
     findings = {one["check"]: one for one in shell.run("doctor", "keys", status=TRY_LATER)}
     wrong = {name: one["reason"] for name, one in findings.items() if not one["ok"]}
     assert wrong == {
@@ -203,7 +210,6 @@ def test_doctor__keys_in_the_sealed_set_but_no_services__names_only_what_is_miss
     settings = {"ETH_RPC_URLS": shell.url, "DEPLOYMENT_FILE": "deployment.json", "IPFS_API_URL": f"http://{NOWHERE}"}
     for name, value in settings.items():
         monkeypatch.setenv(name, value)
-    skipped = [word for name in ("kafka", "topics", "store", "evaluator") for word in ("--skip", name)]
     assert {one["check"] for one in shell.run("doctor", "keys", *skipped)} == findings.keys() - set(skipped)
 
     keys.voting_file.unlink()

@@ -43,6 +43,7 @@ class Setup:
     reader: Reader
     bus: BusAccess
     evaluator_url: str
+    formats: tuple[str, ...] = ()
 
     async def fetch_standing(self) -> Standing:
         return await fetch_standing(self.reader.rpc, self.reader.deployment, self.keys.operator_id)
@@ -154,7 +155,15 @@ async def check_evaluator(setup: Setup) -> str:
         engines = await evaluator.fetch_engines()
     if missing := set(setup.network.engines) - engines:
         raise Invalid(Reason.NO_GPU, "projects of this network need another engine", engines=", ".join(sorted(missing)))
-    return f"{setup.evaluator_url}, {' and '.join(sorted(engines))}"
+    return f"{setup.evaluator_url}, {', '.join(sorted(engines))}"
+
+
+async def check_formats(setup: Setup) -> str:
+    required = setup.network.network.required_formats
+    if missing := [name for name in required if name not in setup.formats]:
+        why = f"your performer would skip projects that need {' or '.join(missing)}"
+        raise Invalid(Reason.NOT_ENABLED, f"{why}: the network file calls for FORMATS={','.join(required)}")
+    return ", ".join(setup.formats) or "none needed"
 
 
 async def check_disk(setup: Setup) -> str:
@@ -178,7 +187,10 @@ CHECKS: Final = (
     Check("topics", check_topics, "Run `zarathustra topics --operator` with the same folder."),
     Check("store", check_store, "Start your IPFS node, or correct ipfs_api_url in the network file."),
     Check(
-        "evaluator", check_evaluator, "Start the evaluator service, with CUDA for a GPU, or name it with --evaluator."
+        "evaluator",
+        check_evaluator,
+        "Start or upgrade the evaluator service, or name it with --evaluator. Some engines need LARGE or CUDA.",
     ),
+    Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
 )

@@ -48,13 +48,14 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     """Check all that the operator whose keys are in FOLDER needs; say what is wrong and what helps.
 
     The brokers and the login are those of the settings KAFKA_… in docs/reference/settings.md. Without a network file,
-    ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL count, as for the services.
+    ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL count, as for the services. FORMATS is read too.
     """
     access = load_settings(BusSettings, os.environ).bus_access
+    formats = tuple(os.environ.get("FORMATS", "").replace(",", " ").split())
 
     async def examine() -> list[Finding]:
         async with open_reader(network.network) as reader:
-            setup = Setup(KeyFolder(folder), network, reader, access, evaluator)
+            setup = Setup(KeyFolder(folder), network, reader, access, evaluator, formats)
             return [await _run(check, setup) for check in CHECKS if check.name not in skip]
 
     findings = asyncio.run(examine())

@@ -120,8 +120,8 @@ def export_env(network: NetworkFile, folder: Path, kafka: str, as_json: bool) ->
         "VOTE_LOG_FILE": str(keys.path / "votes.sqlite"),
         "DATA_DIR": str(keys.path / "aggregator"),
     }
-    if network.formats:
-        settings["FORMATS"] = ",".join(network.formats)
+    if formats := network.network.required_formats:
+        settings["FORMATS"] = ",".join(formats)
     if keys.keeper_file.exists():
         settings |= {"KEEPER_KEY_FILE": str(keys.keeper_file), "KEEPER_KEY_PASSWORD_FILE": str(keys.password_file)}
     if as_json:

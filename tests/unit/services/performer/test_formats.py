@@ -7,7 +7,7 @@ import pytest
 
 from services.performer.formats import require_enabled
 from tests.kit.chain.tasks import build_task
-from tests.kit.scoring.artefacts import PINNED_SQUARE, SEED
+from tests.kit.scoring.artefacts import PINNED_SQUARE, SEED, SQUARE
 from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator
 from tests.kit.scoring.holdout import holdout_evaluator
 from zarathustra.core.errors import Invalid
@@ -17,6 +17,7 @@ from zarathustra.duty.assessment import Assessor
 from zarathustra.store.memory import MemoryStore
 
 HIDDEN = Artefacts(evaluator=holdout_evaluator(data={}))
+FLOAT32 = Artefacts(architecture=SQUARE.replace(b'"exact"', b'"float32"'))
 
 
 async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old: bool, index: int) -> bool:
@@ -40,7 +41,12 @@ async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old
         (HIDDEN, (), False, 0, False),
         (HIDDEN, (), False, 1, False),
         (HIDDEN, ("evaluator/2",), False, 0, True),
-        (Artefacts(evaluator=b'{"format": "evaluator/3"}'), (), False, 0, True),  # fails, and so ends its project
+        (Artefacts(evaluator=b'{"format": "evaluator/9"}'), (), False, 0, True),  # fails, and so ends its project
+        (FLOAT32, ("exact",), False, 0, False),
+        (FLOAT32, (), False, 1, False),
+        (FLOAT32, ("float32",), True, 0, True),
+        (Artefacts(architecture=b'{"engine": "float32-large"}'), (), False, 0, False),  # not even a failing verdict
+        (Artefacts(architecture=b'{"engine": []}'), (), False, 0, True),
         (Artefacts(), (), True, 0, False),
         (Artefacts(), ("exact",), True, 0, True),
         (Artefacts(), (), True, 1, True),

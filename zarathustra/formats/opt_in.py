@@ -1,0 +1,21 @@
+"""Finds the formats and engines in a task that operators have to enable, because earlier releases do not know them."""
+
+from contextlib import suppress
+
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.architecture import FLOAT32, FLOAT32_ENGINES
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.versions import find_opt_in_format
+
+
+def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
+    """Return the names that FORMATS must list for these artefacts. `float32` also stands for `float32-large`.
+
+    Only the names count, not whether the files are valid: two releases may refuse a file in different ways.
+    """
+    names = [name] if (name := find_opt_in_format(evaluator)) else []
+    with suppress(Invalid):
+        if parse_object(architecture, max_bytes=MAX_ARCHITECTURE_BYTES).get("engine") in tuple(FLOAT32_ENGINES):
+            names.append(FLOAT32)
+    return names

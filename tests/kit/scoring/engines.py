@@ -1,7 +1,7 @@
 """Scores jobs in this process, as the worker of their engine would in its jail."""
 
 from zarathustra.core.promotion import ModelRun
-from zarathustra.formats.architecture import EXACT, parse_architecture
+from zarathustra.formats.architecture import parse_architecture
 from zarathustra.scoring import worker
 from zarathustra.scoring.desk import Desk
 from zarathustra.scoring.jobs import ScoringJob
@@ -12,5 +12,5 @@ PINNED_DESK, EXACT_DESK = Desk(pinned_worker.ENGINE), Desk(worker.ENGINE)
 
 def score_job(job: ScoringJob) -> ModelRun:
     """Raises Invalid with the reason why the model has no score."""
-    is_exact = parse_architecture(job.architecture).engine == EXACT
+    is_exact = parse_architecture(job.architecture).is_exact
     return (EXACT_DESK if is_exact else PINNED_DESK).score(job)

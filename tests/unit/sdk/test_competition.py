@@ -210,7 +210,9 @@ def test_init_next_round__old_rows_again__are_refused(table: Path, draft: Draft,
     with pytest.raises(Invalid, match="100% of the rows to hide are public already"):
         init_next_round(tmp_path / "next", last, table, Options(deadline=1, holdout=1))
     new = write_credit_table(tmp_path / "new.csv", rows=1_000, seed=1)
-    second = init_next_round(tmp_path / "next", last, new, Options(deadline=1, holdout=0.6, time="day"))
+    options = Options(deadline=1, holdout=0.6, time="day", engines=("exact", "float32"))
+    second = init_next_round(tmp_path / "next", last, new, options)
+    assert [json.loads(one.artefacts.architecture)["engine"] for one in (draft, second)] == ["exact", "float32"]
     validate_test_set(second.artefacts, second.test_set)
     assert second.notes["rows"] == "3,400 public, 600 hidden"
 

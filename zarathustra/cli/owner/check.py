@@ -29,7 +29,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.owning.competition import validate_competition
-from zarathustra.sdk.owning.owner import Terms, validate_engine
+from zarathustra.sdk.owning.owner import Terms, validate_engine, warn_of_engine
 from zarathustra.sdk.owning.publishing import LocalProject, fit_to_network, load_project
 from zarathustra.sdk.quotes import compute_reward
 from zarathustra.sdk.trying.advice import Advice
@@ -171,6 +171,7 @@ def _to_document(project: LocalProject, findings: Findings, not_checked: str) ->
         "baseline": asdict(tried) if isinstance(tried, CompetitionPreflight) else None,
         "recall": findings.recall and asdict(findings.recall),
         "reversal": findings.reversal and asdict(findings.reversal),
+        "engine_warning": warn_of_engine(project.artefacts) or None,
         "not_checked": not_checked or None,
     }
 
@@ -183,6 +184,8 @@ def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
         **_describe_scoring(project, tried),
         **_describe_public_rows(findings),
     }
+    if warning := warn_of_engine(project.artefacts):
+        rows["engine"] = warning
     if project.test_set:
         rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}
     else:

@@ -3,7 +3,7 @@
 import shlex
 import sys
 import time
-from collections.abc import Mapping
+from collections.abc import Mapping, Sequence
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -26,13 +26,14 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
 from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.kit.measures import format_number
 from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, load_network
 from zarathustra.sdk.owning.competition import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
 from zarathustra.sdk.owning.drafts import BASELINES, FEW_ROWS, METRICS, Draft, Options
-from zarathustra.sdk.owning.folder import create_from_data, create_project, locate_test_set, require_empty
+from zarathustra.sdk.owning.folder import ARCHITECTURE, create_from_data, create_project, locate_test_set, require_empty
 from zarathustra.sdk.owning.prizes import MAX_REWARD
 
 if TYPE_CHECKING:
@@ -117,13 +118,11 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     path = load_context_profile(context).network
     network = load_network(path) if path else None
     require_empty(folder)  # before a large file is read
+    engines = network.engines if network else PROCESSOR_ENGINES
     if data is not None and given.keys() & {"holdout", "after"}:
-        _init_competition(folder, data, given, network=network, as_json=as_json)
+        _init_competition(folder, data, {**given, "engines": engines}, network=network, as_json=as_json)
         return
-    shared: dict[str, Any] = {
-        "drop_box": options["drop_box"],
-        "engines": network.engines if network else PROCESSOR_ENGINES,
-    }
+    shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": engines}
     if data is None:
         written = create_project(folder, options["architecture"], has_code=options["has_code"], **shared)
         document: dict[str, Any] = {}
@@ -131,6 +130,8 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
         start = _build_start(data, options, as_json=as_json)
         written = create_from_data(folder, start.artefacts, start.rounds, **shared)
         document = {"data": start.notes}
+    for warning in _check_engine(folder, engines):
+        _warn(warning)
     if as_json:
         echo_json({"files": [str(path) for path in written], **document})
         return
@@ -198,7 +199,7 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
-    warnings = [*draft.warnings, *_check_network(network)]
+    warnings = [*draft.warnings, *_check_network(network), *_check_engine(folder, options.engines)]
     if as_json:
         echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
     else:
@@ -223,6 +224,12 @@ def _check_network(network: Network | None) -> list[str]:
     }
     missing = [name for name, found in needs.items() if not found]
     return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []
+
+
+def _check_engine(folder: Path, engines: Sequence[str]) -> list[str]:
+    """Return a warning if the network lacks the project's engine. A causal model cannot fall back to `exact`."""
+    engine = parse_architecture((folder / ARCHITECTURE).read_bytes()).engine
+    return [] if engine in engines else [f"You cannot publish this until your network lists the engine {engine}."]
 
 
 def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:

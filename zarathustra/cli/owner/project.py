@@ -68,13 +68,17 @@ def project() -> None:
 def show(network: Network, project_id: int, as_json: bool) -> None:
     """Show a project: what it is about, its terms, its champion and its latest submissions."""
     from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure  # loads numpy
+    from zarathustra.sdk.reading.engines import fetch_engine_warning
 
-    async def fetch(reader: Reader) -> tuple[Listing, "Measure", list[Claim]]:
+    async def fetch(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str]:
         project = ProjectId(project_id)
         listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
-        return listing, UNKNOWN_MEASURE if as_json else await fetch_measure(reader, project), claims
+        measure = UNKNOWN_MEASURE if as_json else await fetch_measure(reader, project)
+        return listing, measure, claims, await fetch_engine_warning(reader, project)
 
-    found, measure, claims = read(network, fetch)
+    found, measure, claims, warning = read(network, fetch)
+    if warning:
+        click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
         echo_json({**vars(found), "claims": claims})
         return

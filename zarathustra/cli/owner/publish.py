@@ -15,6 +15,7 @@ from zarathustra.core.texts.amounts import format_ether, format_payment
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network import Network
+from zarathustra.sdk.owning.owner import warn_of_engine
 from zarathustra.sdk.owning.publishing import (
     LocalProject,
     fit_to_network,
@@ -75,6 +76,8 @@ def publish(network: Network, account: Account, folder: Path, test_set: Path | N
 def _show_offer(steps: Steps, project: LocalProject) -> None:
     terms = project.terms
     steps.add("test data", wrap(project.test_data, indent=INDENT))
+    if warning := warn_of_engine(project.artefacts):
+        steps.add("engine", wrap(warning, indent=INDENT), engine_warning=warning)
     if project.test_set:
         steps.add("deadline", format_date(terms.deadline), deadline=terms.deadline)
         steps.add("rewards", wrap(describe_rewards(terms, project.measure), indent=INDENT))

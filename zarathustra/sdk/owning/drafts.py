@@ -18,6 +18,7 @@ from zarathustra.formats.preprocessing import Array, Preprocessing, encode_prepr
 from zarathustra.formats.work import count_max_rows
 from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
+from zarathustra.sdk.network import LEGACY_ENGINES
 from zarathustra.sdk.owning.initial import count_attempt_blocks
 from zarathustra.sdk.owning.owner import Artefacts
 from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize, choose_prize, write_terms
@@ -48,7 +49,8 @@ class Options:
     """The options of `project init` for a competition. `deadline` is in Unix seconds.
 
     `holdout` is the share of rows to hide; 1 is allowed only in a further round. `metric` is a key of METRICS, and is
-    chosen from the target by default. `baseline` is "best" or "linear".
+    chosen from the target by default. `baseline` is "best" or "linear". `engines` are the network's: the project uses
+    `float32` if they include it.
     """
 
     deadline: int
@@ -63,6 +65,7 @@ class Options:
     decimal: str | None = None
     tokenizer: Path | None = None
     drop_box: str = ""
+    engines: Sequence[str] = LEGACY_ENGINES
     progress: Progress = lambda _step: None
 
     def __post_init__(self) -> None:

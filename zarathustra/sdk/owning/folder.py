@@ -12,10 +12,11 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.durable import PRIVATE, create_file
-from zarathustra.formats.architecture import CPU, ENGINES, EXACT, parse_architecture
+from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.legacy import find_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import link_preprocessing, parse_metadata
@@ -26,7 +27,7 @@ from zarathustra.kit.training import SCRIPT, write_owner_script
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_data_set, read_file, read_parameters, read_text, write_file
 from zarathustra.sdk.models import fit_parameters
-from zarathustra.sdk.network import PROCESSOR_ENGINES
+from zarathustra.sdk.network import LEGACY_ENGINES
 from zarathustra.sdk.owning.documents import read_document, tidy_document
 from zarathustra.sdk.owning.initial import build_random_parameters, count_attempt_blocks
 from zarathustra.sdk.owning.kit import build_kit
@@ -63,7 +64,7 @@ def create_project(
     *,
     has_code: bool = False,
     drop_box: str = "",
-    engines: Sequence[str] = PROCESSOR_ENGINES,
+    engines: Sequence[str] = LEGACY_ENGINES,
 ) -> list[Path]:
     """Write the files of a small project that can be published as it is; return them.
 
@@ -87,7 +88,7 @@ def create_project(
 
 
 def create_from_data(
-    folder: Path, artefacts: Artefacts, rounds: int, *, drop_box: str = "", engines: Sequence[str] = PROCESSOR_ENGINES
+    folder: Path, artefacts: Artefacts, rounds: int, *, drop_box: str = "", engines: Sequence[str] = LEGACY_ENGINES
 ) -> list[Path]:
     """Write the files of a project with public test rows, and return them. Raises as `create_project`."""
     require_empty(folder)
@@ -143,11 +144,25 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
 
 
 def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
-    """Return a project's files for a network whose operators have these engines."""
-    if EXACT in engines:
+    """Return a project's files for a network whose operators have these engines. A causal model keeps its own."""
+    if find_leak(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), b""):
         return dict(files)
-    architecture = _change(files[ARCHITECTURE], engine=next((one for one in engines if one in ENGINES), CPU))
-    return {**files, ARCHITECTURE: architecture, TERMS: files[TERMS].replace(EXACT_TOLERANCE, b"")}
+    engine = next((one for one in (FLOAT32, EXACT) if one in engines), None)
+    engine = engine or next((one for one in engines if one in ENGINES), CPU)
+    terms = files[TERMS] if engine in EXACT_ENGINES else files[TERMS].replace(EXACT_TOLERANCE, b"")
+    return {**files, ARCHITECTURE: _set_engine(files[ARCHITECTURE], engine), TERMS: terms}
+
+
+def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
+    """Return the architecture with the successor of its legacy engine, if that is among a network's `engines`."""
+    successor = SUCCESSORS.get(parse_architecture(architecture).engine, "")
+    return _set_engine(architecture, successor) if successor in engines else architecture
+
+
+def _set_engine(architecture: bytes, engine: str) -> bytes:
+    """Change the engine that an architecture names, and keep the layout of the file."""
+    changed = re.sub(rb'("engine"\s*:\s*")[^"]*', rb"\g<1>" + engine.encode(), architecture)
+    return changed if json.loads(changed).get("engine") == engine else _change(architecture, engine=engine)
 
 
 def _write_project(folder: Path, files: Mapping[str, bytes], drop_box: str) -> list[Path]:

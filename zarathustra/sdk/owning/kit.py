@@ -11,6 +11,7 @@ from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.kit.brief import (
     BRIEF,
@@ -55,6 +56,8 @@ async def build_kit(
         obstacle = _find_obstacle(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
+    elif warning := describe_leak(architecture, evaluator):
+        brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
     return {**training, BRIEF: write_brief(brief), **_build_table(data, preprocessing)}
 
 

@@ -4,16 +4,18 @@ from dataclasses import fields, replace
 from math import prod
 
 import numpy as np
+from safetensors.numpy import load
 
 from zarathustra.chain.port import Receipt
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
-from zarathustra.formats.architecture import CUDA, parse_architecture
+from zarathustra.formats.architecture import CUDA, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_python
+from zarathustra.formats.legacy import describe_small_columns, refuse_leak
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.parameters import parse_model
@@ -48,14 +50,19 @@ __all__ = [
     "publish_project",
     "top_up",
     "validate_engine",
+    "warn_of_engine",
 ]
 
 CUDA_TOLERANCE = Micro(10)  # GPUs of several makes have other kernels, and no pin makes them equal
 
 
 def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
-    """Raise Invalid with the reason for which operators would refuse the artefacts, before anything is paid."""
+    """Raise Invalid with the reason for which operators would refuse the artefacts, before anything is paid.
+
+    It also refuses a causal model on `exact`, which operators would score wrongly.
+    """
     architecture = parse_architecture(artefacts.architecture)
+    refuse_leak(architecture, artefacts.evaluator)
     _validate_named_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
     _validate_named_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
     if is_python(artefacts.evaluator):
@@ -95,11 +102,20 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
         raise Invalid(Reason.BAD_DATA, why, row=row, label=float(targets[row, 0]))
 
 
+def warn_of_engine(artefacts: Artefacts) -> str:
+    """Return a warning if the project's engine would lose columns of its data set. The artefacts must be valid."""
+    architecture = parse_architecture(artefacts.architecture)
+    tensors = load(artefacts.data) if artefacts.data and architecture.engine in SUCCESSORS else {}
+    tables = (tensors[item.id] for item in architecture.inputs if item.id in tensors and not item.is_integer)
+    return next(filter(None, (describe_small_columns(architecture.engine, table) for table in tables)), "")
+
+
 def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> None:
     """Raise Invalid unless the network's operators have the project's engine, and the tolerance covers it."""
     engine = parse_architecture(artefacts.architecture).engine
     if engine not in network.engines:
-        raise Invalid(Reason.BAD_TERMS, "no operator of this network has the architecture's engine", engine=engine)
+        why = f"no operator of this network has the architecture's engine: it lists {', '.join(network.engines)}"
+        raise Invalid(Reason.BAD_TERMS, why, engine=engine)
     if engine == CUDA and terms.tolerance < CUDA_TOLERANCE:
         raise Invalid(Reason.BAD_TERMS, f"tolerance: wanted at least {CUDA_TOLERANCE} for the engine {CUDA}")
 

@@ -15,7 +15,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.exact.functions import LOG_2_E
-from zarathustra.formats.architecture import BATCH_ELEMENTS, EXACT, FORMAT
+from zarathustra.formats.architecture import BATCH_ELEMENTS, FLOAT32, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
@@ -164,7 +164,7 @@ def _describe_project(corpus: Path) -> bytes:
 
 
 def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
-    """Describe a transformer with rotary positions."""
+    """Describe a transformer with rotary positions. It is causal, so no legacy engine scores it correctly."""
     nodes: list[Mapping[str, Any]] = []
 
     def add(name: str, op: str, *sources: str, **arguments: object) -> str:
@@ -186,7 +186,7 @@ def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
     last = add("norm", "RMSNorm", x, normalized_shape=WIDTH)
     add(OUTPUT, "Linear", last, in_features=WIDTH, out_features=vocabulary)
     inputs = [{"id": INPUT, "shape": [length], "dtype": "int64"}]
-    return {"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]}
+    return {"format": FORMAT, "engine": FLOAT32, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]}
 
 
 def _describe_goal(text: Corpus) -> Mapping[str, Any]:

@@ -35,7 +35,7 @@ from zarathustra.sdk.owning.drafts import (
     describe_scoring,
     score_outputs,
 )
-from zarathustra.sdk.owning.folder import create_competition, require_empty
+from zarathustra.sdk.owning.folder import create_competition, require_empty, upgrade_engine
 from zarathustra.sdk.owning.texts import build_text_parts
 from zarathustra.sdk.tables.baselines import Problem, train_baseline
 from zarathustra.sdk.tables.columns import encode_texts
@@ -161,6 +161,7 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
         features = fit_features(table, split.public, has_classes=has_classes, is_competition=True)
         training = Encoded(features.inputs, features.targets)
         architecture = describe_network(features.inputs.shape[1:], len(features.classes), is_competition=True)
+        architecture = upgrade_engine(architecture, options.engines)
         metric = _choose_metric(table.target, features, options.metric)
         evaluator = describe_scoring(INPUT, {"labels": {TARGET: 1}}, {"target": TARGET, "metric": metric})
         allowed = count_scorable_rows(architecture, evaluator, rows=len(training.targets), row_bytes=training.row_bytes)

@@ -3,7 +3,7 @@
 import json
 from collections.abc import Mapping
 from contextlib import suppress
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -102,12 +102,16 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
 def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
     """Write the next round into a new folder, and its test set beside it. This is `project init --after`.
 
-    The architecture, preprocessing and metric stay the same. `options.holdout` is the share of the new data to hide,
-    and the rest is added to the training data. Raises as `init_competition`.
+    The architecture, preprocessing and metric stay the same, but `float32` replaces `exact` if `options.engines` has
+    it. `options.holdout` is the share of the new data to hide, and the rest is added to the training data.
+
+    Raises as `init_competition`.
     """
     files.require_empty(folder)
     if not last.artefacts.preprocessing:
         raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
+    architecture = files.upgrade_engine(last.artefacts.architecture, options.engines)
+    last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     options.progress(f"reading {data.name}")
     if isinstance(fitted, TextPreprocessing):

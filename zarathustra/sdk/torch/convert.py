@@ -6,6 +6,7 @@ during the trace and stored. The result is then verified against the module on o
 
 import copy
 import json
+import warnings
 from collections.abc import Mapping, Sequence
 from math import prod
 from typing import Any
@@ -16,8 +17,9 @@ from torch import Tensor, nn
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import EXACT, FORMAT, MAX_NODES, PRICES, Architecture, parse_architecture
-from zarathustra.formats.parameters import Tensors, parse_model, parse_parameters
+from zarathustra.formats.architecture import EXACT, FORMAT, PRICES, Architecture, parse_architecture
+from zarathustra.formats.legacy import describe_small_columns
+from zarathustra.formats.parameters import Tensors, parse_model, parse_trained
 from zarathustra.scoring.model import GraphModule, build_module, load_tensors, save_base, save_parameters
 from zarathustra.sdk.torch.draft import Draft
 from zarathustra.sdk.torch.libraries import simplify
@@ -26,7 +28,7 @@ from zarathustra.sdk.torch.recorder import Recorder
 from zarathustra.sdk.torch.verification import SAMPLES, flatten_outputs, verify
 from zarathustra.store.unixfs import compute_cid
 
-ADVICE = "take a smaller model, or smaller inputs: fewer pixels, fewer tokens; or the engine exact-large"
+ADVICE = "take a smaller model, or smaller inputs: fewer pixels, fewer tokens; or the engine float32-large"
 
 Document = dict[str, Any]  # an architecture as JSON
 
@@ -34,15 +36,17 @@ Document = dict[str, Any]  # an architecture as JSON
 def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engine: str = EXACT) -> tuple[bytes, bytes]:
     """Return the architecture and the parameters that compute what `module` does in evaluation mode.
 
-    `example` is a batch of its input, or a tuple with one batch for each input. Only the first sample counts. With the
-    `engine` exact-large, models may be larger, and fewer operators compute them. The
-    module stays as it is. Raises Invalid(UNKNOWN_OP), with the place in the module and the name of the op, for what
-    the table of ops cannot say; Invalid(TOO_EXPENSIVE) past a limit; Invalid(BAD_SHAPE) if the exact engine does
+    `example` is a batch of its input, or a tuple with one batch for each input. Only the first sample is traced. The
+    module stays as it is. Pass `engine="float32"` for a new project, or "float32-large" for a larger model, which fewer
+    operators serve. The default is the legacy engine, and gives a warning if it would lose columns of the example.
+
+    Raises Invalid(UNKNOWN_OP), with the place in the module and the name of the op, for what
+    the table of ops cannot say; Invalid(TOO_EXPENSIVE) past a limit; Invalid(BAD_SHAPE) if the engine does
     not reproduce the module's outputs on varied inputs; and as `parse_architecture` does for all else.
     """
     converted, architecture, _ = _convert(module, example, engine)
     parameters = save_parameters(converted)
-    parse_parameters(parameters, converted.architecture.tensors)  # an operator's limits
+    parse_trained(converted.architecture, parameters)  # an operator's limits
     return architecture, parameters
 
 
@@ -51,7 +55,7 @@ def from_adapted(
 ) -> tuple[bytes, bytes, bytes]:
     """Return the architecture, the parameters and the base of a module of which only a part is trained, as with LoRA.
 
-    That part is what has `requires_grad`; contributors submit it alone. The base is in float16 if it is too large
+    That part is what has `requires_grad`; contributors submit it alone. The base is in 16 bits if it is too large
     otherwise. The rest is as in `from_torch`. Raises Invalid(BAD_DATA) if all is trained, or nothing.
     """
     converted, architecture, trained = _convert(module, example, engine)
@@ -72,7 +76,13 @@ def _convert(
     module: nn.Module, example: Tensor | tuple[Tensor, ...], engine: str
 ) -> tuple[GraphModule, bytes, frozenset[str]]:
     """Return the module that the architecture describes, the architecture, and the nodes that are trained."""
-    examples = [_repeat(one) for one in (example if isinstance(example, tuple) else (example,))]
+    if engine not in PRICES:
+        raise Invalid(Reason.BAD_ARGUMENT, f"unknown engine: choose one of {', '.join(PRICES)}", engine=engine)
+    batches = example if isinstance(example, tuple) else (example,)
+    for batch in filter(Tensor.is_floating_point, batches):
+        if warning := describe_small_columns(engine, batch.detach().cpu().float().numpy()):
+            warnings.warn(warning, stacklevel=3)
+    examples = [_repeat(one) for one in batches]
     original = copy.deepcopy(module).to("cpu", torch.float32).eval()
     with torch.no_grad():
         document, tensors = _trace(original, examples, engine)
@@ -96,7 +106,7 @@ def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> Graph
     `base` is the file that the architecture names, if it does. Raises Invalid with the reason why a file is refused.
     """
     module = build_module(architecture, base)
-    load_tensors(module, parse_parameters(parameters, module.architecture.tensors))
+    load_tensors(module, parse_trained(module.architecture, parameters))
     return module.eval()
 
 
@@ -140,11 +150,9 @@ def _validate_count(parts: Mapping[str, nn.Module], engine: str) -> None:
 
 
 def _parse(document: Document) -> Architecture:
-    if len(document["nodes"]) > MAX_NODES:
-        count = len(document["nodes"])
-        raise Invalid(
-            Reason.TOO_EXPENSIVE, "too many ops: take a model with fewer layers", count=count, limit=MAX_NODES
-        )
+    count, limit = len(document["nodes"]), PRICES[document["engine"]].max_nodes
+    if count > limit:
+        raise Invalid(Reason.TOO_EXPENSIVE, "too many ops: take a model with fewer layers", count=count, limit=limit)
     try:
         return parse_architecture(json.dumps(document).encode())
     except Invalid as error:

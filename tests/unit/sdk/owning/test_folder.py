@@ -8,6 +8,7 @@ from safetensors.numpy import load, save
 
 from tests.kit.scoring.artefacts import data_evaluator
 from zarathustra.core.errors import Invalid
+from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.sdk.owning.folder import BASE, DATA, EVALUATOR, INITIAL, METADATA, create_project, load_artefacts
 from zarathustra.sdk.owning.owner import check_artefacts
@@ -22,6 +23,15 @@ def test_create__names_a_drop_box__can_be_published_with_it(tmp_path: Path) -> N
     assert parse_metadata(artefacts.metadata).drop_box == DROP_BOX
     create_project(tmp_path / "without")
     assert parse_metadata((tmp_path / "without" / METADATA).read_bytes()).drop_box == ""
+
+
+@pytest.mark.parametrize(
+    ("engines", "expected"),
+    [(("cpu", "exact", "float32"), "float32"), (("cpu", "exact"), "exact"), (("cpu",), "cpu"), (None, "exact")],
+)
+def test_create__network__uses_its_best_engine(tmp_path: Path, engines: tuple[str, ...] | None, expected: str) -> None:
+    create_project(tmp_path, engines=engines) if engines else create_project(tmp_path)
+    assert parse_architecture(load_artefacts(tmp_path).architecture).engine == expected
 
 
 def test_load__base_beside_the_architecture__belongs_to_the_artefacts(tmp_path: Path) -> None:

@@ -5,15 +5,17 @@ from dataclasses import replace
 
 import numpy as np
 import pytest
+from safetensors.numpy import save
 
 from tests.kit.chain.deployment import DEPLOYMENT
+from tests.kit.paths import ROOT
 from tests.kit.scoring.adapters import ADAPTED, BASE, build_adapter
 from tests.kit.scoring.artefacts import SQUARE_ROWS, build_squares, data_evaluator, python_data_evaluator
 from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Micro, Wei
 from zarathustra.sdk.network import Network
-from zarathustra.sdk.owning.owner import Artefacts, Terms, check_artefacts, validate_engine
+from zarathustra.sdk.owning.owner import Artefacts, Terms, check_artefacts, validate_engine, warn_of_engine
 
 DATA = build_squares()
 ADAPTER = replace(ARTEFACTS, architecture=ADAPTED, parameters=build_adapter(0.5), base=BASE)
@@ -62,6 +64,18 @@ def test_check__named_files__are_accepted() -> None:
 def test_check__named_file_does_not_fit__is_refused(artefacts: Artefacts) -> None:
     with pytest.raises(Invalid, match=r"^bad_data:"):
         check_artefacts(artefacts, rounds=16)
+
+
+def test_check__causal_model_on_exact__is_refused_with_the_fix() -> None:
+    language = (ROOT / "examples" / "language" / "architecture.json").read_bytes()
+    with pytest.raises(Invalid, match=r'see later tokens.*set "engine": "float32".*node=block1_mixed'):
+        check_artefacts(replace(ARTEFACTS, architecture=language.replace(b'"float32"', b'"exact"')), rounds=16)
+
+
+def test_warn_of_engine__unscaled_table__names_the_fix() -> None:
+    table = replace(ARTEFACTS, data=save({"x": np.float32([[600_000, 0.1]])}))
+    assert "use the engine float32" in warn_of_engine(table)
+    assert warn_of_engine(replace(ARTEFACTS, data=DATA)) == warn_of_engine(ARTEFACTS) == ""
 
 
 def test_validate_engine__gpu__needs_operators_and_a_tolerance_of_its_own() -> None:

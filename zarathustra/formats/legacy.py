@@ -1,0 +1,81 @@
+"""Detects models that the legacy engine `exact` scores wrongly.
+
+That engine rounds a group of values to a grid that the largest of them sets. In attention and convolutions the group
+is a whole sequence, so a later token changes earlier results. In a Linear it is a row, so small columns vanish.
+"""
+
+from contextlib import suppress
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import SUCCESSORS, Architecture, Node, parse_architecture
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.evaluators.goals import NEXT_TOKEN
+from zarathustra.formats.ops.costs import get_integer
+
+MAX_COLUMN_RATIO: Final = 2**16  # beyond it, fewer than 7 bits of the smaller column are left
+LEAK: Final = "lets a causal model see later tokens through its rounding, so a worse model can win"
+
+
+def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
+    """Return a node through which a causal model can see later positions, if there is one."""
+    if architecture.engine not in SUCCESSORS:
+        return None
+    is_language_model = False
+    with suppress(Invalid):  # Python code has no metric
+        is_language_model = parse_evaluator(evaluator, architecture.engine).goals[0].metric == NEXT_TOKEN
+    for node in architecture.nodes:
+        is_convolution = node.op.startswith("Conv")
+        if node.arguments.get("causal") or (is_convolution and (is_language_model or _is_trimmed(node, architecture))):
+            return node
+    return None
+
+
+def _is_trimmed(convolution: Node, architecture: Architecture) -> bool:
+    """Return whether a padded convolution's last positions are cut off, which is how it is made causal."""
+    shapes, reached = {node.id: node.cost.shape for node in architecture.nodes}, {convolution.id}
+    padding = get_integer(convolution.arguments, "padding")
+    for node in architecture.nodes:
+        if reached.intersection(node.sources):
+            reached.add(node.id)
+            if node.op == "Slice" and node.arguments["start"] == 0:
+                size = shapes[node.sources[0]][get_integer(node.arguments, "dim") - 1]
+                if size in convolution.cost.shape[1:] and 0 < size - get_integer(node.arguments, "stop") <= 2 * padding:
+                    return True
+    return False
+
+
+def refuse_leak(architecture: Architecture, evaluator: bytes) -> None:
+    """Raise Invalid(BAD_ARGUMENT) for a new project that has a leak."""
+    if node := find_leak(architecture, evaluator):
+        fix = f'set "engine": "{SUCCESSORS[architecture.engine]}" in architecture.json, on a network that lists it'
+        raise Invalid(Reason.BAD_ARGUMENT, f"the engine {architecture.engine} {LEAK}: {fix}", node=node.id)
+
+
+def describe_leak(architecture: bytes, evaluator: bytes) -> str:
+    """Return a warning for the owner and the contributors of a published project; empty if it has no leak."""
+    with suppress(Invalid):
+        if find_leak(parsed := parse_architecture(architecture), evaluator):
+            return (
+                f"This project's engine, {parsed.engine}, {LEAK}. Its owner should close it, and publish it again with "
+                f"the engine {SUCCESSORS[parsed.engine]}."
+            )
+    return ""
+
+
+def describe_small_columns(engine: str, rows: NDArray[Any]) -> str:
+    """Return a warning if the engine would round away some columns of a table; otherwise an empty string."""
+    if engine not in SUCCESSORS or rows.ndim != 2:
+        return ""
+    sizes = np.abs(rows.astype(np.float32, copy=False)).max(axis=0)
+    smallest, largest = sizes.min(where=sizes > 0, initial=np.inf), sizes.max()
+    if smallest >= largest / MAX_COLUMN_RATIO:
+        return ""
+    return (
+        f"The engine {engine} loses small columns beside large ones, and these reach {smallest:.3g} and {largest:.3g}, "
+        f"so it will score models wrongly. Standardize the columns, or use the engine {SUCCESSORS[engine]}."
+    )

@@ -1,0 +1,22 @@
+"""Warns the owner and the contributors of a project whose engine scores its models wrongly."""
+
+import asyncio
+
+from zarathustra.core.errors import ZarathustraError
+from zarathustra.core.types import ProjectId
+from zarathustra.formats.legacy import describe_leak
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.reading.projects import METADATA_SECONDS
+
+
+async def fetch_engine_warning(reader: Reader, project_id: ProjectId) -> str:
+    """Return why the project should be closed. It is empty for a sound project, and if no node serves its files."""
+    fetch = reader.artefacts.fetch
+    try:
+        async with asyncio.timeout(METADATA_SECONDS):
+            params = (await reader.market.fetch_project(project_id)).params
+            architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+            return describe_leak(architecture, await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES))
+    except (ZarathustraError, TimeoutError):
+        return ""

@@ -1,0 +1,93 @@
+"""The float32 engine's self-test: a CPU or compiler that rounds differently is found at startup, and never votes."""
+
+from collections.abc import Iterator, Mapping
+from functools import partial
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.scoring.float32.graph import VOCABULARY_CHUNK, compute_cross_entropies
+from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.scoring.float32.ops import BUILDERS, Layer, prepare_input
+from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.self_test import CASES, Setup, digest_array, draw, iter_cases, validate_digests
+
+ENGINE: Final = "float32/1"  # reports name it; any other digest needs another engine
+
+# Shapes that take other paths through the C kernels than those of CASES.
+WIDE_CASES: Final[Mapping[str, Setup]] = {
+    "Linear": ({"in_features": 800, "out_features": 150}, ((800,),)),
+    "Conv2d": ({"in_channels": 20, "out_channels": 20, "kernel_size": 3, "padding": 1, "groups": 20}, ((20, 5, 4),)),
+    "Attention": ({"size": 64}, ((7, 64), (70, 64), (70, 64))),
+}
+
+
+def name_engine(kernels: Kernels | None = None) -> str:
+    """Return the engine's name for reports. Raises Retry(SANDBOX_UNAVAILABLE) if the kernels compute other bits."""
+    validate_digests(compute_digests(kernels or load_kernels()), DIGESTS)
+    return ENGINE
+
+
+def compute_digests(kernels: Kernels) -> dict[str, str]:
+    with np.errstate(all="ignore"):
+        return {name: digest_array(values) for name, values in _run_cases(kernels)}
+
+
+def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
+    for prefix, setups in (("", dict.fromkeys(OPERATIONS) | CASES), ("wide ", WIDE_CASES)):
+        for case in iter_cases(setups, seed=1):
+            run = BUILDERS[case.op](Layer(kernels, case.op, case.arguments, case.tensors))
+            yield prefix + case.op, run(*(prepare_input(kernels, x) for x in case.inputs))
+
+    random = np.random.Generator(np.random.Philox(2))
+    logits = prepare_input(kernels, 9 * draw(random, (8, VOCABULARY_CHUNK + 9)))
+    chunks = [partial(np.take, indices=columns, axis=1) for columns in np.split(range(logits.shape[1]), [-9])]
+    yield "next_token", compute_cross_entropies(kernels, chunks, logits, np.arange(8) * 147)
+
+
+DIGESTS: Final[Mapping[str, str]] = {
+    "Linear": "ca0b1f3d",
+    "Conv1d": "3149481d",
+    "Conv2d": "a476df44",
+    "MaxPool2d": "73382ee4",
+    "AvgPool2d": "778b74ec",
+    "AdaptiveAvgPool2d": "ead51d41",
+    "BatchNorm1d": "d5cad5d7",
+    "BatchNorm2d": "064fa3e2",
+    "LayerNorm": "94f60a52",
+    "Embedding": "d32759fc",
+    "PosEmbedding": "e148113b",
+    "SelfAttention": "6f47da59",
+    "ReLU": "a6525b82",
+    "GELU": "fe9e9c2b",
+    "SiLU": "371c23c7",
+    "Tanh": "29432216",
+    "Sigmoid": "0e88eaeb",
+    "LeakyReLU": "e0baf8cb",
+    "Softmax": "92f9672f",
+    "LogSoftmax": "cd00d7d7",
+    "Flatten": "184097bb",
+    "Reshape": "0e365e70",
+    "Transpose": "252bc413",
+    "MeanPool": "cd87a3d2",
+    "Add": "59719270",
+    "Mul": "39f8aa29",
+    "Concat": "bed184fc",
+    "LSTM": "7907c23f",
+    "GRU": "31f0927f",
+    "ConvTranspose1d": "0c709267",
+    "ConvTranspose2d": "4a36b7a1",
+    "GroupNorm": "f83a60f8",
+    "Sub": "75e727a8",
+    "MatMul": "758f2af3",
+    "Slice": "2556f156",
+    "Attention": "4f47665c",
+    "RMSNorm": "50aa6d17",
+    "Rotary": "62b22394",
+    "FastGELU": "d0fe8720",
+    "wide Linear": "30c76820",
+    "wide Conv2d": "8c3e8357",
+    "wide Attention": "286903e5",
+    "next_token": "d5723550",
+}

@@ -1,0 +1,159 @@
+"""Runs a model with the float32 engine, a batch at a time. No bit of a result depends on the batch."""
+
+from collections import Counter
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import partial
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.exact import functions
+from zarathustra.formats.architecture import Architecture, Node, compute_last_uses
+from zarathustra.formats.evaluators.evaluator import Samples
+from zarathustra.formats.parameters import Tensors
+from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.scoring.float32.ops import BUILDERS, RECTIFYING_OPS, Layer, Run, build_dense, prepare_input
+from zarathustra.scoring.float32.twin import Array, Kernels
+
+# The loss of a language model reads the vocabulary in chunks, so all logits are never in memory at once. The size of a
+# chunk is part of the definition of the loss; the number of positions is not.
+VOCABULARY_CHUNK: Final = 1024
+POSITIONS: Final = 1152
+
+Columns = NDArray[np.float64]
+Tokens = NDArray[np.int64]
+
+
+@dataclass(frozen=True)
+class Step:
+    """A node that is ready to run, and the values that no later node reads."""
+
+    node: Node
+    run: Run
+    dropped: tuple[str, ...]
+
+
+class Graph:
+    """An architecture with one model's tensors. By default it uses the fastest kernels of this machine."""
+
+    def __init__(self, architecture: Architecture, tensors: Tensors, kernels: Kernels | None = None) -> None:
+        self._architecture = architecture
+        self._kernels = kernels or load_kernels()
+        self._head: list[Run] = []  # a final Linear over positions, in chunks of its outputs
+        nodes, rectified = _fuse_relus(architecture)
+        last_use = compute_last_uses(nodes, architecture.outputs)
+        self._steps: list[Step] = []
+        for index, node in enumerate(nodes):
+            own = {spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors}
+            layer = Layer(self._kernels, node.op, node.arguments, own, node.id in rectified)
+            is_head = architecture.outputs == (node.id,) and node.op == "Linear" and len(node.cost.shape) == 2
+            run = self._build_head(layer) if is_head else BUILDERS[node.op](layer)
+            self._steps.append(Step(node, run, tuple(name for name in set(node.sources) if last_use[name] == index)))
+
+    def run(self, samples: Samples) -> dict[str, Columns]:
+        """Compute each output for all samples, flattened to samples × columns. Raises Invalid(NOT_FINITE)."""
+        batches = [outputs for _, outputs in self.iter_batches(samples)]
+        return {name: np.concatenate([batch[name] for batch in batches]) for name in self._architecture.outputs}
+
+    def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, Columns]]]:
+        """Yield the samples of each batch, and their outputs as `run` returns them. Raises Invalid(NOT_FINITE)."""
+        for batch, inputs in self._split(samples):
+            outputs = self.compute(inputs).items()
+            yield batch, {name: _require_finite(x).reshape(len(x), -1).astype(np.float64) for name, x in outputs}
+
+    def compute(self, samples: Samples) -> dict[str, Array]:
+        """Return the outputs of one batch in their own shapes. They may hold NaN or infinity."""
+        values = self._compute_values(samples, self._steps)
+        return {name: values[name] for name in self._architecture.outputs}
+
+    def iter_token_losses(self, samples: Samples, vocabulary: int) -> Iterator[tuple[slice, Callable[..., Columns]]]:
+        """Yield the samples of each batch, and a function from their next tokens to each position's cross entropy.
+
+        The only output holds the logits. Tokens are flat, and in range. The function raises Invalid(NOT_FINITE).
+        """
+        last = self._steps[-1].node
+        if self._head and last.cost.shape[1] == vocabulary:
+            steps, source, chunks, width = self._steps[:-1], last.sources[0], self._head, last.cost.tensors[0].shape[1]
+        else:
+            starts = range(0, vocabulary, VOCABULARY_CHUNK)
+            chunks = [partial(_take_chunk, start) for start in starts]
+            steps, source, width = self._steps, last.id, vocabulary
+        for batch, inputs in self._split(samples):
+            rows = self._compute_values(inputs, steps)[source].reshape(-1, width)
+            yield batch, partial(self._compute_token_losses, chunks, rows)
+
+    def _build_head(self, layer: Layer) -> Run:
+        weight, bias = layer.tensors["weight"], layer.tensors.get("bias")
+        for start in range(0, len(weight), VOCABULARY_CHUNK):
+            chunk = slice(start, start + VOCABULARY_CHUNK)
+            part = None if bias is None else bias[chunk]
+            self._head.append(build_dense(self._kernels, weight[chunk], part, rectify=layer.rectify))
+        head = self._head  # not `self`: a reference cycle would keep the weights in memory
+        return lambda x: np.concatenate([chunk(x) for chunk in head], axis=-1)
+
+    def _split(self, samples: Samples) -> Iterator[tuple[slice, Samples]]:
+        inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
+        count, size = len(next(iter(inputs.values()))), self._architecture.batch_size
+        for start in range(0, count, size):
+            batch = slice(start, min(start + size, count))
+            yield batch, {name: values[batch] for name, values in inputs.items()}
+
+    def _compute_values(self, samples: Samples, steps: Sequence[Step]) -> Mapping[str, Array]:
+        """Return the values that no step drops."""
+        with np.errstate(all="ignore"):  # infinity and NaN are found in the outputs
+            values = {item.id: prepare_input(self._kernels, samples[item.id]) for item in self._architecture.inputs}
+            for step in steps:
+                values[step.node.id] = step.run(*[values[source] for source in step.node.sources])
+                for name in step.dropped:
+                    del values[name]
+        return values
+
+    def _compute_token_losses(self, chunks: Sequence[Run], rows: Array, tokens: Tokens) -> Columns:
+        blocks = [slice(start, start + POSITIONS) for start in range(0, len(rows), POSITIONS)]
+        with np.errstate(all="ignore"):
+            losses = [compute_cross_entropies(self._kernels, chunks, rows[block], tokens[block]) for block in blocks]
+        return _require_finite(np.concatenate(losses))
+
+
+def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array, tokens: Tokens) -> Columns:
+    """Return log Σ exp(logits) - logits[token] for each row. Each of `chunks` maps the rows to some of their logits."""
+    chosen, parts = np.empty(len(rows)), []
+    numbers, columns = np.divmod(tokens, VOCABULARY_CHUNK)
+    for number, chunk in enumerate(chunks):
+        logits, is_here = chunk(rows), numbers == number
+        chosen[is_here] = logits[is_here, columns[is_here]]
+        parts.append(kernels.sum_exponentials(logits).T)
+    maxima, sums = np.stack(parts, axis=1).astype(np.float64)
+    largest = maxima.max(axis=0)
+    total = np.cumsum(sums * functions.exp(np, maxima - largest), axis=0)[-1]  # unlike sum, it adds in one order
+    losses: Columns = functions.log(np, total) + (largest - chosen)
+    return losses
+
+
+def _take_chunk(start: int, logits: Array) -> Array:
+    return logits[:, start : start + VOCABULARY_CHUNK]
+
+
+def _fuse_relus(architecture: Architecture) -> tuple[tuple[Node, ...], set[str]]:
+    """Merge each ReLU into the op before it, if nothing else reads that op. This saves a pass and changes no bit.
+
+    Returns the remaining nodes, and the ids of those that now rectify. Such a node takes the id of its ReLU.
+    """
+    readers = Counter([*architecture.outputs, *(source for node in architecture.nodes for source in node.sources)])
+    fusible = {node.id for node in architecture.nodes if node.op in RECTIFYING_OPS and readers[node.id] == 1}
+    relus = {
+        node.sources[0]: node.id for node in architecture.nodes if node.op == "ReLU" and node.sources[0] in fusible
+    }
+    rectified = set(relus.values())
+    kept = (node for node in architecture.nodes if node.id not in rectified)
+    return tuple(replace(node, id=relus.get(node.id, node.id)) for node in kept), rectified
+
+
+def _require_finite(values: NDArray[Any]) -> NDArray[Any]:
+    if not np.isfinite(values).all():
+        raise Invalid(Reason.NOT_FINITE, "output holds NaN or infinity")
+    return values

@@ -1,0 +1,176 @@
+// Matrix products. An output starts as its bias and adds its terms in order, so blocking only decides which outputs
+// are computed side by side, and when a partial sum goes through memory.
+#include "product.h"
+
+// A block of rows is multiplied by a slab of terms at a time, so that both stay in the CPU's caches.
+enum { BLOCK_ROWS = 24 * TILE_ROWS, SLAB_TERMS = 768, SLAB_RUNS = 32 };
+
+// Terms that are contiguous in memory, relative to the start of a row.
+typedef struct {
+    Size offset, length;
+} Run;
+
+typedef struct {
+    Run runs[SLAB_RUNS];
+    Size run_count, first_term, end_term;
+} Slab;
+
+typedef struct {
+    const float *rows[BLOCK_ROWS];
+    Size count;
+} Block;
+
+// Converts the weights x[term · term_step + output · output_step] to the layout of Packed, and flushes them.
+void pack(const float *x, Size terms, Size term_step, Size outputs, Size output_step, float *panels) {
+    for (Size output = 0; output < outputs; output += LANES) {
+        Size panel = output - output % PANEL, width = min(PANEL, outputs - panel), count = min(LANES, outputs - output);
+        for (Size term = 0; term < terms; term++) {
+            const float *first = x + term * term_step + output * output_step;
+            Vector weights = 0;
+            if (output_step == 1) {
+                weights = load(first, count);
+            } else {
+                UNROLL for (int lane = 0; lane < LANES; lane++) weights[lane] =
+                    first[min(lane, count - 1) * output_step];
+            }
+            store(panels + panel * terms + term * width + output - panel, count, flush(weights));
+        }
+    }
+}
+
+// Lists the next rows of the windows. The last row is repeated to fill a whole tile.
+static void fill_block(Block *block, const float *x, const Layout *layout, Size first, Size count) {
+    const Axes size = layout->size, step = layout->step;
+    Size column = first % size.width, line = first / size.width % size.height,
+         sample = first / size.width / size.height;
+    for (Size row = 0; row < count; row++) {
+        block->rows[row] = x + sample * step.samples + line * step.height + column * step.width;
+        if (++column < size.width) continue;
+        column = 0;
+        if (++line < size.height) continue;
+        line = 0;
+        sample++;
+    }
+    for (Size row = count; row % TILE_ROWS; row++)
+        block->rows[row] = block->rows[count - 1];
+    block->count = count;
+}
+
+// Moves a slab on to the next terms.
+static void advance_slab(Slab *slab, const Layout *layout, Size terms) {
+    const Axes size = layout->size, step = layout->step;
+    Size line_terms = size.kernel_width * size.channels;
+    Size run_terms = step.kernel_width == size.channels ? line_terms : size.channels;
+    Size term = slab->first_term = slab->end_term, end = min(terms, term + SLAB_TERMS);
+    for (slab->run_count = 0; slab->run_count < SLAB_RUNS && term < end; slab->run_count++) {
+        Size line = term / line_terms, column = term % line_terms / size.channels, channel = term % size.channels;
+        Size length = min(run_terms - term % run_terms, end - term);
+        slab->runs[slab->run_count] = (Run){line * step.kernel_height + column * step.kernel_width + channel, length};
+        term += length;
+    }
+    slab->end_term = term;
+}
+
+// Adds a slab's terms to the sums of one tile, `vectors` wide. A term's weights lie `width` floats after the last
+// one's.
+INLINE void add_terms(Vector sums[TILE_ROWS][TILE_VECTORS], int vectors, const float *const *rows, const Slab *slab,
+                      const float *weights, Size width) {
+    for (const Run *run = slab->runs; run < slab->runs + slab->run_count; run++) {
+#pragma clang loop unroll_count(4)
+        for (Size term = run->offset; term < run->offset + run->length; term++, weights += width) {
+            UNROLL for (int row = 0; row < TILE_ROWS; row++) {
+                UNROLL for (int i = 0; i < vectors; i++) {
+                    sums[row][i] = fused(rows[row][term], load(weights + i * LANES, LANES), sums[row][i]);
+                }
+            }
+        }
+    }
+}
+
+// Multiplies a block by one slab of a panel. `target` starts at the block's first row and the panel's first output.
+INLINE void multiply_tiles(int vectors, const Block *block, const Slab *slab, const float *weights, Size width,
+                           Target target) {
+    for (Size first = 0; first < block->count; first += TILE_ROWS) {
+        Size last = min(TILE_ROWS, block->count - first) - 1;
+        Vector sums[TILE_ROWS][TILE_VECTORS];
+        UNROLL for (int row = 0; row < TILE_ROWS; row++) {
+            const float *y = target.y + (first + min(row, last)) * target.step;
+            UNROLL for (int i = 0; i < vectors; i++) {
+                sums[row][i] = slab->first_term ? load(y + i * LANES, target.outputs - i * LANES)
+                               : target.bias    ? load(target.bias + i * LANES, LANES)
+                                                : 0;
+            }
+        }
+        add_terms(sums, vectors, block->rows + first, slab, weights, width);
+        UNROLL for (int row = 0; row < TILE_ROWS; row++) {
+            float *y = target.y + (first + min(row, last)) * target.step;
+            UNROLL for (int i = 0; i < vectors; i++) {
+                Vector sum =
+                    target.finish == UNFINISHED ? sums[row][i] : finish(sums[row][i], target.finish == RECTIFY);
+                store(y + i * LANES, target.outputs - i * LANES, sum);
+            }
+        }
+    }
+}
+
+// Multiplies a block by one slab of all panels. `target` starts at the block's first row.
+static void multiply_slab(const Block *block, const Slab *slab, Packed weights, Target target) {
+    for (Size output = 0; output < target.outputs;) {
+        Size panel = output - output % PANEL, width = min(PANEL, weights.outputs - panel);
+        const float *start = weights.panels + panel * weights.terms + slab->first_term * width + output - panel;
+        Target part = {target.bias ? target.bias + output : 0, target.y + output, target.step, PANEL, target.finish};
+        if (target.outputs - output >= PANEL) {
+            multiply_tiles(TILE_VECTORS, block, slab, start, PANEL, part);
+        } else {
+            part.outputs = min(LANES, target.outputs - output);
+            multiply_tiles(1, block, slab, start, width, part);
+        }
+        output += part.outputs;
+    }
+}
+
+// Multiplies the windows of one group by the first terms and outputs of packed weights.
+void multiply(const float *x, const Layout *layout, Packed weights, Target target) {
+    const Axes size = layout->size;
+    Size rows = size.samples * size.height * size.width, terms = size.kernel_height * size.kernel_width * size.channels;
+    Block block;
+    Slab slab;
+    for (Size first = 0; first < rows; first += BLOCK_ROWS) {
+        fill_block(&block, x, layout, first, min(BLOCK_ROWS, rows - first));
+        for (slab.end_term = 0; slab.end_term < terms;) {
+            advance_slab(&slab, layout, terms);
+            Finish ending = slab.end_term < terms ? UNFINISHED : target.finish;
+            Target part = {target.bias, target.y + first * target.step, target.step, target.outputs, ending};
+            multiply_slab(&block, &slab, weights, part);
+        }
+    }
+}
+
+// Packs the weights (groups, outputs, terms) of each group.
+void pack_groups(const float *x, Size groups, Size outputs, Size terms, float *panels) {
+    for (Size group = 0; group < groups; group++)
+        pack(x + group * outputs * terms, terms, 1, outputs, terms, panels + group * outputs * terms);
+}
+
+// Multiplies each group of the windows by its own weights. y is rows × groups × outputs.
+void multiply_groups(const float *x, const Layout *layout, const float *panels, const float *bias, Size outputs,
+                     Size rectify, float *y) {
+    const Axes size = layout->size;
+    Size terms = size.kernel_height * size.kernel_width * size.channels;
+    for (Size group = 0; group < size.groups; group++) {
+        Size first = group * outputs;
+        Target target = {bias + first, y + first, size.groups * outputs, outputs, rectify ? RECTIFY : FLUSH};
+        multiply(x + group * layout->step.groups, layout, (Packed){panels + first * terms, terms, outputs}, target);
+    }
+}
+
+// Multiplies `count` pairs of matrices. `panels` is workspace for one right matrix.
+void multiply_matrices(const float *left, const float *right, Size count, Size rows, Size terms, Size columns,
+                       float *panels, float *y) {
+    Layout layout = describe_matrix(rows, terms, terms);
+    for (Size i = 0; i < count; i++) {
+        pack(right + i * terms * columns, terms, columns, columns, 1, panels);
+        Target target = {0, y + i * rows * columns, columns, columns, FLUSH};
+        multiply(left + i * rows * terms, &layout, (Packed){panels, terms, columns}, target);
+    }
+}

@@ -1,0 +1,412 @@
+"""The ops of `architecture/1` in float32, built from kernels. `docs/reference/ops.md` says what they mean.
+
+Numpy only moves values here, or applies single IEEE operations. Every op returns flushed values, leaves its inputs
+unchanged, and keeps samples apart. Shapes start with the samples. Convolutions and pools return views whose channels
+come last in memory, and elementwise ops keep that layout.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass
+from functools import cache, partial
+from typing import Any, Final, cast
+
+import numpy as np
+from numpy.lib.stride_tricks import sliding_window_view
+from numpy.typing import NDArray
+
+from zarathustra.exact import functions
+from zarathustra.exact.windows import cut_windows
+from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
+from zarathustra.scoring.float32.twin import Array, Kernels, Windows, flush
+
+EPSILON: Final = 1e-5  # added to a variance
+RECTIFYING_OPS: Final = frozenset({"Linear", "Conv1d", "Conv2d", "BatchNorm1d", "BatchNorm2d", "Add"})
+
+Run = Callable[..., Array]
+
+
+@dataclass(frozen=True)
+class Layer:
+    """What an op is built from. With `rectify`, one of RECTIFYING_OPS also applies the ReLU that follows it."""
+
+    kernels: Kernels
+    op: str
+    arguments: Arguments
+    tensors: Mapping[str, Array]
+    rectify: bool = False
+
+    def __getitem__(self, name: str) -> int:
+        return get_integer(self.arguments, name)
+
+    def flush(self, x: Array) -> Array:
+        return map_elements(partial(self.kernels.activate, "Identity"), x)
+
+
+# --- layouts ---
+
+
+def map_elements(kernel: Run, first: Array, *others: Array) -> Array:
+    """Apply an elementwise kernel in the memory order of the first input, so that nothing is transposed."""
+    if first.flags.c_contiguous:
+        return kernel(first, *others)
+    order = np.argsort(first.strides, kind="stable")[::-1]
+    return kernel(*(x.transpose(order) for x in (first, *others))).transpose(np.argsort(order))
+
+
+def map_rows(kernel: Run, axis: int, x: Array) -> Array:
+    """Apply a kernel that maps a matrix to one of the same shape, with the rows along `axis`."""
+    moved = x.swapaxes(axis, -1)
+    return kernel(moved.reshape(-1, moved.shape[-1])).reshape(moved.shape).swapaxes(axis, -1)
+
+
+def cut_image(x: Array, *, groups: int, kernel: int, stride: int, padding: int, **options: float) -> Windows:
+    """Return the windows of (samples, channels, *space). A sequence counts as an image of height 1."""
+    dilation, rank = int(options.get("dilation", 1)), x.ndim - 2
+    image = _pad(np.moveaxis(x, 1, -1), padding, options.get("fill", 0.0))
+    image = image.reshape(len(x), -1, image.shape[-2], groups, image.shape[-1] // groups)
+    reach = dilation * (kernel - 1) + 1
+    windows = sliding_window_view(image, (reach if rank == 2 else 1, reach), axis=(1, 2))  # type: ignore[call-overload]
+    return cast(Windows, np.moveaxis(windows[:, ::stride, ::stride, :, :, ::dilation, ::dilation], 4, -1))
+
+
+def _pad(image: Array, padding: int, fill: float) -> Array:
+    """Return a contiguous (samples, *space, channels) with a border around the space."""
+    if padding == 0:
+        return np.ascontiguousarray(image)
+    space = image.shape[1:-1]
+    padded = np.empty((len(image), *(size + 2 * padding for size in space), image.shape[-1]), np.float32)
+    for axis in range(1, 1 + len(space)):
+        border = padded.swapaxes(0, axis)
+        border[:padding] = border[-padding:] = fill
+    padded[:, *[slice(padding, -padding)] * len(space)] = image
+    return padded
+
+
+def _to_channels_first(rows: Array, windows: Windows, rank: int) -> Array:
+    """Return the rows of a product as (samples, channels, *space)."""
+    return np.moveaxis(rows.reshape(len(windows), *windows.shape[3 - rank : 3], -1), -1, 1)
+
+
+# --- products ---
+
+
+def build_linear(layer: Layer) -> Run:
+    return build_dense(layer.kernels, layer.tensors["weight"], layer.tensors.get("bias"), rectify=layer.rectify)
+
+
+def build_dense(kernels: Kernels, weight: Array, bias: Array | None, *, rectify: bool = False) -> Run:
+    """Return x · weightᵀ + bias, over the last axis."""
+    product = kernels.build_product(weight[None], _get_bias(bias, len(weight))[None], rectify=rectify)
+    return lambda x: product(x.reshape(1, 1, -1, 1, 1, 1, x.shape[-1])).reshape(*x.shape[:-1], -1)
+
+
+def _get_bias(bias: Array | None, outputs: int) -> Array:
+    return np.zeros(outputs, np.float32) if bias is None else bias
+
+
+def build_convolution(layer: Layer) -> Run:
+    weight, groups = layer.tensors["weight"], layer["groups"]
+    bias = _get_bias(layer.tensors.get("bias"), len(weight)).reshape(groups, -1)
+    terms = np.moveaxis(weight, 1, -1).reshape(*bias.shape, -1)
+    product = layer.kernels.build_product(terms, bias, rectify=layer.rectify)
+    return _build_sliding(layer, product, groups=groups, dilation=layer["dilation"])
+
+
+def _build_sliding(layer: Layer, reduce: Run, *, groups: int | None = None, **options: float) -> Run:
+    """Return an op that reduces each window. By default, each channel is a group."""
+    geometry = {"kernel": layer["kernel_size"], "stride": layer["stride"], "padding": layer["padding"]}
+
+    def run(x: Array) -> Array:
+        windows = cut_image(x, groups=groups or x.shape[1], **geometry, **options)
+        return _to_channels_first(reduce(windows), windows, x.ndim - 2)
+
+    return run
+
+
+def build_transposed_convolution(layer: Layer) -> Run:
+    """Multiply each input position by the whole kernel, then add the overlapping results in the kernel's order."""
+    weight, groups = layer.tensors["weight"], layer["groups"]
+    kernel, channels = weight.shape[2:], layer["out_channels"]
+    stride, padding, dilation = layer["stride"], layer["padding"], layer["dilation"]
+    terms = weight.reshape(groups, len(weight) // groups, -1).swapaxes(1, 2)
+    product = layer.kernels.build_product(terms, np.zeros(terms.shape[:2], np.float32))
+    bias = flush(_get_bias(layer.tensors.get("bias"), channels)).reshape(-1, *[1] * len(kernel))
+
+    def run(x: Array) -> Array:
+        parts = product(cut_image(x, groups=groups, kernel=1, stride=1, padding=0))
+        parts = np.moveaxis(parts.reshape(len(x), *x.shape[2:], channels, -1), -2, 1)
+        covered = [(size - 1) * stride + dilation * (kernel[0] - 1) + 1 for size in x.shape[2:]]
+        space = [size + layer["output_padding"] for size in covered]
+        total = np.moveaxis(np.empty((len(x), *space, channels), np.float32), -1, 1)
+        total[...] = bias
+        windows = cut_windows(total[..., *map(slice, covered)], kernel, [stride] * len(kernel), dilation)
+        for place, window in enumerate(windows):
+            window[...] += parts[..., place]
+        return layer.flush(total[..., *(slice(padding, size - padding) for size in space)])
+
+    return run
+
+
+def build_matrix_product(layer: Layer) -> Run:
+    def run(left: Array, right: Array) -> Array:
+        matrices = (x.reshape(-1, *x.shape[-2:]) for x in (left, right))
+        return layer.kernels.multiply_matrices(*matrices).reshape(*left.shape[:-1], -1)
+
+    return run
+
+
+# --- sequences ---
+
+
+def build_attention(layer: Layer) -> Run:
+    return partial(layer.kernels.attend, size=layer["size"], is_causal=bool(layer["causal"]))
+
+
+def build_self_attention(layer: Layer) -> Run:
+    kernels, tensors = layer.kernels, layer.tensors
+    parts = zip(np.split(tensors["qkv.weight"], 3), np.split(tensors["qkv.bias"], 3), strict=True)
+    inputs = [build_dense(kernels, weight, bias) for weight, bias in parts]
+    output = build_dense(kernels, tensors["projection.weight"], tensors["projection.bias"])
+    attend = partial(kernels.attend, size=layer["embed_dim"] // layer["num_heads"], is_causal=bool(layer["causal"]))
+    return lambda x: output(attend(*(project(x) for project in inputs)))
+
+
+def build_lstm(layer: Layer) -> Run:
+    activate = layer.kernels.activate
+
+    def step(given: Array, recalled: Array, state: Array, cell: Array) -> tuple[Array, Array]:
+        entry, keep, new, show = layer.flush(given + recalled)
+        cell = layer.flush(activate("Sigmoid", keep) * cell + activate("Sigmoid", entry) * activate("Tanh", new))
+        return layer.flush(activate("Sigmoid", show) * activate("Tanh", cell)), cell
+
+    return _build_recurrence(layer, step)
+
+
+def build_gru(layer: Layer) -> Run:
+    activate = layer.kernels.activate
+
+    def step(given: Array, recalled: Array, state: Array, cell: Array) -> tuple[Array, Array]:
+        reset, keep = activate("Sigmoid", layer.flush(given[:2] + recalled[:2]))
+        new = activate("Tanh", layer.flush(given[2] + reset * recalled[2]))
+        return layer.flush((1 - keep) * new + keep * state), cell
+
+    return _build_recurrence(layer, step)
+
+
+def _build_recurrence(layer: Layer, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]) -> Run:
+    """Return a layer that starts from zeros. `step` gets the input's and the state's part of each gate."""
+    tensors, size = layer.tensors, layer["hidden_size"]
+    enter = build_dense(layer.kernels, tensors["weight_ih_l0"], tensors.get("bias_ih_l0"))
+    recall = build_dense(layer.kernels, tensors["weight_hh_l0"], tensors.get("bias_hh_l0"))
+
+    def run(x: Array) -> Array:
+        state = cell = np.zeros((len(x), size), np.float32)
+        states = []
+        for given in enter(x).reshape(*x.shape[:2], -1, size).transpose(1, 2, 0, 3):
+            state, cell = step(given, recall(state).reshape(len(x), -1, size).swapaxes(0, 1), state, cell)
+            states.append(state)
+        return np.stack(states, axis=1)
+
+    return run
+
+
+def build_embedding(layer: Layer) -> Run:
+    weight, kernels = layer.tensors["weight"], layer.kernels
+    return lambda indices: kernels.activate("Identity", weight[indices])
+
+
+def build_position_embedding(layer: Layer) -> Run:
+    weight = flush(layer.tensors["weight"])
+    return lambda x: layer.flush(x + weight[: x.shape[1]])
+
+
+def build_rotation(layer: Layer) -> Run:
+    size, base = layer["size"], cast(float, layer.arguments["base"])
+    get_tables = cache(partial(compute_rotation_tables, size=size, base=base))  # a node sees one length only
+    return lambda x: layer.kernels.rotate(x, *get_tables(x.shape[1]))
+
+
+def compute_rotation_tables(length: int, *, size: int, base: float) -> tuple[Array, Array]:
+    """Return the cosines and sines of rotary embeddings, each as positions × size / 2."""
+    frequencies = functions.exp(np, -2 / size * np.arange(size // 2) * functions.log(np, np.array([base])))
+    angles = np.arange(length)[:, None] * frequencies
+    return flush(functions.cos(np, angles).astype(np.float32)), flush(functions.sin(np, angles).astype(np.float32))
+
+
+# --- normalization ---
+
+
+def build_batch_norm(layer: Layer) -> Run:
+    names = ("weight", "bias", "running_mean", "running_var")
+    weight, bias, mean, variance = (layer.tensors[name].astype(np.float64) for name in names)
+    scale = weight / np.sqrt(variance + EPSILON)
+    return _build_affine(layer, scale.astype(np.float32), (bias - mean * scale).astype(np.float32))
+
+
+def _build_affine(layer: Layer, scale: Array, shift: Array) -> Run:
+    """Return x · scale + shift, with one scale and shift for each channel."""
+    product = layer.kernels.build_product(scale[:, None, None], shift[:, None], rectify=layer.rectify)
+
+    def run(x: Array) -> Array:
+        moved = np.moveaxis(x, 1, -1)
+        return np.moveaxis(product(moved.reshape(1, 1, -1, len(scale), 1, 1, 1)).reshape(moved.shape), -1, 1)
+
+    return run
+
+
+def build_layer_norm(layer: Layer) -> Run:
+    """Build LayerNorm or RMSNorm."""
+    weight = flush(layer.tensors["weight"])
+    normalize = partial(
+        layer.kernels.normalize,
+        weight=weight,
+        bias=flush(_get_bias(layer.tensors.get("bias"), len(weight))),
+        epsilon=cast(float, layer.arguments.get("eps", EPSILON)),
+        is_centered=layer.op == "LayerNorm",
+    )
+    return partial(map_rows, normalize, -1)
+
+
+def build_group_norm(layer: Layer) -> Run:
+    affine = _build_affine(layer, layer.tensors["weight"], layer.tensors["bias"])
+
+    def run(x: Array) -> Array:
+        rows = x.reshape(len(x) * layer["num_groups"], -1)
+        ones, zeros = np.ones_like(rows[0]), np.zeros_like(rows[0])
+        return affine(layer.kernels.normalize(rows, ones, zeros, epsilon=EPSILON, is_centered=True).reshape(x.shape))
+
+    return run
+
+
+def build_softmax(layer: Layer) -> Run:
+    return partial(map_rows, layer.kernels.softmax, layer["dim"])
+
+
+def build_log_softmax(layer: Layer) -> Run:
+    def compute(rows: Array) -> Array:
+        largest, total = np.hsplit(layer.kernels.sum_exponentials(rows), 2)
+        return layer.flush(rows - largest - functions.log(np, total.astype(np.float64)).astype(np.float32))
+
+    return partial(map_rows, compute, layer["dim"])
+
+
+# --- pooling ---
+
+
+def build_max_pool(layer: Layer) -> Run:
+    return _build_sliding(layer, layer.kernels.find_maxima, fill=-np.inf)
+
+
+def build_average_pool(layer: Layer) -> Run:
+    terms = layer["kernel_size"] ** 2
+
+    def average(windows: Windows) -> Array:
+        weight = np.full((windows.shape[3], 1, terms), 1 / terms, np.float32)
+        return layer.kernels.build_product(weight, np.zeros(weight.shape[:2], np.float32))(windows)
+
+    return _build_sliding(layer, average)
+
+
+def build_adaptive_average_pool(layer: Layer) -> Run:
+    count = layer["output_size"]
+
+    def pool(x: Array, axis: int) -> Array:
+        lines = np.moveaxis(x, axis, 0)
+        windows = [lines[i * len(lines) // count : -(-(i + 1) * len(lines) // count)] for i in range(count)]
+        return layer.flush(np.moveaxis(np.stack([_average(window) for window in windows]), 0, axis))
+
+    return lambda x: pool(pool(x, 2), 3) if x.shape[2] > x.shape[3] else pool(pool(x, 3), 2)  # the longer axis first
+
+
+def build_mean_pool(layer: Layer) -> Run:
+    return lambda x: layer.flush(_average(np.moveaxis(x, layer["dim"], 0)))
+
+
+def _average(x: Array) -> Array:
+    """Return the mean over the first axis. It adds the second half to the first until one element is left."""
+    count = np.float32(len(x))
+    while len(x) > 1:
+        half = len(x) // 2
+        x, odd = x[:half] + x[half : 2 * half], x[2 * half :]
+        x[: len(odd)] += odd
+    return cast(Array, x[0] / count)
+
+
+# --- elementwise ops, and ops that only move values ---
+
+
+def build_activation(layer: Layer) -> Run:
+    return partial(map_elements, partial(layer.kernels.activate, layer.op))
+
+
+def build_leaky_relu(layer: Layer) -> Run:
+    slope = flush(np.array(layer.arguments["negative_slope"], np.float32))
+    return lambda x: layer.flush(np.maximum(x, x * slope))
+
+
+def build_combination(layer: Layer) -> Run:
+    def run(result: Array, *others: Array) -> Array:
+        for number, other in enumerate(others, 1):
+            combine = partial(layer.kernels.combine, layer.op, rectify=layer.rectify and number == len(others))
+            result = map_elements(combine, result, other)
+        return result
+
+    return run
+
+
+def build_reshape(layer: Layer) -> Run:
+    shape: Sequence[int] = get_shape(layer.arguments, "shape") if layer.op == "Reshape" else (-1,)
+    return lambda x: x.reshape(len(x), *shape)
+
+
+def build_transpose(layer: Layer) -> Run:
+    return lambda x: x.swapaxes(layer["a"], layer["b"])
+
+
+def build_slice(layer: Layer) -> Run:
+    index = (*[slice(None)] * layer["dim"], slice(layer["start"], layer["stop"], layer["step"]))
+    return lambda x: x[index].copy(order="K")  # a view would keep its whole input in memory
+
+
+def build_concatenation(layer: Layer) -> Run:
+    return lambda *inputs: np.concatenate(inputs, axis=layer["dim"])
+
+
+def prepare_input(kernels: Kernels, values: NDArray[Any]) -> NDArray[Any]:
+    """Return an input as ops take it. Raises IndexError for a negative index, which numpy would count from the end."""
+    if values.dtype != np.int64:
+        return kernels.activate("Identity", values.astype(np.float32, copy=False))
+    if values.min() < 0:
+        raise IndexError("an embedding index is negative")
+    return values
+
+
+BUILDERS: Final[Mapping[str, Callable[[Layer], Run]]] = {
+    "Linear": build_linear,
+    **dict.fromkeys(("Conv1d", "Conv2d"), build_convolution),
+    **dict.fromkeys(("ConvTranspose1d", "ConvTranspose2d"), build_transposed_convolution),
+    "MatMul": build_matrix_product,
+    "Attention": build_attention,
+    "SelfAttention": build_self_attention,
+    "LSTM": build_lstm,
+    "GRU": build_gru,
+    "Embedding": build_embedding,
+    "PosEmbedding": build_position_embedding,
+    "Rotary": build_rotation,
+    **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), build_batch_norm),
+    **dict.fromkeys(("LayerNorm", "RMSNorm"), build_layer_norm),
+    "GroupNorm": build_group_norm,
+    "Softmax": build_softmax,
+    "LogSoftmax": build_log_softmax,
+    "MaxPool2d": build_max_pool,
+    "AvgPool2d": build_average_pool,
+    "AdaptiveAvgPool2d": build_adaptive_average_pool,
+    "MeanPool": build_mean_pool,
+    **dict.fromkeys(("ReLU", "Sigmoid", "Tanh", "SiLU", "GELU", "FastGELU"), build_activation),
+    "LeakyReLU": build_leaky_relu,
+    **dict.fromkeys(("Add", "Sub", "Mul"), build_combination),
+    **dict.fromkeys(("Flatten", "Reshape"), build_reshape),
+    "Transpose": build_transpose,
+    "Slice": build_slice,
+    "Concat": build_concatenation,
+}

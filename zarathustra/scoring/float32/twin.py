@@ -1,0 +1,203 @@
+"""The definition of the float32 engine's arithmetic, in numpy. The C kernels must return the same bits.
+
+Three rules make the result independent of the CPU:
+
+1. An output of a product starts as its bias and adds its terms in order, each with one fused multiply-add.
+2. Any other sum over a row has 16 partial sums, which are then added pairwise.
+3. Weights and results below 2⁻⁴⁰ in magnitude are flushed to +0. No sum of products can then be denormal, which is slow
+   on some CPUs, and hardware flush modes are not needed, which differ between x86 and ARM.
+
+Everything else is a single IEEE 754 operation. NaN propagates, but its bits are not defined. Callers silence numpy's
+warnings about overflow.
+"""
+
+from collections.abc import Callable, Sequence
+from typing import Any, Final, TypeAlias
+
+import numpy as np
+from numpy.typing import NDArray
+
+Array: TypeAlias = NDArray[np.float32]
+# A view with the axes (samples, height, width, groups, kernel height, kernel width, channels). The first three are the
+# rows of a product, and the last three are the terms of one row and group, in order.
+Windows: TypeAlias = NDArray[np.float32]
+Product: TypeAlias = Callable[[Windows], Array]
+
+TINY: Final = 2.0**-40
+LANES: Final = 16
+MAX_EXPONENT: Final = 30.0  # exp(-30) is flushed to zero
+ROUNDER: Final = 1.5 * 2.0**23  # adding it rounds to an integer, which the lowest bits of the sum then hold
+# Minimax polynomials, highest power first: (exp(x) - 1) / x for |x| ≤ ½ log 2, and (Φ(x) - ½) / x as a quotient in x².
+EXPM1: Final = (0.0013888873, 0.008369069, 0.041667137, 0.16666506, 0.5, 1.0)
+PHI_NUMERATOR: Final = (2.1580696e-08, 6.3713983e-06, 0.00017923882, 0.0047398977, 0.034927786, 0.3989422)
+PHI_DENOMINATOR: Final = (1.1647628e-06, 7.670855e-05, 0.0019437011, 0.029252734, 0.25421647, 1.0)
+MAX_DEVIATION: Final = 5.7  # beyond it, Φ is 0 or 1 in float32
+
+
+class Kernels:
+    """The kernels that ops are built from. Arguments are float32 and never modified; all but weights are flushed.
+
+    `rectify` applies ReLU to the result.
+    """
+
+    name = "numpy"
+
+    def build_product(self, weight: Array, bias: Array, *, rectify: bool = False) -> Product:
+        """Prepare weights (groups, outputs, terms) and biases (groups, outputs). A row has groups · outputs results."""
+        weight, bias = flush(weight).swapaxes(1, 2), flush(bias)[:, None]
+
+        def run(windows: Windows) -> Array:
+            rows = windows.reshape(-1, *weight.shape[:2]).swapaxes(0, 1)
+            return flush(multiply(rows, weight, bias), rectify=rectify).swapaxes(0, 1).reshape(rows.shape[1], -1)
+
+        return run
+
+    def multiply_matrices(self, left: Array, right: Array) -> Array:
+        """Multiply (matrices, rows, terms) by (matrices, terms, columns)."""
+        return flush(multiply(left, right, 0))
+
+    def find_maxima(self, windows: Windows) -> Array:
+        """Return the maximum of each window of one channel, as rows × groups."""
+        maxima: Array = windows.max(axis=(4, 5, 6)).reshape(-1, windows.shape[3])
+        return maxima
+
+    def attend(self, query: Array, key: Array, value: Array, *, size: int, is_causal: bool) -> Array:
+        """Compute attention over (samples, positions, heads · size). Neighbouring query heads share a key head."""
+        shared = key.shape[2] // size
+        q, k, v = (x.reshape(*x.shape[:2], shared, -1, size).transpose(0, 2, 3, 1, 4) for x in (query, key, value))
+        scores = flush(multiply(q, k.swapaxes(-1, -2), 0))
+        is_visible = np.tri(*scores.shape[-2:], dtype=bool) | (not is_causal)
+        largest = np.where(is_visible, scores, -np.inf).max(axis=-1, keepdims=True)
+        weights = np.where(is_visible, flush(exp((scores - largest) * compute_attention_scale(size))), 0)
+        mixed = np.zeros_like(q)
+        for position in range(key.shape[1]):
+            seers = slice(position if is_causal else 0, None)  # not even 0 · infinity reaches an earlier position
+            weight = weights[..., seers, position, None]
+            mixed[..., seers, :] = fma(weight, v[..., position, None, :], mixed[..., seers, :])
+        return flush(mixed * (1 / add_up(weights))).transpose(0, 3, 1, 2, 4).reshape(query.shape)
+
+    def normalize(self, rows: Array, weight: Array, bias: Array, *, epsilon: float, is_centered: bool) -> Array:
+        """Apply LayerNorm to each row, or RMSNorm if it is not centered."""
+        count = np.float32(rows.shape[1])
+        deviations = rows - flush(add_up(rows) / count) if is_centered else rows
+        scale = 1 / np.sqrt(add_up(deviations * deviations) / count + np.float32(epsilon))
+        return flush(fma(flush(deviations * scale), weight, bias))
+
+    def softmax(self, rows: Array) -> Array:
+        powers = flush(exp(rows - rows.max(axis=1, keepdims=True)))
+        return flush(powers * (1 / add_up(powers)))
+
+    def sum_exponentials(self, rows: Array) -> Array:
+        """Return two columns: each row's maximum, and the sum of exp(x - maximum)."""
+        largest = rows.max(axis=1, keepdims=True)
+        return np.hstack([largest, add_up(flush(exp(rows - largest)))])
+
+    def rotate(self, x: Array, cosines: Array, sines: Array) -> Array:
+        """Apply rotary embeddings to (samples, positions, heads · size). The tables are positions × size / 2."""
+        first, second = np.moveaxis(x.reshape(*x.shape[:2], -1, 2, cosines.shape[1]), 3, 0)
+        cosine, sine = cosines[:, None], sines[:, None]
+        halves = [first * cosine - second * sine, second * cosine + first * sine]
+        return flush(np.stack(halves, axis=3)).reshape(x.shape)
+
+    def activate(self, op: str, x: Array) -> Array:
+        """Apply one of ACTIVATIONS to each element."""
+        return flush(ACTIVATIONS[op](x))
+
+    def combine(self, op: str, first: Array, second: Array, *, rectify: bool = False) -> Array:
+        """Apply one of COMBINATIONS to two arrays of one shape."""
+        return flush(COMBINATIONS[op](first, second), rectify=rectify)
+
+
+def flush(x: Array, *, rectify: bool = False) -> Array:
+    return np.where((x if rectify else np.abs(x)) < TINY, np.float32(0), x)
+
+
+def fma(a: Any, b: Any, c: Any) -> Array:
+    """Return a · b + c with a single rounding. Rounding the float64 sum to odd makes the second rounding harmless."""
+    a, b, c = (np.asarray(operand, np.float32).astype(np.float64) for operand in (a, b, c))
+    product = a * b  # exact
+    total = product + c
+    added = total - product
+    error = (product - (total - added)) + (c - added)
+    bits, is_inexact = total.view(np.int64), np.abs(error) > 0
+    bits -= is_inexact & ((error < 0) != (total < 0))  # truncate towards zero
+    bits |= is_inexact
+    rounded: Array = total.astype(np.float32)
+    return rounded
+
+
+def multiply(left: Array, right: Array, start: Any) -> Array:
+    """Return start + left @ right, adding one term after the other."""
+    sums: Array = start
+    for term in range(left.shape[-1]):
+        sums = fma(left[..., term, None], right[..., term, None, :], sums)
+    return sums
+
+
+def add_up(x: Array) -> Array:
+    """Sum over the last axis, and keep it. Element i goes to partial sum i mod 16."""
+    sums = np.zeros((*x.shape[:-1], LANES), np.float32)
+    for start in range(0, x.shape[-1], LANES):
+        part = x[..., start : start + LANES]
+        sums[..., : part.shape[-1]] += part
+    for half in (8, 4, 2, 1):
+        sums = sums[..., :half] + sums[..., half:]
+    return sums
+
+
+def compute_attention_scale(size: int) -> np.float32:
+    return np.float32(1 / np.sqrt(size))
+
+
+def evaluate_polynomial(x: Array, coefficients: Sequence[float]) -> Array:
+    total = np.full_like(x, coefficients[0])
+    for coefficient in coefficients[1:]:
+        total = fma(total, x, coefficient)
+    return total
+
+
+def split_exponential(x: Array) -> tuple[Array, Array]:
+    """Return a power of two s and a small r with exp(x) = s · (1 + r), for x clipped to ±30."""
+    x = np.clip(x, -MAX_EXPONENT, MAX_EXPONENT)
+    rounded = fma(x, 1.442695, ROUNDER)
+    power = rounded - ROUNDER
+    rest = fma(power, 2.1219444e-4, fma(power, -0.693359375, x))  # x - power · log 2, with log 2 in two parts
+    return ((rounded.view(np.uint32) + 127) << 23).view(np.float32), rest * evaluate_polynomial(rest, EXPM1)
+
+
+def exp(x: Array) -> Array:
+    scale, rest = split_exponential(x)
+    return fma(scale, rest, scale)
+
+
+def sigmoid(x: Array) -> Array:
+    return flush(1 / (exp(-x) + 1))
+
+
+def tanh(x: Array) -> Array:
+    scale, rest = split_exponential(x + x)
+    grown = fma(scale, rest, scale - 1)  # exp(2x) - 1, accurate near 0
+    return grown / (grown + 2)
+
+
+def gelu(x: Array) -> Array:
+    near = np.clip(x, -MAX_DEVIATION, MAX_DEVIATION)
+    square = near * near
+    phi = fma(near, evaluate_polynomial(square, PHI_NUMERATOR) / evaluate_polynomial(square, PHI_DENOMINATOR), 0.5)
+    return np.where(x < -MAX_DEVIATION, np.float32(0), x * phi)
+
+
+ACTIVATIONS: Final[dict[str, Callable[[Array], Array]]] = {
+    "Identity": lambda x: x,  # only flushes
+    "ReLU": lambda x: flush(x, rectify=True),
+    "Sigmoid": sigmoid,
+    "Tanh": tanh,
+    "SiLU": lambda x: x * sigmoid(x),
+    "GELU": gelu,
+    "FastGELU": lambda x: x * sigmoid(x * fma(x * x, 0.071354816, 1.5957691)),
+}
+COMBINATIONS: Final[dict[str, Callable[[Array, Array], Array]]] = {
+    "Add": np.add,
+    "Sub": np.subtract,
+    "Mul": np.multiply,
+}

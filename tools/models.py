@@ -37,17 +37,26 @@ MODELS: Final = {
         "2290a62682d06624634c1f46a6ad5be0f47f38aa",
         *("config.json", "model.safetensors", "tokenizer.json"),
     ),
+    "HuggingFaceTB/SmolLM2-135M-Instruct": (
+        "12fd25f77366fa6b3b4b768ec3050bf629380bac",
+        *("config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"),
+    ),
 }
 
 
 def main() -> int:
     """Return the exit status of the tests."""
+    return subprocess.run([sys.executable, "-m", "pytest", "-q", *SUITES], check=False, env=prepare_hub()).returncode
+
+
+def prepare_hub() -> dict[str, str]:
+    """Install the libraries and fetch the models. Return the environment in which a process finds them."""
     install = (BIN / "uv", "pip", "install", "-q", "--python", sys.executable, "--target", PACKAGES, "--no-deps")
     subprocess.run([*install, "--require-hashes", "-r", LOCK], check=True)
     environment = {**os.environ, "PYTHONPATH": str(PACKAGES), "HF_HOME": str(HOME), "HF_HUB_DISABLE_PROGRESS_BARS": "1"}
     if all(fetch(name, revision, files, environment) for name, (revision, *files) in MODELS.items()):
-        environment |= {"PUBLIC_MODELS": "1", "HF_HUB_OFFLINE": "1", "EXAMPLES": "distilgpt2"}
-    return subprocess.run([sys.executable, "-m", "pytest", "-q", *SUITES], check=False, env=environment).returncode
+        environment |= {"PUBLIC_MODELS": "1", "HF_HUB_OFFLINE": "1", "EXAMPLES": "smollm2"}
+    return environment
 
 
 def fetch(name: str, revision: str, files: list[str], environment: Mapping[str, str]) -> bool:

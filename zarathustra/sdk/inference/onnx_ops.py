@@ -44,7 +44,14 @@ class Layer:
 Exporter = Callable[[GraphBuilder, Layer], str]
 
 
-def add_network(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: Sequence[str]) -> list[str]:
+def add_network(
+    graph: GraphBuilder,
+    architecture: Architecture,
+    tensors: Tensors,
+    inputs: Sequence[str],
+    *,
+    exporters: Mapping[str, Exporter] | None = None,
+) -> list[str]:
     """Append a whole network, given the ONNX names of its inputs. Return the names of its outputs."""
     names = {item.id: name for item, name in zip(architecture.inputs, inputs, strict=True)}
     shapes = {item.id: item.shape for item in architecture.inputs}
@@ -57,7 +64,7 @@ def add_network(graph: GraphBuilder, architecture: Architecture, tensors: Tensor
             tensors={spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors},
         )
         graph.scope = node.id
-        names[node.id], shapes[node.id] = EXPORTERS[node.op](graph, layer), node.cost.shape
+        names[node.id], shapes[node.id] = (exporters or EXPORTERS)[node.op](graph, layer), node.cost.shape
     return [names[output] for output in architecture.outputs]
 
 

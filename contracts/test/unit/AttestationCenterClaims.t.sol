@@ -217,14 +217,13 @@ contract AttestationCenterClaimsTest is CenterTest {
 
     function test_claim__jailed__paid_for_what_it_signed() public {
         bytes32 open = openAndStart(1);
-        bytes32 rejected = openAndStart(2);
-        uint256 culprit = performerIndex(rejected, 0);
-        decide(rejected, 0, ALL, false);
+        vm.prank(address(center));
+        governance.slash(operatorOf(1), 0, "case", true);
         governance.sealOperatorSet(); // without the jailed operator
         decide(open, 0, ALL, true);
-        center.claim(operatorOf(culprit), 2);
+        center.claim(operatorOf(1), 1);
         assertEq(market.payments().length, 1);
-        assertEq(market.payments()[0].receiver, receiverOf(culprit));
+        assertEq(market.payments()[0].receiver, receiverOf(1));
     }
 
     function test_claim__rotated_key__old_and_new_signatures_are_paid() public {

@@ -102,11 +102,15 @@ contract AttestationCenterConflictsTest is CenterTest {
         checkStakes(STAKE - SLASHED, STAKE - SLASHED, STAKE);
     }
 
-    function test_proveConflict__other_task__slashes_again() public {
+    function test_proveConflict__other_task__slashes_again_only_in_a_later_epoch() public {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
         taskId = openAndStart(2);
         first = evaluationOf(taskId, 0);
-        prove(voteOf(first, true, 1), voteOf(first, false, 1));
+        center.fixSeed(taskId, headerFor(taskId));
+        (SignedVote memory yes, SignedVote memory no) = (voteOf(first, true, 1), voteOf(first, false, 1));
+        expectRefused(yes, no, IAttestationCenter.NothingToSlash.selector);
+        vm.roll(vm.getBlockNumber() + 2 * (EPOCH_BLOCKS + 1));
+        center.proveConflict(yes, no, "");
         checkStakes(STAKE - SLASHED - (STAKE - SLASHED) / 10 - INFORMER_REWARD, STAKE, STAKE);
     }
 
@@ -115,16 +119,6 @@ contract AttestationCenterConflictsTest is CenterTest {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
         uint256 left = stakeOf(0) + governance.creditOf(informer);
         assertEq(left, STAKE - STAKE / 10);
-    }
-
-    function test_proveConflict__slash_takes_all__informer_gets_a_part_of_it() public {
-        IAttestationCenter.Parameters memory next = defaultParameters();
-        next.conflictSlashBps = 10_000;
-        setParameters(next);
-        prove(voteOf(first, true, 1), voteOf(second, true, 1));
-        checkStakes(0, STAKE, STAKE);
-        assertEq(governance.creditOf(informer), INFORMER_REWARD);
-        assertEq(governance.creditOf(treasury), STAKE - INFORMER_REWARD);
     }
 
     function test_proveConflict__slash_of_zero__takes_nothing() public {

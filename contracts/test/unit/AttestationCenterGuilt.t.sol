@@ -15,19 +15,17 @@ contract AttestationCenterGuiltTest is CenterTest {
 
     // ---- who is guilty
 
-    function test_guilt__rejecters_over_the_quorum__slashed_and_jailed() public {
+    function test_guilt__rejecters_over_the_quorum__slashed_and_still_active() public {
         bytes32 taskId = openAndStart(1);
         address performer = evaluationOf(taskId, 0).performer;
         vm.expectEmit(address(governance));
         emit IAvsGovernance.OperatorSlashed(performer, caseOf(taskId), SLASHED, STAKE - SLASHED);
-        vm.expectEmit(address(governance));
-        emit IAvsGovernance.OperatorJailed(performer);
         vm.expectEmit(address(center));
         emit IAttestationCenter.PerformerGuilty(taskId, 0, performer, SLASHED);
         decide(taskId, 0, 6, false);
 
         Operator memory operator = governance.getOperator(performer);
-        assertTrue(operator.status == OperatorStatus.JAILED, "jailed");
+        assertTrue(operator.status == OperatorStatus.ACTIVE, "active");
         assertEq(operator.stake, STAKE - SLASHED);
     }
 
@@ -85,15 +83,16 @@ contract AttestationCenterGuiltTest is CenterTest {
         }
     }
 
-    function test_guilt__in_two_tasks__slashed_twice() public {
-        bytes32 second = openAndStart(2);
+    function test_guilt__in_two_tasks_two_epochs_apart__slashed_twice() public {
         bytes32 first = openAndStart(1);
         uint256 culprit = performerIndex(first, 0);
         decide(first, 0, ALL, false);
+        vm.roll(vm.getBlockNumber() + 2 * (EPOCH_BLOCKS + 1));
+        bytes32 second = openAndStart(2);
         uint8 attempt = 0;
         while (performerIndex(second, attempt) != culprit) ++attempt;
         if (attempt != 0) vm.roll(taskOf(second).seedBlock + uint256(attempt) * ATTEMPT_BLOCKS);
-        decide(second, attempt, ALL, false); // it is jailed, but still in the task's set
+        decide(second, attempt, ALL, false);
         assertEq(stakeOf(culprit), STAKE - SLASHED - (STAKE - SLASHED) / 100);
     }
 
@@ -149,14 +148,14 @@ contract AttestationCenterGuiltTest is CenterTest {
     }
 
     function test_guilt__half_of_a_slash_above_2_to_the_88__is_capped() public {
-        uint96 huge = 10 ** 28;
+        uint96 huge = 2 * 10 ** 28;
         deployWithStakes(huge, huge, huge);
         IAttestationCenter.Parameters memory next = defaultParameters();
-        next.guiltySlashBps = 10_000;
+        next.guiltySlashBps = 500;
         setParameters(next);
         market.setFeeToken(makeAddress("token"));
         decide(openAndStart(1), 0, ALL, false);
-        assertEq(governance.creditOf(treasury), huge - uint256(type(uint88).max) * 2 / 3);
+        assertEq(governance.creditOf(treasury), huge / 20 - uint256(type(uint88).max) * 2 / 3);
         expectClaim(1, type(uint88).max / 3);
     }
 

@@ -67,15 +67,15 @@ contract AttestationCenterParametersTest is CenterTest {
 
     function test_setParameters__limits__are_allowed() public {
         setParameters(IAttestationCenter.Parameters(1, 1, 0, 0, 0));
-        setParameters(IAttestationCenter.Parameters(128, type(uint32).max, 10_000, 10_000, 2_000));
+        setParameters(IAttestationCenter.Parameters(128, type(uint32).max, 500, 2_000, 2_000));
     }
 
     function test_setParameters__beyond_a_limit__reverts() public {
         expectBad(IAttestationCenter.Parameters(0, 5, 1, 1, 1), "minOperators");
         expectBad(IAttestationCenter.Parameters(129, 5, 1, 1, 1), "minOperators");
         expectBad(IAttestationCenter.Parameters(3, 0, 1, 1, 1), "turnBlocks");
-        expectBad(IAttestationCenter.Parameters(3, 5, 10_001, 1, 1), "guiltySlashBps");
-        expectBad(IAttestationCenter.Parameters(3, 5, 1, 10_001, 1), "conflictSlashBps");
+        expectBad(IAttestationCenter.Parameters(3, 5, 501, 1, 1), "guiltySlashBps");
+        expectBad(IAttestationCenter.Parameters(3, 5, 1, 2_001, 1), "conflictSlashBps");
         expectBad(IAttestationCenter.Parameters(3, 5, 1, 1, 2_001), "overturnedSlashBps");
     }
 

@@ -3,7 +3,7 @@ pragma solidity ^0.8.30;
 
 import {IAdministration} from "../../src/interfaces/IAdministration.sol";
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
-import {CertifiedTask, Code, Evaluation, OperatorStatus, TaskStatus} from "../../src/types/Types.sol";
+import {CertifiedTask, Code, Evaluation, TaskStatus} from "../../src/types/Types.sol";
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 
@@ -32,8 +32,7 @@ contract AttestationCenterSeveralTest is CenterTest {
         assertTrue(taskOf(taskIds[1]).status == TaskStatus.SETTLED, "second");
         assertTrue(taskOf(taskIds[2]).status == TaskStatus.OPEN, "rejected");
         assertEq(taskOf(taskIds[2]).attempt, 1);
-        address guilty = operatorOf(performerIndex(taskIds[2], 0));
-        assertTrue(governance.getOperator(guilty).status == OperatorStatus.JAILED, "guilty");
+        assertEq(stakeOf(performerIndex(taskIds[2], 0)), STAKE - STAKE / 100);
         assertEq(market.verdicts().length, 2);
     }
 

@@ -184,6 +184,27 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         checkBalance(); // what is elsewhere is in no book here
     }
 
+    function test_backing__slash_not_collected__votes_do_not_grow_until_it_is() public {
+        backFully(3);
+        slash(3, 1_000, CASE);
+        source.set(ownerAt(3), 2 * ELSEWHERE);
+        read(3);
+        skip(ACTIVATION_DELAY);
+        assertEq(read(3), ELSEWHERE * 9 / 10);
+
+        governance.slashBacking(operatorOf(3), CASE);
+        read(3);
+        skip(ACTIVATION_DELAY);
+        assertEq(read(3), 2 * ELSEWHERE * 9 / 10);
+    }
+
+    function test_backing__slash_not_collected__withdrawn_stake_still_loses_its_votes() public {
+        backFully(3);
+        slash(3, 1_000, CASE);
+        source.set(ownerAt(3), 1 ether);
+        assertEq(read(3), 1 ether);
+    }
+
     function test_backing__jailed__slot_in_the_next_set_is_empty() public {
         source.set(ownerAt(2), ELSEWHERE);
         backFully(2);
@@ -200,6 +221,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         read(3);
         vm.prank(address(center));
         governance.slash(operatorOf(3), 1_000, CASE, false);
+        governance.slashBacking(operatorOf(3), CASE);
         skip(ACTIVATION_DELAY);
         assertEq(read(3), ELSEWHERE * 9 / 10);
     }

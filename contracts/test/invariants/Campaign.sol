@@ -10,8 +10,9 @@ contract Campaign is Drain {
     function setUp() external {
         setUpWorld();
         for (uint256 index = 0; index < FIRST_SEATS; ++index) {
+            // The last one has the minimum stake, so that one slash can take it below.
             // forge-lint: disable-next-line(unsafe-typecast) A few coins.
-            join(index, uint96(draw(index, 0, STAKE / 2, 2 * STAKE)));
+            join(index, index == FIRST_SEATS - 1 ? MIN_STAKE : uint96(draw(index, 0, STAKE / 2, 2 * STAKE)));
         }
         wait(ACTIVATION_DELAY);
         sealSet();
@@ -27,7 +28,11 @@ contract Campaign is Drain {
         params.pool = 8 * params.maxReward;
         params.budget = 20 * params.fee;
         create(seed, params);
-        (Post memory post,) = draft(seed);
+        approveBaseline(projectTotal(), seed);
+    }
+
+    function approveBaseline(uint256 id, uint256 seed) internal {
+        (Post memory post,) = draftFor(taskIdAt(id, 0, 0), seed);
         post.evaluation.code = Code.VALID;
         post.approved = true;
         post.bitmap = seals[post.version].occupied;

@@ -147,8 +147,12 @@ abstract contract CertificateActions is OperatorActions {
 
     /// @dev An evaluation of a running task, in its time. The chain goes on to its first attempt.
     function draft(uint256 seed) internal returns (Post memory post, bool isReady) {
-        (post.taskId, isReady) = anyRunning(seed);
-        if (!isReady) return (post, false);
+        (bytes32 taskId, bool isFound) = anyRunning(seed);
+        if (isFound) return draftFor(taskId, seed);
+    }
+
+    function draftFor(bytes32 taskId, uint256 seed) internal returns (Post memory post, bool isReady) {
+        post.taskId = taskId;
         Task memory task = taskOf(post.taskId);
         waitUntil(task.seedBlock + 1);
         if (vm.getBlockNumber() >= deadlineOf(post.taskId) || !hasSeed(post.taskId)) return (post, false);

@@ -108,6 +108,10 @@ contract CompetitionCampaign is HoldoutTest {
         } else if (choice % 8 == 2) {
             vm.prank(guardian);
             try administration.pause() {} catch {}
+        } else if (choice % 8 == 3) {
+            uint32 index = competition().index;
+            vm.prank(stranger);
+            try market.extend{value: value}(projectId, index, 1) {} catch {}
         } else {
             vm.prank(stranger);
             try market.topUp{value: value}(projectId, 0, FEE) {} catch {}

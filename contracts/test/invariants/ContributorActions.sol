@@ -16,7 +16,11 @@ abstract contract ContributorActions is OwnerActions {
     uint256 private committedAt; // its block
 
     function actCommit(uint256 seed) external counted("commit") {
-        uint256 id = chance(seed, 4, 8) ? anyProject(seed) : openProject(seed);
+        commitTo(chance(seed, 4, 8) ? anyProject(seed) : openProject(seed), seed);
+    }
+
+    /// @dev Most contributors also try to reveal at once.
+    function commitTo(uint256 id, uint256 seed) internal {
         Book storage book = books[id];
         address account = accounts[draw(seed, 1, FIRST_CONTRIBUTOR, FIRST_CONTRIBUTOR + 4)];
         bytes memory call = abi.encodeCall(IModelSubmission.commit, (id, commitmentBy(account, id, seed)));
@@ -66,6 +70,32 @@ abstract contract ContributorActions is OwnerActions {
         }
     }
 
+    /// @dev A head that was overtaken, if there is one. Only its own contributor can give it up.
+    function actForfeit(uint256 seed) external counted("forfeit") {
+        uint256 id = anyProject(seed);
+        for (uint256 other = 1; other <= projectTotal(); ++other) {
+            if (books[other].head < books[other].overtakenBelow) id = other;
+        }
+        uint32 head = books[id].head;
+        if (head == books[id].count) return;
+        Submission memory submission = submissionAt(id, head);
+        address sender = chance(seed, 1, 6) ? books[id].owner : submission.contributor;
+        bool isDue = sender == submission.contributor && submission.status == SubmissionStatus.COMMITTED
+            && head < books[id].overtakenBelow;
+        (bool succeeded,) =
+            attempt(sender, address(submissions), 0, abi.encodeCall(IModelSubmission.forfeit, (id, head)));
+        if (succeeded != isDue) blame(5, "forfeiting a submission");
+        if (!succeeded) return;
+        sync(id);
+        mark("forfeited");
+    }
+
+    function actExtend(uint256 seed) external counted("extend") {
+        uint256 id = anyProject(seed);
+        // forge-lint: disable-next-line(unsafe-typecast) A few tasks.
+        extend(id, books[id].head + (chance(seed, 1, 4) ? 1 : 0), uint8(draw(seed, 2, 1, 3)));
+    }
+
     function actDispute(uint256 seed) external counted("dispute") {
         (uint256 id, uint32 index) = anyHeld(seed, RewardStatus.WITHHELD);
         if (id == 0) return;
@@ -84,6 +114,19 @@ abstract contract ContributorActions is OwnerActions {
     }
 
     // ---- steps
+
+    function extend(uint256 id, uint32 index, uint8 tasks) internal {
+        Book storage book = books[id];
+        uint256 amount = tasks * book.fee;
+        bytes memory call = abi.encodeCall(IModelSubmission.extend, (id, index, tasks));
+        (bool succeeded,) = attempt(stranger, address(submissions), fund(stranger, book.token, amount), call);
+        bool isDue = index != 0 && index < book.count && vm.getBlockNumber() < book.publishedUntil;
+        if (succeeded != (isDue && isExact(book.token))) blame(5, "prepaying tasks");
+        if (!succeeded) return;
+        prepaids[id][index].unused += tasks;
+        paidIn[book.token] += amount;
+        mark("extended");
+    }
 
     /// @dev Invariant 8: a reveal succeeds exactly when it opens the task. So no pause, no empty project and no missing
     ///      operator makes a model public for nothing.

@@ -3,6 +3,7 @@ pragma solidity ^0.8.30;
 
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {Digests} from "../../src/libraries/Digests.sol";
+import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {Code, Evaluation, RewardStatus, SignedVote} from "../../src/types/Types.sol";
 import {KeeperActions} from "./KeeperActions.sol";
 
@@ -43,27 +44,26 @@ abstract contract DisputeActions is KeeperActions {
         Due storage due = dues[works[workNumbers[held.taskId] - 1].settlement];
         noteOverturned(id, index);
         bytes32 caseId = keccak256(abi.encode("overturned", held.taskId));
-        noteSlashAll(due.version, due.signers, overturnedSlashBps, caseId, held.disputer, true);
+        noteSlashAll(due.version, due.signers, overturnedSlashBps, caseId, held.disputer, Cases.Kind.RULING);
     }
 
     /// @dev Invariant 7: only who signed both votes of a conflict is slashed, and once.
     function prove(Work storage work, SignedVote memory first, SignedVote memory second, bool isConflict) private {
         bytes32 caseId = keccak256(abi.encode("conflict", work.taskId));
         uint128 culprits = first.bitmap & second.bitmap;
-        uint256 amount = 0;
+        bool hasStake = false;
         for (uint256 slot = 0; slot < SEATS; ++slot) {
-            bool isCulprit = culprits & bit(slot) != 0;
-            if (isCulprit) {
-                amount += slashOf(seatAt[work.version][slot], conflictSlashBps, extraOf(conflictSlashBps), caseId);
-            }
+            uint256 index = seatAt[work.version][slot];
+            if (culprits & bit(slot) == 0 || seats[index].stake == 0) continue;
+            if (isSlashable(index, conflictSlashBps, caseId, Cases.Kind.CONFLICT)) hasStake = true;
         }
         bytes memory header = headerIfNeeded(work.taskId);
         bytes memory call = abi.encodeCall(IAttestationCenter.proveConflict, (first, second, header));
         (bool succeeded,) = attempt(informer, address(center), 0, call);
         if (succeeded && !isConflict) blame(7, "honest votes were slashed");
-        if (succeeded != (isConflict && amount != 0)) blame(7, "a proof of conflicting votes");
+        if (succeeded != (isConflict && hasStake)) blame(7, "a proof of conflicting votes");
         if (!succeeded) return mark(isConflict ? "conflict without a stake" : "honest votes defended");
-        noteSlashAll(work.version, culprits, conflictSlashBps, caseId, informer, false);
+        noteSlashAll(work.version, culprits, conflictSlashBps, caseId, informer, Cases.Kind.CONFLICT);
         mark("conflict proven");
     }
 

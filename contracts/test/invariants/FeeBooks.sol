@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {Code, Evaluation, OperatorStatus} from "../../src/types/Types.sol";
 import {MarketBooks} from "./MarketBooks.sol";
 
@@ -113,10 +114,11 @@ abstract contract FeeBooks is MarketBooks {
         }
     }
 
-    /// @dev The performer is slashed and jailed; who rejected its evaluation shares the slash, up to half of the fee.
+    /// @dev The performer is slashed; who rejected its evaluation shares the slash, up to half of the fee.
     function notePunishment(Post memory post, uint256 signed) private {
         uint256 index = seatAt[post.version][post.performerSlot];
-        uint256 amount = noteSlash(index, guiltySlashBps, 0, keccak256(abi.encode("guilty", post.taskId)), true);
+        uint256 amount =
+            noteSlash(index, guiltySlashBps, keccak256(abi.encode("guilty", post.taskId)), Cases.Kind.REJECTION);
         if (amount == 0) return;
         mark("performer guilty");
         Book storage book = books[post.projectId];

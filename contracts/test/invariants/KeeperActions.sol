@@ -79,9 +79,7 @@ abstract contract KeeperActions is CertificateActions {
 
     // ---- steps
 
-    /// @dev A gate that burns gas leaves enough for one step.
     function advance(uint256 id, uint256 steps) internal {
-        if (steps > 1 && isBurning(id)) steps = 1;
         (bool succeeded,) =
             attempt(stranger, address(submissions), 0, abi.encodeCall(IModelSubmission.advance, (id, steps)));
         if (!succeeded) blame(5, "advancing a project");

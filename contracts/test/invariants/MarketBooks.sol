@@ -40,8 +40,31 @@ abstract contract MarketBooks is StakeBooks {
             uint32 index = book.head++;
             noteFinal(id, index);
         }
-        if (book.head < book.count) noteOpening(id, book.head);
+        if (book.head < book.count) {
+            noteRenewal(id, book.head);
+            noteOpening(id, book.head);
+        }
         delete approval;
+    }
+
+    /// @dev A prepaid task starts. If another one came before it, that got no verdict, and its fee is the treasury's.
+    function noteRenewal(uint256 id, uint32 index) private {
+        Prepaid storage prepaid = prepaids[id][index];
+        if (prepaid.unused == 0 || submissions.prepaidTasks(id, index) == prepaid.unused) return;
+        if (vm.getBlockNumber() >= books[id].publishedUntil) blame(5, "a prepaid task after the project's end");
+        if (prepaid.isRunning) credit(treasury, books[id].token, books[id].fee);
+        prepaids[id][index] = Prepaid(prepaid.unused - 1, true);
+        mark("prepaid task started");
+    }
+
+    /// @dev Only a prepaid task that got no verdict costs its fee. The contributor gets the others back.
+    function notePrepaidEnd(uint256 id, uint32 index, address account, bool isEvaluated) private {
+        Book storage book = books[id];
+        Prepaid storage prepaid = prepaids[id][index];
+        bool isCharged = !isEvaluated && book.status != ProjectStatus.SUSPENDED;
+        if (prepaid.isRunning) credit(isCharged ? treasury : account, book.token, book.fee);
+        credit(account, book.token, prepaid.unused * book.fee);
+        delete prepaids[id][index];
     }
 
     function noteOpening(uint256 id, uint32 index) private {
@@ -77,15 +100,23 @@ abstract contract MarketBooks is StakeBooks {
         if (isEvaluated) {
             bool isCertified = approval.projectId == id && approval.index == index;
             if (!isCertified || outcome != expectedOutcome(id, index)) blame(3, "an outcome without its certificate");
-            book.budget += approval.unearned; // what absent stake would have earned
+            credit(treasury, book.token, approval.unearned); // what absent stake would have earned
         }
         if (index == 0) return noteBaseline(id, outcome, isEvaluated);
+        notePrepaidEnd(id, index, submission.contributor, isEvaluated);
         if (outcome == Outcome.IMPROVED) notePromotion(id, index, submission.k);
         if (outcome == Outcome.EVALUATOR_FAILED) noteSuspension(id);
         address payer = payers[id][index];
         if (payer == address(0)) payer = submission.contributor;
-        if (outcome != Outcome.UNREVEALED || gatedUntil[id] == 0) return noteBond(book, payer, outcome);
-        credit(payer, book.token, book.bond - book.fee); // nobody may have the gate's data
+        bool isOvertaken = index < book.overtakenBelow;
+        if (outcome == Outcome.WORSE && isOvertaken) {
+            credit(payer, book.token, book.bond - book.fee);
+            return mark("overtaken and worse");
+        }
+        if (outcome != Outcome.UNREVEALED || !(isOvertaken || gatedUntil[id] != 0)) {
+            return noteBond(book, payer, outcome);
+        }
+        credit(payer, book.token, book.bond - book.fee); // it may be unable to win, or nobody may have the gate's data
         credit(treasury, book.token, book.fee);
     }
 
@@ -105,8 +136,7 @@ abstract contract MarketBooks is StakeBooks {
         if (isEvaluated) book.budget -= book.fee;
         if (outcome == Outcome.NOT_IMPROVED) {
             book.status = ProjectStatus.OPEN;
-            book.baselineScore = approval.evaluation.challengerScore;
-            book.championScore = book.baselineScore;
+            book.championScore = approval.evaluation.challengerScore;
             return mark("project opened");
         }
         book.status = ProjectStatus.CANCELLED;
@@ -162,6 +192,7 @@ abstract contract MarketBooks is StakeBooks {
         book.pool -= held.reward;
         book.rewardsPaid += held.reward;
         book.champion = index;
+        book.overtakenBelow = book.count;
         book.championScore = approval.evaluation.challengerScore;
         if (book.disputeBlocks == 0) noteReward(id, index);
     }
@@ -188,6 +219,7 @@ abstract contract MarketBooks is StakeBooks {
         mark("overturned");
         if (book.status == ProjectStatus.SUSPENDED || book.evaluated != held.k + 1) return noteSuspension(id);
         book.champion = held.previousChampion;
+        book.overtakenBelow = book.count;
         book.championScore = held.previousScore;
         mark("champion restored");
     }
@@ -211,11 +243,6 @@ abstract contract MarketBooks is StakeBooks {
         if (!book.isLinear) return book.maxReward;
         // forge-lint: disable-next-line(unsafe-typecast) An improvement's bound is positive.
         reward = book.rate * uint256(int256(approval.evaluation.gainLowerBound));
-        int256 gain = int256(approval.evaluation.challengerScore) - book.baselineScore;
-        // forge-lint: disable-next-line(unsafe-typecast) Positive here.
-        uint256 whole = gain > 0 ? book.rate * uint256(gain) : 0;
-        uint256 left = whole > book.rewardsPaid ? whole - book.rewardsPaid : 0;
-        if (reward > left) reward = left;
         if (reward > book.maxReward) reward = book.maxReward;
     }
 }

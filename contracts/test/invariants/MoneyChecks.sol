@@ -73,6 +73,10 @@ abstract contract MoneyChecks is RoleActions {
         uint256 pending = project.submissionCount - project.head;
         if (project.head == 0) --pending; // the baseline has no bond
         sum = book.pool + book.budget + pending * book.bond;
+        for (uint32 index = project.head; index < project.submissionCount; ++index) {
+            Prepaid storage prepaid = prepaids[id][index];
+            sum += (prepaid.unused + (prepaid.isRunning ? 1 : 0)) * book.fee;
+        }
         for (uint32 index = 1; index < project.head; ++index) {
             WithheldReward memory withheld = submissions.withheldReward(id, index);
             Held storage held = helds[id][index];

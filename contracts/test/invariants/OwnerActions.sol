@@ -83,11 +83,6 @@ abstract contract OwnerActions is FeeBooks {
         mark("gate named");
     }
 
-    function isBurning(uint256 id) internal view returns (bool) {
-        bool isShut = gatedUntil[id] != 0 && !gatekeeper.isOpen(id);
-        return isShut && gatekeeper.moods(id) == Gatekeeper.Mood.BURNING;
-    }
-
     function create(uint256 seed, ProjectParams memory params) internal {
         address owner = [projectOwner, otherOwner, address(refusing)][draw(seed, 90, 0, 2)];
         uint256 amount = uint256(params.pool) + params.budget;
@@ -109,7 +104,7 @@ abstract contract OwnerActions is FeeBooks {
     }
 
     /// @dev At once: later, few projects still wait for their baseline.
-    function nameGate(uint256 id, uint256 seed) private {
+    function nameGate(uint256 id, uint256 seed) internal {
         uint40 until = uint40(vm.getBlockNumber() + draw(seed, 92, 1, 2_000));
         bytes memory call = abi.encodeCall(IModelSubmission.setGate, (id, address(gatekeeper), until));
         (bool succeeded,) = attempt(books[id].owner, address(submissions), 0, call);
@@ -136,6 +131,7 @@ abstract contract OwnerActions is FeeBooks {
         book.disputeBlocks = params.disputeBlocks;
         book.revealBlocks = params.revealBlocks;
         book.openUntil = params.openUntil;
+        book.publishedUntil = params.openUntil;
         book.count = 1;
     }
 

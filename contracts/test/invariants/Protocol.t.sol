@@ -75,7 +75,7 @@ contract ProtocolTest is Test {
 
     /// @dev Tells forge which functions to call there. What makes submissions final comes more often.
     function targetSelectors() public view returns (FuzzSelector[] memory targets) {
-        bytes4[58] memory actions = [
+        bytes4[60] memory actions = [
             campaign.actCreate.selector,
             campaign.actTopUp.selector,
             campaign.actClose.selector,
@@ -93,6 +93,8 @@ contract ProtocolTest is Test {
             campaign.actReveal.selector,
             campaign.actDispute.selector,
             campaign.actDispute.selector,
+            campaign.actForfeit.selector,
+            campaign.actExtend.selector,
             campaign.actRegister.selector,
             campaign.actRegisterAgain.selector,
             campaign.actIncreaseStake.selector,

@@ -172,8 +172,8 @@ abstract contract RoleActions is DisputeActions {
         // forge-lint: disable-start(unsafe-typecast) Small numbers.
         next.minOperators = uint8(draw(seed, 10, 1, 4));
         next.turnBlocks = uint32(draw(seed, 11, 1, 20));
-        next.guiltySlashBps = uint16(draw(seed, 12, 0, chance(seed, 13, 4) ? BPS : 1_000));
-        next.conflictSlashBps = uint16(draw(seed, 14, 0, chance(seed, 15, 4) ? BPS : 2_000));
+        next.guiltySlashBps = uint16(draw(seed, 12, 0, chance(seed, 13, 4) ? 0 : 500));
+        next.conflictSlashBps = uint16(draw(seed, 14, 0, 2_000));
         next.overturnedSlashBps = uint16(draw(seed, 16, 0, 2_000));
         // forge-lint: disable-end(unsafe-typecast)
     }
@@ -182,7 +182,7 @@ abstract contract RoleActions is DisputeActions {
     function forbidden(uint256 kind) private view returns (uint256, address, bytes memory) {
         (address market, address registry) = (address(submissions), address(governance));
         Nothing memory empty;
-        if (kind == 0) return (7, registry, abi.encodeCall(IAvsGovernance.slash, (signerOf[1], 100, "x", true)));
+        if (kind == 0) return (7, registry, abi.encodeCall(IAvsGovernance.slashPerformer, (signerOf[1], 100, "x")));
         if (kind == 1) return (1, registry, abi.encodeCall(IAvsGovernance.payFromPot, (stranger, 0)));
         if (kind == 2) return (7, registry, abi.encodeCall(IAvsGovernance.eject, (signerOf[1])));
         if (kind == 3) return (3, registry, abi.encodeCall(IAvsGovernance.admit, (stranger)));

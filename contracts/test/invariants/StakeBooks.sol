@@ -1,6 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {OperatorStatus, SealedSet} from "../../src/types/Types.sol";
 import {World} from "./World.sol";
 
@@ -13,7 +14,7 @@ abstract contract StakeBooks is World {
     }
 
     mapping(uint256 index => Part[]) private parts;
-    mapping(uint256 index => uint256) private sparedUntil; // the block from which a ruling slashes it again
+    mapping(uint256 index => mapping(Cases.Kind => uint256)) private sparedUntil; // the block of the next slash
 
     function noteLeft(uint256 index, OperatorStatus status) internal {
         Seat storage seat = seats[index];
@@ -43,54 +44,48 @@ abstract contract StakeBooks is World {
         if (!isSame) blame(3, "a sealed set that is not the active operators");
     }
 
-    /// @dev Take `bps` of a stake and `extra` once for each case. Returns what must have been taken.
-    function noteSlash(uint256 index, uint256 bps, uint256 extra, bytes32 caseId, bool isJailed)
-        internal
-        returns (uint256 amount)
-    {
+    /// @dev Record a slash, if the limits allow one. Returns what must have been taken.
+    function noteSlash(uint256 index, uint256 bps, bytes32 caseId, Cases.Kind kind) internal returns (uint256 amount) {
+        if (vm.getBlockNumber() < sparedUntil[index][kind]) mark("slash over the limit");
+        if (!isSlashable(index, bps, caseId, kind)) return 0;
         Seat storage seat = seats[index];
-        amount = slashOf(index, bps, extra, caseId);
-        bool isGone = seat.status == OperatorStatus.NONE || seat.status == OperatorStatus.EXITED;
-        if (isGone || isSlashed[index][caseId]) return 0;
+        bool isRejection = kind == Cases.Kind.REJECTION;
+        amount = seat.stake * bps / BPS + (isRejection ? 0 : INFORMER_REWARD);
+        if (amount > seat.stake) amount = seat.stake;
         isSlashed[index][caseId] = true;
+        // Spared for the rest of this epoch and the next one, or for ever if it is leaving.
+        uint256 length = EPOCH_BLOCKS + 1;
+        sparedUntil[index][kind] = isLeaving(index) ? type(uint256).max : (vm.getBlockNumber() / length + 2) * length;
         seat.stake -= amount;
         seat.slashed += amount;
         pot += amount;
-        mark("slashed");
-        if (seat.status == OperatorStatus.ACTIVE && (isJailed || seat.stake < MIN_STAKE)) {
+        mark(isLeaving(index) ? "slashed after leaving" : "slashed");
+        if (seat.status == OperatorStatus.ACTIVE && !isRejection && seat.stake < MIN_STAKE) {
             noteLeft(index, OperatorStatus.JAILED);
             mark("jailed");
         }
     }
 
     /// @dev Who shows an offence gets a fixed sum, but not for its own. Each culprit pays it besides its slash.
-    function noteSlashAll(uint256 version, uint128 slots, uint256 bps, bytes32 caseId, address informer_, bool isRuling)
-        internal
-    {
+    function noteSlashAll(
+        uint256 version,
+        uint128 slots,
+        uint256 bps,
+        bytes32 caseId,
+        address informer_,
+        Cases.Kind kind
+    ) internal {
         uint256 amount = 0;
-        uint256 extra = extraOf(bps);
-        uint256 reward = extra;
+        uint256 reward = INFORMER_REWARD;
         for (uint256 slot = 0; slot < SEATS; ++slot) {
             if (slots & bit(slot) == 0) continue;
             uint256 index = seatAt[version][slot];
             if (informer_ == seats[index].owner || informer_ == signerOf[keyAt[version][slot]]) reward = 0;
-            if (!isRuling || noteRuling(index)) amount += noteSlash(index, bps, extra, caseId, false);
+            amount += noteSlash(index, bps, caseId, kind);
         }
         if (reward > amount) reward = amount;
         notePot(informer_, reward);
         notePot(treasury, amount - reward);
-    }
-
-    /// @dev A ruling spares an operator for the rest of the epoch, and for the next one.
-    function noteRuling(uint256 index) private returns (bool) {
-        if (seats[index].status == OperatorStatus.EXITED) return false;
-        if (vm.getBlockNumber() < sparedUntil[index]) {
-            mark("spared by an earlier ruling");
-            return false;
-        }
-        uint256 length = EPOCH_BLOCKS + 1;
-        sparedUntil[index] = (vm.getBlockNumber() / length + 2) * length;
-        return true;
     }
 
     /// @dev The first part waits for a delay, the next for one more. Two parts wait at most.
@@ -131,15 +126,9 @@ abstract contract StakeBooks is World {
         if (!isUnbonded(index)) blame(7, "a stake that left before its time");
     }
 
-    /// @dev What a case can still take of a stake.
-    function slashOf(uint256 index, uint256 bps, uint256 extra, bytes32 caseId) internal view returns (uint256) {
-        if (seats[index].status == OperatorStatus.EXITED || isSlashed[index][caseId]) return 0;
-        uint256 amount = seats[index].stake * bps / BPS + extra;
-        return amount < seats[index].stake ? amount : seats[index].stake;
-    }
-
-    function extraOf(uint256 bps) internal pure returns (uint256) {
-        return bps == 0 ? 0 : INFORMER_REWARD;
+    function isSlashable(uint256 index, uint256 bps, bytes32 caseId, Cases.Kind kind) internal view returns (bool) {
+        bool isSpared = isSlashed[index][caseId] || vm.getBlockNumber() < sparedUntil[index][kind];
+        return bps != 0 && seats[index].status != OperatorStatus.EXITED && !isSpared;
     }
 
     /// @dev The block from which the stake may leave; the maximum until the next seal.

@@ -38,15 +38,22 @@ abstract contract World is FlowTest {
         int256 minGain;
         int256 worseTolerance;
         int256 championScore;
-        int256 baselineScore;
         uint256 quorumBps;
         uint256 disputeBlocks;
         uint256 revealBlocks;
         uint256 openUntil;
+        uint256 publishedUntil; // `openUntil` before an early close
+        uint32 overtakenBelow; // the number of submissions when the champion last changed
         uint32 head;
         uint32 count;
         uint32 champion;
         uint32 evaluated;
+    }
+
+    /// The fees that are held for a submission's further tasks.
+    struct Prepaid {
+        uint256 unused;
+        bool isRunning;
     }
 
     /// A withheld reward.
@@ -134,6 +141,7 @@ abstract contract World is FlowTest {
     mapping(uint256 projectId => Book) internal books;
     mapping(uint256 projectId => mapping(uint32 index => Outcome)) internal finals;
     mapping(uint256 projectId => mapping(uint32 index => Held)) internal helds;
+    mapping(uint256 projectId => mapping(uint32 index => Prepaid)) internal prepaids;
     mapping(uint256 projectId => mapping(uint32 index => uint256)) internal salts;
     mapping(address account => mapping(address money => uint256)) internal credits;
     mapping(address money => uint256) internal paidIn;

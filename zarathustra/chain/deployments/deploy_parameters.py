@@ -13,8 +13,8 @@ from zarathustra.core.texts.handwritten import decode_text, parse_toml
 from zarathustra.core.types import MAX_OPERATORS, ZERO_ADDRESS, Address, Bps, Wei
 
 DAY_S: Final = 24 * 3_600
-MAX_SLASH_BPS: Final = Bps(10_000)
-MAX_RULING_BPS: Final = Bps(2_000)  # nothing proves a ruling
+MAX_SLASH_BPS: Final = Bps(2_000)  # for a conflict or a ruling; both caps are those of `Settings.sol`
+MAX_REJECTION_BPS: Final = Bps(500)
 
 
 @dataclass(frozen=True)
@@ -118,9 +118,9 @@ def validate_parameters(parameters: DeploymentParameters) -> None:
         f"unbonding_blocks must be {2 * MAX_TASK_BLOCKS} or more": parameters.unbonding_blocks >= 2 * MAX_TASK_BLOCKS,
         f"min_operators must be 1 to {MAX_OPERATORS}": 1 <= parameters.min_operators <= MAX_OPERATORS,
         "turn_blocks must be 1 or more": parameters.turn_blocks >= 1,
-        f"guilty_slash_bps must be at most {MAX_SLASH_BPS}": parameters.guilty_slash_bps <= MAX_SLASH_BPS,
+        f"guilty_slash_bps must be at most {MAX_REJECTION_BPS}": parameters.guilty_slash_bps <= MAX_REJECTION_BPS,
         f"conflict_slash_bps must be at most {MAX_SLASH_BPS}": parameters.conflict_slash_bps <= MAX_SLASH_BPS,
-        f"overturned_slash_bps must be at most {MAX_RULING_BPS}": parameters.overturned_slash_bps <= MAX_RULING_BPS,
+        f"overturned_slash_bps must be at most {MAX_SLASH_BPS}": parameters.overturned_slash_bps <= MAX_SLASH_BPS,
         "max_pending must be 1 or more": parameters.max_pending >= 1,
         "max_pending_per_account must be 1 or more": parameters.max_pending_per_account >= 1,
         "open_timeout must be 1 or more": parameters.open_timeout >= 1,

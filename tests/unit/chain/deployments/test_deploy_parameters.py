@@ -89,8 +89,8 @@ def test_parse_parameters__amount__is_a_number_or_text(amount: Any) -> None:
         ({"unbonding_blocks": 29_599}, r"8000 \+ max_dispute_blocks \+ resolve_blocks"),
         ({"min_operators": 129}, "min_operators must be 1 to 128"),
         ({"turn_blocks": 0}, "turn_blocks must be 1 or more"),
-        ({"guilty_slash_bps": 10_001}, "guilty_slash_bps must be at most 10000"),
-        ({"conflict_slash_bps": 10_001}, "conflict_slash_bps must be at most 10000"),
+        ({"guilty_slash_bps": 501}, "guilty_slash_bps must be at most 500"),
+        ({"conflict_slash_bps": 2_001}, "conflict_slash_bps must be at most 2000"),
         ({"overturned_slash_bps": 2_001}, "overturned_slash_bps must be at most 2000"),
         ({"max_pending": 0}, "max_pending must be 1"),
         ({"max_pending_per_account": 0}, "max_pending_per_account must be 1"),
@@ -109,10 +109,10 @@ def test_parse_parameters__malformed_or_out_of_range__says_what_is_wrong(changes
 @pytest.mark.parametrize("operators", [1, 128])
 def test_parse_parameters__every_value_at_its_limit__is_accepted(operators: int) -> None:
     least = ("min_stake", "turn_blocks", "max_pending", "max_pending_per_account", "open_timeout", "min_attempt_blocks")
-    most = ("guilty_slash_bps", "conflict_slash_bps")
+    most = ("overturned_slash_bps", "conflict_slash_bps")
     blocks = {"min_dispute_blocks": 14_400, "resolve_blocks": 1, "unbonding_blocks": 8_000 + 14_400 + 1}
-    others = blocks | {"overturned_slash_bps": 2_000}
-    limits = dict.fromkeys(least, 1) | dict.fromkeys(most, 10_000) | others | {"min_operators": operators}
+    others = blocks | {"guilty_slash_bps": 500}
+    limits = dict.fromkeys(least, 1) | dict.fromkeys(most, 2_000) | others | {"min_operators": operators}
     parsed = parse_parameters(build_document(**limits))
     assert {name: getattr(parsed, name) for name in limits} == limits
 

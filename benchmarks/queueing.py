@@ -10,7 +10,7 @@ from collections.abc import AsyncIterator, Sequence
 from dataclasses import replace
 from typing import Final
 
-from services.evaluator.handlers import EvaluationQueue
+from services.evaluator.evaluation_queue import EvaluationQueue
 from services.evaluator.settings import Settings
 from tests.kit.chain.fake import FakeChain, open_task
 from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator, make_model
@@ -33,7 +33,7 @@ def build_assessors(files: MemoryStore) -> tuple[Assessor, Assessor]:
     models = ModelEvaluator()
     worker = asyncio.Lock()
 
-    async def score(request: EvaluateRequest) -> EvaluateResult:
+    async def score(request: EvaluateRequest, _priority: object) -> EvaluateResult:
         async with worker:
             await asyncio.sleep(1 if request.challenger == SHORT_MODEL else LONG_S)
             return await models.evaluate(request)

@@ -1,26 +1,36 @@
-"""Joins the evaluator service's parts: scorer → queue → routes, on TCP and, if configured, on a Unix socket."""
+"""Joins the evaluator service's parts: workers → queue → routes, on TCP and, if configured, on a Unix socket."""
 
 import asyncio
 import os
+import secrets
 import time
 from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from functools import partial
 from importlib.util import find_spec
 from pathlib import Path
 
+import aiohttp
 from aiohttp import web
 
-from services.evaluator.handlers import Evaluate, EvaluationQueue, build_engines_handler, build_evaluate_handler
+from services.evaluator.evaluation_queue import Evaluate, EvaluationQueue
+from services.evaluator.handlers import build_engines_handler, build_evaluate_handler
+from services.evaluator.lending import Lender, Replica
+from services.evaluator.peers import Peers
 from services.evaluator.settings import Settings
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, EXACT, LARGE
-from zarathustra.formats.versions import OPT_IN_FORMATS, find_format
+from zarathustra.formats.architecture import CPU, CUDA, EXACT, FLOAT32, FLOAT32_LARGE, LARGE
+from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
+from zarathustra.runtime.version import VERSION
 from zarathustra.runtime.web.http import build_app
 from zarathustra.scoring.evaluation import build_jobs, evaluate
-from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, ScorerPool
+from zarathustra.scoring.pool import GetPriority, ScorerPool
+from zarathustra.scoring.provenance import describe_platform
+from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, Scorer
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 START_RETRY_SECONDS = 10.0
@@ -28,22 +38,28 @@ START_RETRY_SECONDS = 10.0
 
 async def start(settings: Settings, runtime: Runtime) -> None:
     """Run until stopped."""
-    pinned_program = CUDA_WORKER if settings.cuda else PINNED_WORKER
-    async with ScorerPool(
-        settings.workers,
-        score_seconds=settings.score_seconds,
-        pinned_program=pinned_program,
-        takes_large=settings.large,
-    ) as scorers:
-        evaluate = build_evaluate(scorers, runtime)
+    pinned = CUDA_WORKER if settings.cuda else PINNED_WORKER
+    scorer = partial(Scorer, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large)
+    engines = list_engines(has_gpu=settings.cuda, takes_large=settings.large)
+    me = Replica(secrets.token_hex(8), f"{VERSION}; {' '.join(engines)}; {describe_platform()}", settings.workers)
+    async with (
+        ScorerPool(settings.workers, scorer) as scorers,
+        aiohttp.ClientSession(connector=aiohttp.TCPConnector(limit=0), timeout=aiohttp.ClientTimeout()) as session,
+    ):
+        peers = Peers(me, settings.peers, session, runtime)
+        evaluate = build_evaluate(scorers, peers, runtime)
         queue = EvaluationQueue(evaluate, max_waiting=settings.max_waiting, workers=settings.workers)
         pending = runtime.metrics.gauge("pending_requests", "Requests that run or wait.")
         pending.set_function(lambda: queue.pending)
         routes = [
-            web.post("/evaluate", build_evaluate_handler(queue)),
-            web.get("/engines", build_engines_handler(list_engines(has_gpu=settings.cuda, takes_large=settings.large))),
+            web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
+            web.get("/engines", build_engines_handler(engines)),
         ]
         jobs: dict[str, Callable[[], Awaitable[None]]] = {"worker": lambda: keep_ready(scorers, runtime)}
+        if settings.peers:
+            lender = Lender(me, queue, scorers)
+            routes += lender.build_routes()
+            jobs |= {"peers": peers.discover, "lender": lambda: lender.drop_unused(runtime.stop)}
         if settings.evaluator_socket is not None:
             path = settings.evaluator_socket
             jobs["socket"] = lambda: serve_socket(
@@ -54,30 +70,30 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 def list_engines(*, has_gpu: bool, takes_large: bool = False) -> list[str]:
     """Return the engines whose projects this service evaluates. All but the exact ones need torch."""
-    exact = [EXACT, LARGE] if takes_large else [EXACT]
+    exact = [FLOAT32, EXACT, FLOAT32_LARGE, LARGE] if takes_large else [FLOAT32, EXACT]
     if find_spec("torch") is None:
         return exact
     return [*exact, CPU, CUDA] if has_gpu else [*exact, CPU]
 
 
-def build_evaluate(scorers: ScorerPool, runtime: Runtime) -> Evaluate:
+def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evaluate:
     """Return a function that evaluates a request, logs the result and counts it."""
     evaluations = runtime.metrics.counter("evaluations", "Evaluations concluded.", ["code", "reason"])
-    seconds = runtime.metrics.histogram("evaluation_seconds", "Time of an evaluation, without waiting.")
-    starts = runtime.metrics.gauge("worker_starts", "Jailed workers started since the service started.")
+    seconds = runtime.metrics.histogram("evaluation_seconds", "Time of an evaluation, from its first slice on.")
+    starts = runtime.metrics.gauge("worker_starts", "Jailed workers started, except after a cancelled evaluation.")
     starts.set_function(lambda: scorers.starts)
+    queued = runtime.metrics.gauge("queued_rounds", "Length of the queue: rounds that wait for a worker.")
+    queued.set_function(lambda: scorers.queued_rounds)
 
-    turns = asyncio.Semaphore(scorers.count)
-
-    async def run(request: EvaluateRequest) -> EvaluateResult:
-        if find_format(request.evaluator) in {*OPT_IN_FORMATS}.difference(request.formats):  # see `evaluator.proto`
-            return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_FORMAT, (), ())
-        async with turns:
-            started = time.monotonic()
-            engine = await scorers.start(request.architecture)
-            async with scorers.score_together(build_jobs(request)) as score:
-                result = await evaluate(score, request, engine)
-            elapsed = time.monotonic() - started
+    async def run(request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
+        if unknown := set(list_opt_ins(request.architecture, request.evaluator)).difference(request.formats):
+            # The caller is of an earlier release, and gets that release's answer: see `evaluator.proto`.
+            refusal = Reason.BAD_ARGUMENT if FLOAT32 in unknown else Reason.BAD_FORMAT
+            return EvaluateResult(Code.EVALUATOR_FAILED, refusal, (), ())
+        async with scorers.score_together(build_jobs(request), get_priority) as scoring, peers.spread(request, scoring):
+            result = await evaluate(scoring, request, "")
+        result = replace(result, engine=f"{scoring.engine}; {describe_platform()}")
+        elapsed = time.monotonic() - scoring.started
         reason = "" if result.reason is None else result.reason.code
         evaluations.labels(result.code.name, reason).inc()
         seconds.observe(elapsed)

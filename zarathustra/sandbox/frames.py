@@ -8,6 +8,7 @@
 The parent trusts no answer: a stranger's model or code may control the process.
 """
 
+import io
 import json
 import os
 import struct
@@ -37,9 +38,14 @@ def read_answer(descriptor: int) -> bytes:
 
 def read_exactly(descriptor: int, length: int) -> bytes:
     """Read `length` bytes from the parent. Ends the process when the parent has closed its end."""
+    if length > READ_BYTES:  # straight into the result, without a copy; a buffer of one byte reads no further
+        with io.BufferedReader(io.FileIO(descriptor, closefd=False), buffer_size=1) as file:
+            if len(whole := file.read(length)) < length:
+                raise SystemExit(0)
+            return whole
     received = bytearray()
     while len(received) < length:
-        chunk = os.read(descriptor, min(length - len(received), READ_BYTES))
+        chunk = os.read(descriptor, length - len(received))
         if not chunk:
             raise SystemExit(0)
         received += chunk

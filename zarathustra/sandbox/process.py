@@ -16,6 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.frames import ANSWER_HEADER, END, FORK, MAX_GREETING_BYTES, WAIT
 
 PACKAGE_ROOT = Path(__file__).resolve().parents[2]
+SEND_BYTES = 1 << 18
 START_SECONDS = 120.0  # importing torch takes 4 s with a warm disk cache, much longer without
 
 
@@ -39,8 +40,9 @@ class Link:
 
     async def send(self, parts: Sequence[bytes]) -> None:
         for part in parts:
-            self._writer.write(part)
-            await self._writer.drain()
+            for start in range(0, len(part), SEND_BYTES):  # the transport copies what does not fit into the socket
+                self._writer.write(memoryview(part)[start : start + SEND_BYTES])
+                await self._writer.drain()
 
     async def answer(self, body: bytes, more: bytes = b"") -> None:
         """Answer a question of the process. `more` follows the body, and is not copied."""

@@ -1,4 +1,4 @@
-"""What a jailed worker answers: which engine an architecture names, jobs, and the calls of a Python evaluator."""
+"""What a jailed worker answers: an architecture's engine, jobs and their slices, and a Python evaluator's calls."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -11,13 +11,16 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator
-from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_python
+from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator, is_python, prepare_python
 from zarathustra.formats.parameters import Tensors, parse_model
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sandbox.worker import Read
 from zarathustra.scoring.jobs import (
+    MEASURED,
     Call,
     EngineQuestion,
+    Join,
+    Load,
     Question,
     ScoringJob,
     encode_declared,
@@ -27,23 +30,16 @@ from zarathustra.scoring.jobs import (
     read_question,
 )
 from zarathustra.scoring.owner_code.answers import AskedModel, Compute
-from zarathustra.scoring.shares import Share
+from zarathustra.scoring.rounds import LoadedModel
 
 MAX_CACHED_ARCHITECTURES = 8  # champion and challenger, and all tasks of a project, share one; values are immutable
 
 
 class ScoreModel(Protocol):
-    """Scores a model in each round of a share. Raises Invalid with the reason why there is no score."""
+    """Scores a model in all rounds. Raises Invalid with the reason why there is no score."""
 
     def __call__(
-        self,
-        architecture: Architecture,
-        evaluator: Evaluator,
-        tensors: Tensors,
-        *,
-        seed: Seed,
-        rounds: int,
-        share: Share,
+        self, architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
     ) -> ModelRun: ...
 
 
@@ -61,52 +57,82 @@ class Engine:
     explain: Callable[[Exception], Reason]
 
 
+@dataclass(frozen=True)
+class _PythonModel:
+    """A loaded model whose evaluator is Python."""
+
+    architecture: Architecture
+    declared: PythonEvaluator
+    compute: Compute
+
+
 class Desk:
-    """Answers the parent's questions. Keeps the model of the last job while a Python evaluator asks it."""
+    """Answers the parent's questions. Keeps a loaded model until a question is about another one."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
         self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(lambda raw: engine.validate(parse_architecture(raw)))
+        self._loaded: LoadedModel | _PythonModel | None = None
         self._asked: AskedModel | None = None
 
     def answer(self, read: Read) -> bytes:
         """Answer the next question, with the reason if what it names has no score."""
-        question = read_question(read)
+        question = read_question(read, self._unload)
         try:
             return self._answer(question)
         except (Invalid, MemoryError, IndexError, RuntimeError) as error:
             return encode_refusal(self._engine.explain(error))
 
-    def _answer(self, question: Question) -> bytes:
-        match question:
-            case Call(message):
-                return self._get_asked().answer(message)
-            case EngineQuestion(architecture):
-                return encode_engine(parse_architecture(architecture).engine)
-        return self._answer_job(question)
+    def score(self, job: ScoringJob) -> ModelRun:
+        """Score the model. Raises Invalid with the reason why it has no score."""
+        return self._engine.score(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
 
-    def _answer_job(self, job: ScoringJob) -> bytes:
-        self._asked = None
-        if not is_python(job.evaluator):
-            return encode_run(self.score(job))
+    def _answer(self, question: Question) -> bytes:
+        match question, self._loaded:
+            case EngineQuestion(architecture), _:
+                return encode_engine(parse_architecture(architecture).engine)
+            case ScoringJob() as job, _ if is_python(job.evaluator):
+                return self._allow_calls(self._load_python(job), job.rounds)
+            case ScoringJob() as job, _:
+                return encode_run(self.score(job))
+            case Load(job), _:
+                self._loaded = self._load(job)
+                return b""
+            case range() as rounds, _PythonModel() as python:
+                return self._allow_calls(python, len(rounds))
+            case range() as rounds, LoadedModel() as model:
+                if model.has_blocks:
+                    return bytes([MEASURED]) + model.measure(rounds)
+                return encode_run(model.score(rounds))
+            case Join(measured), LoadedModel() as model:
+                return encode_run(model.join(measured))
+            case Call(message), _ if self._asked is not None:
+                return self._asked.answer(message)
+        raise Invalid(Reason.CRASH, "no model is loaded")
+
+    def _load(self, job: ScoringJob) -> LoadedModel | _PythonModel:
+        if is_python(job.evaluator):
+            return self._load_python(job)
+        return LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
+
+    def _parse_job(self, job: ScoringJob) -> tuple[Architecture, Evaluator, Tensors]:
+        architecture = self._parse(job.architecture)
+        evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
+        return architecture, evaluator, parse_model(architecture, job.base, job.parameters)
+
+    def _load_python(self, job: ScoringJob) -> _PythonModel:
         architecture = self._parse(job.architecture)
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
         tensors = parse_model(architecture, job.base, job.parameters)
-        compute = self._engine.load(architecture, tensors, job.seed)
-        self._asked = AskedModel(architecture, compute, samples=job.rounds * declared.asked_samples)
-        return encode_declared(declared)
+        return _PythonModel(architecture, declared, self._engine.load(architecture, tensors, job.seed))
 
-    def score(self, job: ScoringJob) -> ModelRun:
-        """Score the model. Raises Invalid with the reason why it has no score."""
-        architecture = self._parse(job.architecture)
-        evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
-        tensors = parse_model(architecture, job.base, job.parameters)
-        return self._engine.score(architecture, evaluator, tensors, seed=job.seed, rounds=job.rounds, share=job.share)
+    def _allow_calls(self, model: _PythonModel, rounds: int) -> bytes:
+        """Give the evaluator the sample budget of so many rounds, and tell the parent to run it."""
+        self._asked = AskedModel(model.architecture, model.compute, samples=rounds * model.declared.asked_samples)
+        return encode_declared(model.declared)
 
-    def _get_asked(self) -> AskedModel:
-        if self._asked is None:
-            raise Invalid(Reason.CRASH, "no model is loaded")
-        return self._asked
+    def _unload(self) -> None:
+        self._loaded = self._asked = None
 
 
 def find_reason(error: Exception) -> Reason:

@@ -1,6 +1,6 @@
 """One evaluation: champion and challenger are scored, and a failure is somebody's fault.
 
-The champion is scored first and alone, so a later failure is the challenger's.
+The champion's run is checked first, so a failure is the challenger's only if the champion has a score.
 """
 
 import asyncio
@@ -10,8 +10,10 @@ from dataclasses import replace
 from zarathustra.core.errors import Invalid
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import ModelRun, compute_gain
+from zarathustra.formats.versions import find_level
 from zarathustra.scoring.holdout import validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.scoring.provenance import digest_losses
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 Score = Callable[[ScoringJob], Awaitable[ModelRun]]
@@ -20,7 +22,7 @@ Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> EvaluateResult:
     """Score the champion, then the challenger, and compute the gain in a thread: it can take 50 ms.
 
-    `score` is the jailed workers' (`scorer.py`).
+    `score` is the jailed workers' (`pool.py`).
 
     Returns EVALUATOR_FAILED if the champion fails, INVALID if only the challenger fails. A Retry is not caught, because
     it says nothing about either model.
@@ -40,8 +42,12 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         detail = _get_detail(error)
         return EvaluateResult(Code.INVALID, error.reason, champion.scores, (), engine=engine, detail=detail)
 
-    gain = await asyncio.to_thread(compute_gain, champion, challenger, k=request.k, alpha_ppm=request.alpha_ppm)
-    return EvaluateResult(Code.VALID, None, champion.scores, challenger.scores, gain, engine)
+    level = find_level(request.evaluator)
+    gain = await asyncio.to_thread(
+        compute_gain, champion, challenger, k=request.k, alpha_ppm=request.alpha_ppm, level=level
+    )
+    digest = digest_losses((champion, challenger))
+    return EvaluateResult(Code.VALID, None, champion.scores, challenger.scores, gain, engine, losses_digest=digest)
 
 
 def build_jobs(request: EvaluateRequest) -> tuple[ScoringJob, ScoringJob]:

@@ -10,7 +10,7 @@ Sums are correctly rounded and the rest is rational arithmetic, so every machine
 import math
 from collections.abc import Iterator, Sequence
 from fractions import Fraction
-from itertools import accumulate, pairwise
+from itertools import accumulate, islice, pairwise
 from typing import Final
 
 import numpy as np
@@ -23,7 +23,7 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE, ROUND_METRICS
 from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import Graph
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     MICRO,
@@ -34,6 +34,7 @@ from zarathustra.scoring.metrics import (
     validate_shapes,
 )
 from zarathustra.scoring.next_token import compute_sequence_losses, read_sequence_losses
+from zarathustra.scoring.provenance import compute_checksum
 
 # The pseudo-values of a model if any of them leaves the range of scores. Clipping only that one would hide the worst
 # block and flatter the model. With the lowest score in every block, it cannot beat any baseline.
@@ -64,15 +65,27 @@ def validate_baseline(pseudo_values: Sequence[Micro]) -> None:
 
 def score_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator) -> ModelRun:
     """Score a model on the rows that an `evaluator/2` has loaded. Raises as `compute_pseudo_values`."""
-    (goal,) = evaluator.goals
-    measured, kept = list[Columns](), list[Columns]()
-    for samples in evaluator.iter_blocks(architecture.inputs):
+    return join_blocks(architecture, evaluator, measure_blocks(architecture, graph, evaluator, blocks=range(BLOCKS)))
+
+
+def measure_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator, *, blocks: range) -> Columns:
+    """Run the model on some blocks, and return what the metric needs of each row. Workers can share this step."""
+    measured = list[Columns]()
+    for samples in islice(evaluator.iter_blocks(architecture.inputs), blocks.start, blocks.stop):
         (targets,) = evaluator.compute_targets(samples)
         measured += _measure_batches(architecture, graph, evaluator, samples=samples, targets=targets)
-        if goal.metric in ROUND_METRICS:  # the others need only the losses, and a text's targets are large
-            kept.append(targets)
-    all_targets = np.concatenate(kept) if kept else np.empty((0, 0))
-    return ModelRun(_jackknife(goal.metric, np.concatenate(measured), all_targets), None, is_jackknife=True)
+    return np.concatenate(measured)
+
+
+def join_blocks(architecture: Architecture, evaluator: Evaluator, measured: Columns) -> ModelRun:
+    """Compute the pseudo-values from the measurements of all blocks, which may be flattened."""
+    (goal,) = evaluator.goals
+    targets = np.empty((0, 0))
+    if goal.metric in ROUND_METRICS:  # the others need only the losses, and a text's targets are large
+        blocks = evaluator.iter_blocks(architecture.inputs)
+        targets = np.concatenate([evaluator.compute_targets(samples)[0] for samples in blocks])
+    rows = measured.reshape(len(targets), -1) if goal.metric in WHOLE_ROUND else measured
+    return ModelRun(_jackknife(goal.metric, rows, targets), None, is_jackknife=True, checksum=compute_checksum(rows))
 
 
 def _measure_batches(

@@ -1,21 +1,25 @@
 """Scoring jobs and answers, as bytes between the evaluator service and its jailed worker. Little-endian.
 
 job      1 u8 | lengths of architecture, evaluator, parameters, data set, base, u32 each | rounds u16 | seed 32 B |
-         its share of the rounds, and of how many, u16 each | the files
+         the files                                                      score all rounds
+load     4 u8 | the same                                                keep the model; an empty answer, or a refusal
+slice    5 u8 | first round, and the one after the last, u16 each       score some rounds of the loaded model
+join     6 u8 | length u32 | all blocks' measurements                   finish the loaded model's hidden test set
 engine   3 u8 | length u32 | an architecture                            which engine it names
-answer   1 u8 | quantum, largest loss, largest difference, u64 each | is jackknife u8 | rounds u16 |
-         a score for each, i64 | losses, n × i64                        a model's run; n may be 0
+answer   1 u8 | quantum, largest loss, largest difference, u64 each | is jackknife u8 | checksum u64 |
+         rounds u16 | a score for each, i64 | losses, n × i64           a model's run; n may be 0
          0 u8 | reason code, ASCII                                       a model without a score
          2 u8 | samples u32 | loss range f64, 0 for none | has data u8 | calls u32, 0 for none declared |
          difference range f64, 0 for none | imports scipy u8             the evaluator is Python: run it, and call
          3 u8 | engine, ASCII
+         4 u8 | measurements, f64                                        a slice of a hidden test set
 call     2 u8 | length u32 | what an evaluator asks the model            see `owner_code.messages`
-greeting {"engine": "what computes"}  or  {"message": "the cause"}
+greeting {"engine": "what computes", "float32": "the same for that engine"}  or  {"message": "the cause"}
 """
 
 import struct
-from collections.abc import Callable
-from dataclasses import dataclass
+from collections.abc import Callable, Sequence
+from dataclasses import dataclass, replace
 
 import numpy as np
 
@@ -25,15 +29,16 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.work import MAX_ROUND_ELEMENTS
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
-from zarathustra.scoring.shares import WHOLE, Share
 
-JOB, CALL, ARCHITECTURE = 1, 2, 3
-JOB_HEADER = struct.Struct("<BIIIIIH32sHH")
+JOB, CALL, ARCHITECTURE, LOAD, SLICE, JOIN = 1, 2, 3, 4, 5, 6
+JOB_HEADER = struct.Struct("<BIIIIIH32s")
+SLICE_HEADER = struct.Struct("<BHH")
 PART_HEADER = struct.Struct("<BI")
-RUN_HEADER = struct.Struct("<BQQQ?H")
+RUN_HEADER = struct.Struct("<BQQQ?QH")
 INTEGER = np.dtype("<i8")
-RUN, REFUSAL, PYTHON, ENGINE = 1, 0, 2, 3
+RUN, REFUSAL, PYTHON, ENGINE, MEASURED = 1, 0, 2, 3, 4
 PYTHON_ANSWER = struct.Struct("<BId?Id?")
 MAX_ENGINE_ANSWER_BYTES = 64
 MAX_ENGINE_LENGTH = 200  # the report has 4 KiB for it and the rounds
@@ -60,12 +65,20 @@ class ScoringJob:
     seed: Seed
     data: bytes = b""  # the data set, if the evaluator names one
     base: bytes = b""  # the frozen tensors, if the architecture names a base
-    share: Share = WHOLE  # of the rounds
 
 
-def _encode_job(job: ScoringJob) -> tuple[bytes, ...]:
-    files = job.architecture, job.evaluator, job.parameters, job.data, job.base
-    return JOB_HEADER.pack(JOB, *map(len, files), job.rounds, job.seed, *job.share), *files
+@dataclass(frozen=True)
+class Load:
+    """A request to parse a job and keep its model for the slices that follow."""
+
+    job: ScoringJob
+
+
+@dataclass(frozen=True)
+class Join:
+    """A request for the loaded model's run on a hidden test set, from the measurements of all slices."""
+
+    measured: bytes
 
 
 @dataclass(frozen=True)
@@ -82,7 +95,7 @@ class EngineQuestion:
     architecture: bytes
 
 
-Question = ScoringJob | Call | EngineQuestion
+Question = ScoringJob | Load | range | Join | Call | EngineQuestion  # a range is a slice of the loaded model's rounds
 
 
 def encode_question(question: Question) -> tuple[bytes, ...]:
@@ -92,25 +105,44 @@ def encode_question(question: Question) -> tuple[bytes, ...]:
             return PART_HEADER.pack(CALL, len(message)), message
         case EngineQuestion(architecture):
             return PART_HEADER.pack(ARCHITECTURE, len(architecture)), architecture
-    return _encode_job(question)
+        case Join(measured):
+            return PART_HEADER.pack(JOIN, len(measured)), measured
+        case range():
+            return (SLICE_HEADER.pack(SLICE, question.start, question.stop),)
+        case Load(job):
+            return _encode_job(LOAD, job)
+    return _encode_job(JOB, question)
 
 
-def read_question(read: Callable[[int], bytes]) -> Question:
-    """Read the next question. `read` must return exactly the number of bytes that it is asked for."""
-    kind = read(1)
-    if kind[0] != JOB:
-        _, length = PART_HEADER.unpack(kind + read(PART_HEADER.size - 1))
-        return Call(read(length)) if kind[0] == CALL else EngineQuestion(read(length))
-    _, *lengths, rounds, seed, number, count = JOB_HEADER.unpack(kind + read(JOB_HEADER.size - 1))
+def _encode_job(kind: int, job: ScoringJob) -> tuple[bytes, ...]:
+    files = job.architecture, job.evaluator, job.parameters, job.data, job.base
+    return JOB_HEADER.pack(kind, *map(len, files), job.rounds, job.seed), *files
+
+
+def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lambda: None) -> Question:
+    """Read the next question. `read` must return exactly the number of bytes that it is asked for.
+
+    `unload` is called first if the question is not about the loaded model: two large models do not fit into a worker.
+    """
+    (kind,) = first = read(1)
+    if kind == SLICE:
+        return range(*SLICE_HEADER.unpack(first + read(SLICE_HEADER.size - 1))[1:])
+    if kind not in (CALL, JOIN):
+        unload()
+    if kind not in (JOB, LOAD):
+        body = read(PART_HEADER.unpack(first + read(PART_HEADER.size - 1))[1])
+        return Call(body) if kind == CALL else Join(body) if kind == JOIN else EngineQuestion(body)
+    _, *lengths, rounds, seed = JOB_HEADER.unpack(first + read(JOB_HEADER.size - 1))
     architecture, evaluator, parameters, data, base = (read(length) for length in lengths)
-    return ScoringJob(architecture, evaluator, parameters, rounds, Seed(seed), data, base, Share(number, count))
+    job = ScoringJob(architecture, evaluator, parameters, rounds, Seed(seed), data, base)
+    return job if kind == JOB else Load(job)
 
 
 def encode_run(run: ModelRun) -> bytes:
     """Encode a model's run as the worker's answer."""
     losses = b"" if run.losses is None else run.losses.astype(INTEGER).tobytes()
     limits = run.quantum, run.largest_loss, run.largest_difference
-    header = RUN_HEADER.pack(RUN, *limits, run.is_jackknife, len(run.scores))
+    header = RUN_HEADER.pack(RUN, *limits, run.is_jackknife, run.checksum, len(run.scores))
     return header + np.array(run.scores, INTEGER).tobytes() + losses
 
 
@@ -148,10 +180,32 @@ def max_answer_bytes(rounds: int) -> int:
     return RUN_HEADER.size + INTEGER.itemsize * (rounds + MAX_LOSSES)
 
 
-def parse_run(body: bytes) -> ModelRun:
-    """Parse an answer. Raises Invalid with the worker's reason, or CRASH if the answer is malformed."""
+def max_slice_bytes(count: int, rounds: int) -> int:
+    """Return a bound on the answer to `count` of a job's `rounds`. Blocks of a hidden test set differ by a row."""
+    return RUN_HEADER.size + INTEGER.itemsize * count * (1 + 2 * MAX_ROUND_ELEMENTS // rounds)
+
+
+def raise_refusal(body: bytes) -> None:
+    """Raise Invalid with the worker's reason if the answer is a refusal."""
     if body[:1] == bytes([REFUSAL]):
         raise Invalid(_parse_reason(body[1:]), "score model")
+
+
+def parse_slices(bodies: Sequence[bytes], rounds: int) -> ModelRun:
+    """Join the answers to consecutive slices into one run. Raises as `parse_run`, also if they do not fit together."""
+    runs = [parse_run(body) for body in bodies]
+    scores = tuple(score for run in runs for score in run.scores)
+    sizes = {0 if run.losses is None else run.losses.size // max(len(run.scores), 1) for run in runs}
+    if len(scores) != rounds or len(sizes) != 1:
+        raise Invalid(Reason.CRASH, "the workers' slices do not fit together")
+    losses = [run.losses for run in runs if run.losses is not None]
+    checksum = sum(run.checksum for run in runs) % 2**64
+    return replace(runs[0], scores=scores, losses=np.concatenate(losses) if losses else None, checksum=checksum)
+
+
+def parse_run(body: bytes) -> ModelRun:
+    """Parse an answer. Raises Invalid with the worker's reason, or CRASH if the answer is malformed."""
+    raise_refusal(body)
     integers, rest = divmod(len(body) - RUN_HEADER.size, INTEGER.itemsize)
     if body[:1] != bytes([RUN]) or integers < 0 or rest:
         raise Invalid(Reason.CRASH, "the worker's answer is malformed")
@@ -167,15 +221,16 @@ def parse_run(body: bytes) -> ModelRun:
         raise Invalid(Reason.CRASH, "the worker's answer is out of range") from error
 
 
-def parse_engine(body: bytes) -> str:
+def parse_engine(body: bytes, *, is_float32: bool = False) -> str:
     """Parse the worker's greeting. Raises Retry(SANDBOX_UNAVAILABLE) if it is malformed or the worker refuses."""
     try:
         answer = parse_object(body, max_bytes=MAX_GREETING_BYTES)
     except Invalid as error:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, "parse the worker's greeting") from error
+    engine = answer.get("float32" if is_float32 else "engine")
+    if isinstance(engine, str) and len(engine) <= MAX_ENGINE_LENGTH:
+        return engine
     match answer:
-        case {"engine": str(engine)} if len(engine) <= MAX_ENGINE_LENGTH:
-            return engine
         case {"message": str(message)}:
             raise Retry(Reason.SANDBOX_UNAVAILABLE, message[:200])
     raise Retry(Reason.SANDBOX_UNAVAILABLE, "the worker's greeting is malformed")

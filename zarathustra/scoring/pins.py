@@ -6,6 +6,8 @@ zygote check that the libraries follow it.
 
 from collections.abc import Mapping
 
+from numpy._core._multiarray_umath import __cpu_dispatch__  # type: ignore[import-not-found]
+
 # Up to 64 MiB of freed memory wait for the next batch.
 MALLOC = "glibc.malloc.trim_threshold=67108864:glibc.malloc.mmap_threshold=33554432"
 
@@ -14,10 +16,13 @@ PLAIN: Mapping[str, str] = {
     "OPENBLAS_NUM_THREADS": "1",  # Landlock does not restrict a library's threads
 }
 
+LARGE_MODELS: Mapping[str, str] = {"LARGE_MODELS": "1"}  # raises the worker's memory limit
+
 PINS: Mapping[str, str] = {
     "MKL_CBWR": "COMPATIBLE",  # matrix products; the only branch that MKL has for every maker's processors
     "ATEN_CPU_CAPABILITY": "default",  # torch's own loops
-    "NPY_DISABLE_CPU_FEATURES": "X86_V3,X86_V4,AVX512_ICL,AVX512_SPR",  # exp, log and tanh in targets and losses
+    # exp, log and tanh in targets and losses. The names depend on numpy's version and on the CPU architecture.
+    "NPY_DISABLE_CPU_FEATURES": ",".join(__cpu_dispatch__),
     "GLIBC_TUNABLES": f"glibc.cpu.hwcaps=-AVX2,-FMA,-FMA4,-AVX512F:{MALLOC}",  # libm's functions in torch's loops
     # One thread: the order of a sum must not depend on cores, and Landlock does not restrict a library's threads.
     "OMP_NUM_THREADS": "1",

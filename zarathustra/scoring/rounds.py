@@ -16,8 +16,8 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples, Targets
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, Goal
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.holdout import score_blocks
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import Graph, build_graph
+from zarathustra.scoring.holdout import join_blocks, measure_blocks, score_blocks
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     Outputs,
@@ -32,7 +32,6 @@ from zarathustra.scoring.metrics import (
 )
 from zarathustra.scoring.next_token import read_sequence_losses
 from zarathustra.scoring.owner_code.answers import Compute
-from zarathustra.scoring.shares import NOTHING, WHOLE, Share
 
 JOINED_SAMPLES = 4096  # small rounds are computed together
 
@@ -49,23 +48,49 @@ class Part:
         return join_samples(self.drawn)
 
 
+class LoadedModel:
+    """A model with its evaluator, ready to score any of a task's rounds. Methods raise Invalid if there is no score."""
+
+    def __init__(self, architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int):
+        self._architecture = architecture
+        self._evaluator = evaluator
+        self._graph = build_graph(architecture, tensors)
+        self._draw = None if evaluator.holdout else evaluator.open_task(architecture.inputs, seed, rounds)
+
+    @property
+    def has_blocks(self) -> bool:
+        """Whether the rounds are blocks of a hidden test set. Only all of them together have scores."""
+        return self._draw is None
+
+    def score(self, rounds: range) -> ModelRun:
+        """Score these rounds, or all blocks of a hidden test set."""
+        evaluator = self._evaluator
+        if self._draw is None:
+            return score_blocks(self._architecture, self._graph, evaluator)
+        results: list[Round] = []
+        for part in iter_parts(evaluator, self._draw, rounds, most=JOINED_SAMPLES):
+            results += _score_part(self._architecture, self._graph, evaluator.goals, part)
+        return join_rounds(
+            results,
+            evaluator.samples,
+            largest_loss=compute_largest_loss(evaluator.goals),
+            largest_difference=compute_largest_difference(evaluator.goals),
+        )
+
+    def measure(self, blocks: range) -> bytes:
+        """Return the measurements of some blocks, for `join`."""
+        return measure_blocks(self._architecture, self._graph, self._evaluator, blocks=blocks).astype("<f8").tobytes()
+
+    def join(self, measured: bytes) -> ModelRun:
+        """Score a hidden test set from the measurements of all its blocks, in order."""
+        return join_blocks(self._architecture, self._evaluator, np.frombuffer(measured, "<f8"))
+
+
 def score_model(
-    architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int, share: Share = WHOLE
+    architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
 ) -> ModelRun:
-    """Score a model in each round of a share. Raises Invalid with the reason why there is no score."""
-    graph = Graph(architecture, tensors)
-    if evaluator.holdout is not None:  # every pseudo-value depends on all blocks, so the first share does all the work
-        return score_blocks(architecture, graph, evaluator) if share.number == 0 else NOTHING
-    draw = evaluator.open_task(architecture.inputs, seed, rounds)
-    results: list[Round] = []
-    for part in iter_parts(evaluator, draw, rounds, most=JOINED_SAMPLES, share=share):
-        results += _score_part(architecture, graph, evaluator.goals, part)
-    return join_rounds(
-        results,
-        evaluator.samples,
-        largest_loss=compute_largest_loss(evaluator.goals),
-        largest_difference=compute_largest_difference(evaluator.goals),
-    )
+    """Score a model in all rounds. Raises Invalid with the reason why there is no score."""
+    return LoadedModel(architecture, evaluator, tensors, seed=seed, rounds=rounds).score(range(rounds))
 
 
 def _score_part(architecture: Architecture, graph: Graph, goals: Sequence[Goal], part: Part) -> list[Round]:
@@ -85,16 +110,11 @@ def _score_part(architecture: Architecture, graph: Graph, goals: Sequence[Goal],
     return score_lost(goals, np.concatenate(lost), part.targets, rounds=len(part.drawn))
 
 
-def iter_parts(
-    evaluator: Evaluator, draw: Callable[[int], Samples], rounds: int, *, most: int, share: Share = WHOLE
-) -> Iterator[Part]:
-    """Draw the rounds of a task, as many at one time as have `most` samples together, and at least one.
-
-    A share has whole parts: a model that fails does so for the same reason, however many cores score it.
-    """
+def iter_parts(evaluator: Evaluator, draw: Callable[[int], Samples], rounds: range, *, most: int) -> Iterator[Part]:
+    """Draw rounds of a task, as many at one time as have `most` samples together, and at least one."""
     step = max(1, most // evaluator.samples)
-    for first in share.cut(range(0, rounds, step)):
-        drawn = [draw(number) for number in range(first, min(first + step, rounds))]
+    for start in range(0, len(rounds), step):
+        drawn = [draw(number) for number in rounds[start : start + step]]
         wanted = zip(*(evaluator.compute_targets(samples) for samples in drawn), strict=True)
         yield Part(drawn, tuple(np.concatenate(targets) for targets in wanted))
 
@@ -106,7 +126,7 @@ def join_samples(rounds: Sequence[Mapping[str, NDArray[Any]]]) -> dict[str, NDAr
 
 def load_model(architecture: Architecture, tensors: Tensors, _: Seed) -> Compute:
     """Return what answers a Python evaluator: the model alone, as nothing here depends on rounding."""
-    graph = Graph(architecture, tensors)
+    graph = build_graph(architecture, tensors)
 
     def compute(samples: Samples, is_noisy: bool) -> Outputs:
         return graph.run(samples)

@@ -2,37 +2,44 @@
 
 import asyncio
 import signal
-from collections.abc import AsyncIterator, Collection, Iterable, Mapping
-from contextlib import asynccontextmanager, suppress
-from dataclasses import replace
+import time
+import weakref
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from dataclasses import dataclass
 from importlib.util import find_spec
-from itertools import islice
+from typing import TypeVar
 
 from zarathustra.core.bounds.newest import Newest
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, LARGE_ENGINES
-from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator, is_python
+from zarathustra.formats.architecture import CPU, CUDA, FLOAT32_ENGINES, LARGE_ENGINES
+from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
 from zarathustra.sandbox.process import JailedProcess, start_jailed
-from zarathustra.scoring.evaluation import Score
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
     Call,
     EngineQuestion,
+    Join,
+    Load,
     Question,
     ScoringJob,
     encode_question,
+    encode_run,
     max_answer_bytes,
+    max_slice_bytes,
     parse_declared,
     parse_engine,
     parse_engine_answer,
-    parse_run,
+    parse_slices,
+    raise_refusal,
 )
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
-from zarathustra.scoring.owner_code.runner import SOLVER_MODULE, OwnerCode
-from zarathustra.scoring.pins import CUDA_PINS, PINS, PLAIN
-from zarathustra.scoring.shares import NOTHING, WHOLE, Share, join_shares
+from zarathustra.scoring.owner_code.runner import ENVIRONMENT, SOLVER_MODULE, OwnerCode
+from zarathustra.scoring.pins import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
+
+T = TypeVar("T")
 
 Program = tuple[str, Mapping[str, str]]  # the worker's module, and its environment
 WORKER: Program = ("zarathustra.scoring.worker", PLAIN)
@@ -51,13 +58,27 @@ class WorkerDied(Exception):  # noqa: N818  (an event, not yet an error)
         self.signal_number = signal_number
 
 
+class NotDivisible(Exception):  # noqa: N818  (no error)
+    """The model's engine can only score all rounds in one piece."""
+
+
+@dataclass(frozen=True)
+class ScoredSlice:
+    """A worker's answer to a slice (see `jobs`), and its times. `load_seconds` is 0 if the model was loaded already."""
+
+    body: bytes
+    seconds: float
+    load_seconds: float = 0.0
+
+
 class Worker:
     """One persistent jailed worker, which is started when it is asked. Not safe for concurrent use."""
 
     def __init__(self, program: Program) -> None:
         self._program = program
-        self._running: tuple[JailedProcess, str] | None = None  # the process, and the name of its engine
+        self._running: tuple[JailedProcess, bytes] | None = None  # the process, and its greeting
         self.starts = 0
+        self.loaded: weakref.ref[ScoringJob] | None = None  # weak: a finished job's files must be freed
 
     @property
     def pid(self) -> int | None:
@@ -68,8 +89,8 @@ class Worker:
         """Whether it runs, and no answer is left that a cancelled question would have taken."""
         return self._running is not None and self._running[0].is_usable
 
-    async def start(self) -> tuple[JailedProcess, str]:
-        """Start the process unless it runs; the name of its engine. Raises Retry(SANDBOX_UNAVAILABLE)."""
+    async def start(self) -> tuple[JailedProcess, bytes]:
+        """Start the process unless it runs, and return it with its greeting. Raises Retry(SANDBOX_UNAVAILABLE)."""
         if self._running is not None and not self.is_usable:
             await self.stop()
         if self._running is None:
@@ -78,13 +99,15 @@ class Worker:
         return self._running
 
     async def stop(self) -> None:
-        running, self._running = self._running, None
+        running, self._running, self.loaded = self._running, None, None
         if running is not None:
             await running[0].kill()
 
     async def ask(self, question: Question, *, max_bytes: int) -> bytes:
         """Return the answer's bytes. Raises WorkerDied, and Retry(SANDBOX_UNAVAILABLE) if there is no worker."""
         process, _ = await self.start()
+        if isinstance(question, ScoringJob | Load | EngineQuestion):
+            self.loaded = None
         try:
             return await process.ask(encode_question(question), max_bytes=max_bytes)
         except (OSError, asyncio.IncompleteReadError) as error:
@@ -97,7 +120,7 @@ class Scorer:
     The worker for exact scores knows which engine an architecture names: the parent reads no file of a stranger. The
     other one, with torch, is started for the first project that needs it.
 
-    Not safe for concurrent use: `ScorerPool` lends it to one evaluation at a time.
+    Not safe for concurrent use: `pool.ScorerPool` gives it one step at a time.
     """
 
     def __init__(
@@ -107,14 +130,16 @@ class Scorer:
         program: Program = WORKER,
         pinned_program: Program = PINNED_WORKER,
         takes_large: bool = True,
+        code_environment: Mapping[str, str] = ENVIRONMENT,
     ) -> None:
         self._score_seconds = score_seconds
         self._takes_large = takes_large
-        self._worker = Worker(program)
+        self._worker = Worker((program[0], {**program[1], **LARGE_MODELS}) if takes_large else program)
         self._pinned_worker = Worker(pinned_program)
         self._engines = Newest[bytes, str | None](MAX_KNOWN_ARCHITECTURES)
-        self._owner_code = OwnerCode()
-        self._solver_code = OwnerCode(module=SOLVER_MODULE)
+        self._owner_code = OwnerCode(environment=code_environment)
+        self._solver_code = OwnerCode(module=SOLVER_MODULE, environment=code_environment)
+        self.engine = ""  # as named by the worker of the last job
 
     async def __aenter__(self) -> "Scorer":
         return self
@@ -130,6 +155,11 @@ class Scorer:
     def starts(self) -> int:
         return self._worker.starts + self._pinned_worker.starts
 
+    @property
+    def loaded(self) -> ScoringJob | None:
+        """The job whose next slice needs no loading."""
+        return None if self._worker.loaded is None else self._worker.loaded()
+
     async def start(self, architecture: bytes | None = None) -> str:
         """Start the worker that computes an architecture, unless it runs, and return the name of its engine.
 
@@ -140,8 +170,11 @@ class Scorer:
         if architecture is not None:
             with suppress(WorkerDied):  # `score` will say why
                 worker = await self._find_worker(architecture)
-        _, engine = await worker.start()
-        return engine
+        return await self._start(worker, architecture or b"")
+
+    async def _start(self, worker: Worker, architecture: bytes) -> str:
+        _, greeting = await worker.start()
+        return parse_engine(greeting, is_float32=self._engines.get(architecture) in FLOAT32_ENGINES)
 
     async def stop(self) -> None:
         """End the workers and the zygotes of the owners' code. Idempotent."""
@@ -150,44 +183,94 @@ class Scorer:
         await self._pinned_worker.stop()
 
     async def score(self, job: ScoringJob) -> ModelRun:
-        """Return what scoring the model gives in the job's share of the rounds.
+        """Score all rounds of a model in one piece.
 
         If the worker ends during the job, a new worker tries the job once more. Raises Invalid with the reason why the
         model has no score: that follows from the bytes. Raises Retry with one of `MACHINE_REASONS` if this machine does
         not finish the job, and Retry(SANDBOX_UNAVAILABLE) if no worker can be started.
         """
+
+        async def score_whole(worker: Worker) -> ModelRun:
+            body = await worker.ask(job, max_bytes=max_answer_bytes(job.rounds))
+            if (declared := parse_declared(body)) is None:
+                return parse_slices([body], job.rounds)
+            return await self._run_python(worker, job, declared, range(job.rounds))
+
+        return await self._run(job, score_whole, spent=None)
+
+    async def score_slice(self, job: ScoringJob, rounds: range, *, spent: float = 0.0) -> ScoredSlice:
+        """Score some rounds, and keep the model loaded. Earlier slices have `spent` seconds of the time limit.
+
+        Raises NotDivisible, and as `score`. Only `score` decides why a model fails: that can depend on other rounds.
+        """
+
+        async def score_rounds(worker: Worker) -> ScoredSlice:
+            load_seconds = await _load(worker, job)
+            started = time.monotonic()
+            body = await worker.ask(rounds, max_bytes=max_slice_bytes(len(rounds), job.rounds))
+            raise_refusal(body)
+            if (declared := parse_declared(body)) is not None:
+                await self._get_owner_code(declared).start()  # would make a short evaluation look long
+                started = time.monotonic()
+                body = encode_run(await self._run_python(worker, job, declared, rounds))
+            return ScoredSlice(body, time.monotonic() - started, load_seconds)
+
+        return await self._run(job, score_rounds, spent=spent)
+
+    async def join_blocks(self, job: ScoringJob, slices: Sequence[bytes], *, spent: float = 0.0) -> ModelRun:
+        """Return the run on a hidden test set, from the answers to all its slices in order. Raises as `score`."""
+
+        async def join(worker: Worker) -> ModelRun:
+            await _load(worker, job)
+            measured = Join(b"".join(memoryview(body)[1:] for body in slices))
+            return parse_slices([await worker.ask(measured, max_bytes=max_answer_bytes(job.rounds))], job.rounds)
+
+        return await self._run(job, join, spent=spent)
+
+    async def unload_if_finished(self) -> None:
+        """Free the worker's memory if the job that it has loaded no longer exists."""
+        if self.loaded is None:
+            await self._unload()
+
+    async def _unload(self) -> None:
+        if self._worker.loaded is not None:
+            with suppress(WorkerDied):
+                await self._worker.ask(EngineQuestion(b""), max_bytes=MAX_ENGINE_ANSWER_BYTES)
+
+    async def _run(self, job: ScoringJob, step: Callable[[Worker], Awaitable[T]], *, spent: float | None) -> T:
+        """Run a step of a job, and once more if the worker ends. `spent` is None unless the job is sliced."""
+        with suppress(WorkerDied):  # possibly not the model's fault
+            return await self._run_once(job, step, spent)
         try:
-            return await self._score_once(job)
-        except WorkerDied:
-            pass  # possibly not the model's fault: try once more
-        try:
-            return await self._score_once(job)
+            return await self._run_once(job, step, spent)
         except WorkerDied as death:
             if death.signal_number == signal.SIGKILL:  # not sent by this class: the kernel or a person killed it
                 raise Retry(Reason.MEMORY, "the worker was killed twice from outside; give it more memory") from death
             raise Retry(Reason.CRASH, "the worker ended twice", signal=death.signal_number) from death
 
-    async def _score_once(self, job: ScoringJob) -> ModelRun:
+    async def _run_once(self, job: ScoringJob, step: Callable[[Worker], Awaitable[T]], spent: float | None) -> T:
+        self.engine = ""
         worker = await self._find_worker(job.architecture)
-        if worker is self._pinned_worker or is_python(job.evaluator):  # these score all rounds in one place
-            if job.share.number > 0:
-                return NOTHING
-            job = replace(job, share=WHOLE)
-        await worker.start()  # takes none of the model's time
+        if worker is self._pinned_worker:
+            if spent is not None:
+                raise NotDivisible
+            await self._unload()  # the two workers share one core's memory
+        self.engine = await self._start(worker, job.architecture)  # takes none of the model's time
         seconds = self._score_seconds * (LARGE_TIMES if self._engines[job.architecture] in LARGE_ENGINES else 1)
+        if spent is not None and spent >= seconds:  # checked here: a timer would kill the worker
+            raise Retry(Reason.TIMEOUT, "score model", seconds=seconds)
         try:
-            async with asyncio.timeout(seconds):
-                body = await worker.ask(job, max_bytes=max_answer_bytes(job.rounds))
-                if (declared := parse_declared(body)) is not None:
-                    return await self._run_python(worker, job, declared)
-            run = parse_run(body)
-            return join_shares([run], job.rounds) if job.share == WHOLE else run
+            async with asyncio.timeout(seconds - (spent or 0)):
+                return await step(worker)
         except Invalid as error:
             if error.reason in (Reason.MEMORY, Reason.NO_GPU):  # what is missing here, not what the model needs
                 raise Retry(error.reason, "a jailed process lacks what the model needs") from error
             raise
         except TimeoutError as error:
             raise Retry(Reason.TIMEOUT, "score model", seconds=seconds) from error
+        except asyncio.CancelledError:
+            worker.starts -= not worker.is_usable  # an alert watches restarts, and this one is intended
+            raise
         finally:
             if not worker.is_usable:
                 await worker.stop()
@@ -210,122 +293,37 @@ class Scorer:
             raise Retry(Reason.NO_TORCH, "this project's engine needs torch", engine=self._engines[architecture])
         return self._pinned_worker
 
-    async def _run_python(self, worker: Worker, job: ScoringJob, declared: PythonEvaluator) -> ModelRun:
-        """Run the owner's code, which asks the worker.
-
-        Raises WorkerDied, Retry(NO_SCIPY) where the code needs it, and what `OwnerCode.score` raises.
-        """
-        if declared.has_solvers and find_spec("scipy") is None:
-            raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
-        code = self._solver_code if declared.has_solvers else self._owner_code
+    async def _run_python(self, worker: Worker, job: ScoringJob, declared: PythonEvaluator, rounds: range) -> ModelRun:
+        """Run the owner's code, which asks the worker. Raises WorkerDied, and as `OwnerCode.score`."""
 
         async def call_model(message: bytes) -> bytes:
             return await worker.ask(Call(message), max_bytes=MAX_MESSAGE_BYTES)
 
-        return await code.score(job, declared, call_model, is_exact=worker is self._worker)
+        code = self._get_owner_code(declared)
+        return await code.score(job, declared, call_model, is_exact=worker is self._worker, rounds=rounds)
+
+    def _get_owner_code(self, declared: PythonEvaluator) -> OwnerCode:
+        """Raises Retry(NO_SCIPY) if the code needs it."""
+        if declared.has_solvers and find_spec("scipy") is None:
+            raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
+        return self._solver_code if declared.has_solvers else self._owner_code
 
 
-class ScorerPool:
-    """Lends scorers, each to one model at a time: one for each core. Use as an async context manager."""
-
-    def __init__(
-        self,
-        count: int,
-        *,
-        score_seconds: float = DEFAULT_SCORE_SECONDS,
-        program: Program = WORKER,
-        pinned_program: Program = PINNED_WORKER,
-        takes_large: bool = True,
-    ) -> None:
-        self._scorers = [
-            Scorer(score_seconds=score_seconds, program=program, pinned_program=pinned_program, takes_large=takes_large)
-            for _ in range(count)
-        ]
-        self._idle: asyncio.Queue[Scorer] = asyncio.Queue()
-        for scorer in self._scorers:
-            self._idle.put_nowait(scorer)
-
-    async def __aenter__(self) -> "ScorerPool":
-        return self
-
-    async def __aexit__(self, *_: object) -> None:
-        for scorer in self._scorers:
-            await scorer.stop()
-
-    @property
-    def count(self) -> int:
-        return len(self._scorers)
-
-    @property
-    def starts(self) -> int:
-        return sum(scorer.starts for scorer in self._scorers)
-
-    async def start(self, architecture: bytes) -> str:
-        """As `Scorer.start`, in the scorer that is idle next."""
-        async with self.lend() as scorer:
-            return await scorer.start(architecture)
-
-    @asynccontextmanager
-    async def score_together(self, jobs: Iterable[ScoringJob]) -> AsyncIterator[Score]:
-        """Give a function that scores a job. The first of `jobs` are begun at once, and share the idle scorers.
-
-        What is not done at the block's end is stopped.
-        """
-        runs: dict[ScoringJob, asyncio.Task[ModelRun]] = {}
-
-        def begin(job: ScoringJob, scorers: int = 1) -> asyncio.Task[ModelRun]:
-            if job not in runs:
-                runs[job] = asyncio.create_task(self._score(job, scorers))
-            return runs[job]
-
-        idle = self._idle.qsize()
-        first = tuple(islice(dict.fromkeys(jobs), idle))
-        for job in first:
-            begin(job, idle // len(first))
-        try:
-            yield begin
-        finally:
-            await _stop(runs.values())
-
-    async def _score(self, job: ScoringJob, scorers: int) -> ModelRun:
-        """Score a model, its rounds shared out. If several shares fail, the first one's reason counts."""
-        shares = [replace(job, share=Share(number, scorers)) for number in range(scorers)]
-        runs = [asyncio.create_task(self._score_share(share)) for share in shares]
-        try:
-            return join_shares([await run for run in runs], job.rounds)
-        finally:
-            await _stop(runs)
-
-    async def _score_share(self, job: ScoringJob) -> ModelRun:
-        async with self.lend() as scorer:
-            return await scorer.score(job)
-
-    @asynccontextmanager
-    async def lend(self) -> AsyncIterator[Scorer]:
-        """Wait for the scorer that was idle longest."""
-        scorer = await self._idle.get()
-        try:
-            yield scorer
-        finally:
-            self._idle.put_nowait(scorer)
-
-    async def start_idle(self) -> None:
-        """Start the workers of all scorers that are idle. Raises Retry(SANDBOX_UNAVAILABLE)."""
-        for _ in range(self._idle.qsize()):
-            async with self.lend() as scorer:
-                await scorer.start()
+async def _load(worker: Worker, job: ScoringJob) -> float:
+    """Load a job unless the worker has it, and return the seconds that took. Raises Invalid if it is refused."""
+    if worker.loaded is not None and worker.loaded() is job:
+        return 0.0
+    started = time.monotonic()
+    raise_refusal(await worker.ask(Load(job), max_bytes=MAX_ENGINE_ANSWER_BYTES))
+    worker.loaded = weakref.ref(job)
+    return time.monotonic() - started
 
 
-async def _stop(runs: Collection[asyncio.Task[ModelRun]]) -> None:
-    for run in runs:
-        run.cancel()
-    await asyncio.gather(*runs, return_exceptions=True)
-
-
-async def _start_worker(module: str, environment: Mapping[str, str]) -> tuple[JailedProcess, str]:
+async def _start_worker(module: str, environment: Mapping[str, str]) -> tuple[JailedProcess, bytes]:
     worker, greeting = await start_jailed(module, environment)
     try:
-        return worker, parse_engine(greeting)
+        parse_engine(greeting)
     except Retry:
         await worker.kill()
         raise
+    return worker, greeting

@@ -17,6 +17,7 @@ from zarathustra.wire.serialize import serialize
 from zarathustra.wire.varint import encode_varint
 
 WORKERS_HEADER = "X-Workers"  # of an answer: how many models are scored at one time
+SLOTS_HEADER = "X-Slots"  # of an answer: how many requests of one priority a client may have open
 PRIORITY_HEADER = "X-Priority"  # of a request: a `Priority`. Not in the body, which is the key of the cache
 MAX_RESULT_BYTES = 64 * 1024  # two scores per round (at most 128 rounds) and a few words need far less
 MAX_DETAIL_LENGTH = 200  # the report has 4 KiB for it and the rounds

@@ -18,6 +18,8 @@ from zarathustra.sandbox.worker import Read, serve_jailed
 from zarathustra.scoring.jobs import (
     Call,
     EngineQuestion,
+    Load,
+    ScoringJob,
     encode_declared,
     encode_engine,
     encode_refusal,
@@ -32,6 +34,7 @@ REFUSING_PROGRAM = (PROGRAM[0], PROGRAM[1] | {"REFUSES": "1"})  # as in a system
 PINNED_PROGRAM = (PROGRAM[0], PROGRAM[1] | {"ENGINE": "pinned"})
 PINNED = b"an architecture of the engine cpu"
 SCORE, REFUSE, LACK_MEMORY, LACK_GPU, CRASH, EXIT, HANG, LEAVE, ASK = (bytes([number]) for number in range(9))
+loaded: list[ScoringJob] = []
 
 
 def answer(read: Read) -> bytes:
@@ -40,6 +43,13 @@ def answer(read: Read) -> bytes:
         return answer_call(job.message)
     if isinstance(job, EngineQuestion):
         return encode_engine(CPU if job.architecture == PINNED else EXACT)
+    if isinstance(job, Load):
+        loaded[:] = [job.job]
+        return b""
+    return score(loaded[0], len(job)) if isinstance(job, range) else score(job, job.rounds)
+
+
+def score(job: ScoringJob, rounds: int) -> bytes:
     match job.parameters:
         case b"\1" | b"\2" | b"\3":
             reasons = {REFUSE: Reason.NOT_FINITE, LACK_MEMORY: Reason.MEMORY, LACK_GPU: Reason.NO_GPU}
@@ -55,7 +65,7 @@ def answer(read: Read) -> bytes:
             time.sleep(60)
         case b"\x08":
             return encode_declared(PythonEvaluator(256, None))
-    return encode_run(ModelRun((Micro(7),) * len(job.share.cut(range(job.rounds))), None, Micro(1)))
+    return encode_run(ModelRun((Micro(7),) * rounds, None, Micro(1)))
 
 
 def answer_call(call: bytes) -> bytes:

@@ -11,12 +11,12 @@ import pytest_asyncio
 
 from tests.kit.scoring import fake_worker
 from tests.kit.scoring.artefacts import SEED, SQUARE, evaluator, square_parameters
-from tests.kit.waiting import let_others_run, until
+from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.scorer import Scorer, ScorerPool
+from zarathustra.scoring.scorer import Scorer
 
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
@@ -112,54 +112,6 @@ async def test_score__python_evaluator__runs_beside_the_worker_and_asks_it() -> 
 def build_python_job(asked: float) -> ScoringJob:
     source = f"def evaluate(model, rng): return model([{asked}]).item()".encode()
     return replace(build_job(fake_worker.ASK), evaluator=source)
-
-
-async def test_pool__more_jobs_than_workers__share_them_and_all_end_with_it() -> None:
-    async with ScorerPool(2, program=fake_worker.PROGRAM) as pool:
-        await pool.start_idle()
-        assert pool.starts == 2
-        async with pool.lend() as first, pool.lend() as second:
-            processes = [psutil.Process(scorer.worker_pid) for scorer in (first, second)]
-            third = asyncio.create_task(borrow(pool))
-            await let_others_run()
-            assert not third.done()
-        assert await third in (first, second)
-    assert not any(process.is_running() for process in processes)
-
-
-async def borrow(pool: ScorerPool) -> Scorer:
-    async with pool.lend() as scorer:
-        return scorer
-
-
-async def test_pool__two_jobs_and_two_workers__run_side_by_side() -> None:
-    async with ScorerPool(2, program=fake_worker.PROGRAM) as pool:
-        hanging, good = build_job(fake_worker.HANG), build_job(fake_worker.SCORE)
-        async with pool.score_together([hanging, good]) as score:
-            assert (await score(good)).scores == (7,) * 16
-        assert await asyncio.gather(*(borrow(pool) for _ in range(2)))  # what hung was stopped
-
-
-async def test_pool__more_workers_than_jobs__share_the_rounds() -> None:
-    async with ScorerPool(4, program=fake_worker.PROGRAM) as pool:
-        good, refused = build_job(fake_worker.SCORE), build_job(fake_worker.REFUSE)
-        async with pool.score_together([good]) as score:
-            assert (await score(good)).scores == (7,) * 16
-        assert pool.starts == 4
-        async with pool.score_together([good, refused]) as score:
-            assert (await score(good)).scores == (7,) * 16
-            with pytest.raises(Invalid):
-                await score(refused)
-
-
-async def test_pool__python_evaluator_or_other_engine__is_scored_in_one_place() -> None:
-    programs = {"program": fake_worker.PROGRAM, "pinned_program": fake_worker.PINNED_PROGRAM}
-    async with ScorerPool(2, **programs) as pool:
-        pinned = replace(build_job(fake_worker.SCORE), architecture=fake_worker.PINNED)
-        for job, scores in ((build_python_job(0.5), (500_000,) * 16), (pinned, (7,) * 16)):
-            async with pool.score_together([job]) as score:
-                assert (await score(job)).scores == scores
-        assert pool.starts == 3  # the second core needs no torch
 
 
 async def test_score__architecture_of_another_engine__is_scored_by_the_worker_with_torch() -> None:

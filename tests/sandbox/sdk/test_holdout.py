@@ -5,7 +5,7 @@ from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE, holdout_evaluator
 from zarathustra.core.outcomes import Code
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.evaluation import build_jobs, evaluate
-from zarathustra.scoring.scorer import ScorerPool
+from zarathustra.scoring.pool import ScorerPool
 from zarathustra.sdk.owning.owner import Artefacts
 from zarathustra.sdk.trying.holdout import score_test_set
 
@@ -15,7 +15,7 @@ ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(),
 async def test_score_test_set__challengers__get_the_scores_of_an_operator_with_several_workers() -> None:
     request = holdout_request(k=9)
     better, broken, copy = await score_test_set(ARTEFACTS, TEST_SET, [request.challenger, b"no", request.champion])
-    async with ScorerPool(2) as pool, pool.score_together(build_jobs(request)[:1]) as score:
+    async with ScorerPool(2) as pool, pool.score_together(build_jobs(request)) as score:
         assert better == compute_scores(await evaluate(score, request, "engine"))
     assert better.gain_lower_bound > 0
     assert (broken.code, copy.code, copy.gain_lower_bound) == (Code.INVALID, Code.VALID, 0)

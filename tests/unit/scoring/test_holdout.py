@@ -35,7 +35,6 @@ from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.jobs import ScoringJob, encode_run, parse_run
 from zarathustra.scoring.legacy.exact.graph import Graph
-from zarathustra.scoring.shares import Share, join_shares
 from zarathustra.sdk.trying.trials import judge
 from zarathustra.wire.evaluator import EvaluateResult, decode_result, encode_result
 
@@ -133,15 +132,13 @@ async def test_evaluate__baseline_out_of_range__is_the_owners_fault() -> None:
 
 
 @pytest.mark.parametrize("metric", ORACLES)
-def test_score_job__in_any_number_of_shares__scores_the_outputs_of_all_rows(metric: str) -> None:
+def test_score_job__hidden_test_set__scores_the_outputs_of_all_rows(metric: str) -> None:
     job, rows = holdout_job(metric), load(TEST_SET)
     model = parse_architecture(SQUARE)
     outputs = Graph(model, parse_model(model, b"", job.parameters)).run({"x": rows["x"].astype(float)})["y"]
     targets = rows[json.loads(job.evaluator)["target"]].astype(float).reshape(-1, 1)
-    for count in (1, 3):
-        runs = [parse_run(encode_run(score_job(replace(job, share=Share(one, count))))) for one in range(count)]
-        joined = join_shares(runs, 32)
-        assert (joined.scores, joined.is_jackknife) == (compute_pseudo_values(metric, outputs, targets), True)
+    run = score_job(job)
+    assert (run.scores, run.is_jackknife) == (compute_pseudo_values(metric, outputs, targets), True)
 
 
 def test_score_job__training_file__scores_as_many_first_rows_as_are_hidden() -> None:

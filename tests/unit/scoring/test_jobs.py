@@ -16,6 +16,8 @@ from zarathustra.scoring.jobs import (
     MAX_ENGINE_LENGTH,
     Call,
     EngineQuestion,
+    Join,
+    Load,
     ScoringJob,
     encode_declared,
     encode_question,
@@ -25,16 +27,16 @@ from zarathustra.scoring.jobs import (
     parse_declared,
     parse_engine,
     parse_run,
+    parse_slices,
     read_question,
 )
-from zarathustra.scoring.shares import Share
 
 SCORES = (Micro(1), Micro(-2))
 
 
 def test_read_question__each_kind__comes_back_one_after_the_other() -> None:
-    job = ScoringJob(b"a", b"ev", b"par", 128, Seed(bytes(range(32))), b"data", b"basis", Share(2, 5))
-    questions = [job, Call(b"call"), Call(b""), EngineQuestion(b"{}")]
+    job = ScoringJob(b"a", b"ev", b"par", 128, Seed(bytes(range(32))), b"data", b"basis")
+    questions = [job, Load(job), range(2, 5), Join(b"rows"), Call(b"call"), Call(b""), EngineQuestion(b"{}")]
     sent = BytesIO(b"".join(part for question in questions for part in encode_question(question)))
     assert [read_question(sent.read) for _ in questions] == questions
     assert not sent.read()
@@ -57,7 +59,7 @@ def test_parse_run__no_losses__come_back_as_none() -> None:
 
 
 def frame(*integers: int, quantum: int = 0, largest_loss: int = 10**12) -> bytes:
-    return struct.pack(f"<BQQQH{len(integers)}q", 1, quantum, largest_loss, 0, 2, *integers)
+    return struct.pack(f"<BQQQ?QH{len(integers)}q", 1, quantum, largest_loss, 0, False, 0, 2, *integers)
 
 
 @pytest.mark.parametrize(
@@ -72,6 +74,13 @@ def frame(*integers: int, quantum: int = 0, largest_loss: int = 10**12) -> bytes
 def test_parse_run__anything_else__is_a_crash(body: bytes) -> None:
     with pytest.raises(Invalid, match=r"^crash:"):
         parse_run(body)
+
+
+@pytest.mark.parametrize("sizes", [[(3, 6)], [(2, 4), (2, 6)], [(2, 4), (2, 0)]])
+def test_parse_slices__rounds_or_losses_do_not_fit__is_a_crash(sizes: list[tuple[int, int]]) -> None:
+    runs = [ModelRun((Micro(1),) * rounds, np.zeros(losses, np.int64) if losses else None) for rounds, losses in sizes]
+    with pytest.raises(Invalid, match=r"^crash:"):
+        parse_slices([encode_run(run) for run in runs], 4)
 
 
 def test_parse_run__workers_reason__is_raised() -> None:

@@ -1,6 +1,7 @@
 """The parent's side: runs each round of a Python evaluator in a jailed child, and passes its calls on to the model."""
 
 import asyncio
+import platform
 import signal
 from collections.abc import Awaitable, Callable, Mapping
 from contextlib import suppress
@@ -32,7 +33,7 @@ ZYGOTE_MODULE = "zarathustra.scoring.owner_code.zygote"
 SOLVER_MODULE = "zarathustra.scoring.owner_code.solver_zygote"  # the same with scipy
 ENVIRONMENT: Mapping[str, str] = {
     **PINS,
-    "OPENBLAS_CORETYPE": "Nehalem",  # numpy's matrix products
+    "OPENBLAS_CORETYPE": "ARMV8" if platform.machine() == "aarch64" else "Nehalem",  # numpy's matrix products
     "PYTHONHASHSEED": "0",  # sets of text have one order
 }
 ROUND_SECONDS = 10.0  # wall-clock time of one round, the model's part included
@@ -53,8 +54,15 @@ CallModel = Callable[[bytes], Awaitable[bytes]]  # CALL in, OUTPUT or REFUSAL ou
 class OwnerCode:
     """Runs evaluators, one round at a time. Use as an async context manager. Not safe for concurrent use."""
 
-    def __init__(self, *, module: str = ZYGOTE_MODULE, round_seconds: float = ROUND_SECONDS) -> None:
+    def __init__(
+        self,
+        *,
+        module: str = ZYGOTE_MODULE,
+        round_seconds: float = ROUND_SECONDS,
+        environment: Mapping[str, str] = ENVIRONMENT,
+    ) -> None:
         self._module = module
+        self._environment = environment
         self._round_seconds = round_seconds
         self._zygote: JailedProcess | None = None
         self._next: Link | None = None  # of the next round's child: it enters its jail while this round runs
@@ -70,7 +78,7 @@ class OwnerCode:
         if self._zygote is not None and not self._zygote.is_usable:
             await self.stop()
         if self._zygote is None:
-            self._zygote, _ = await start_jailed(self._module, ENVIRONMENT)
+            self._zygote, _ = await start_jailed(self._module, self._environment)
         return self._zygote
 
     async def stop(self) -> None:
@@ -82,17 +90,23 @@ class OwnerCode:
             await zygote.kill()
 
     async def score(
-        self, scoring: ScoringJob, declared: PythonEvaluator, call_model: CallModel, *, is_exact: bool = False
+        self,
+        scoring: ScoringJob,
+        declared: PythonEvaluator,
+        call_model: CallModel,
+        *,
+        is_exact: bool = False,
+        rounds: range | None = None,
     ) -> ModelRun:
-        """Score a model in each round. Raises as `run_round`, and Invalid(UNSTABLE) if rounding decides the score."""
+        """Score `rounds`, by default all. Raises as `run_round`, and Invalid(UNSTABLE) if rounding decides."""
         results: list[Round] = []
         shift = 0
-        for number in range(scoring.rounds):
+        for number in rounds or range(scoring.rounds):
             job = build_round_job(scoring, declared, number, is_exact=is_exact)
             official, noisy = await self.run_round(job, call_model)
             results.append(official)
             shift += abs(official.score - noisy)
-        validate_stability(shift, scoring.rounds)
+        validate_stability(shift, len(results))
         if not is_exact or declared.loss_range is None:
             return join_rounds(results, declared.samples)
         return join_rounds(

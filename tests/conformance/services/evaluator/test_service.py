@@ -10,7 +10,8 @@ import aiohttp
 import pytest
 from aiohttp import web
 
-from services.evaluator.handlers import EvaluationQueue, build_evaluate_handler
+from services.evaluator.evaluation_queue import EvaluationQueue
+from services.evaluator.handlers import build_evaluate_handler
 from tests.kit.scoring.artefacts import SQUARE, square_request
 from tests.kit.scoring.evaluator_service import run_evaluator
 from tests.kit.scoring.holdout import holdout_evaluator, holdout_request
@@ -20,10 +21,19 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
-from zarathustra.duty.evaluator_client import EvaluatorClient
+from zarathustra.duty.evaluator_client import EvaluatorClient, post
+from zarathustra.duty.priority import use_priority
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.runtime.web.http import serve_http
-from zarathustra.wire.evaluator import MAX_REQUEST_BYTES, EvaluateRequest, EvaluateResult
+from zarathustra.scoring.pool import GetPriority
+from zarathustra.wire.evaluator import (
+    MAX_REQUEST_BYTES,
+    EvaluateRequest,
+    EvaluateResult,
+    Priority,
+    decode_result,
+    encode_request_pieces,
+)
 
 VALID = EvaluateResult(
     Code.VALID, None, (Micro(1),), (Micro(2),), Gain(Micro(1), Micro(1), is_approximate=False), "engine"
@@ -31,7 +41,7 @@ VALID = EvaluateResult(
 SQUARE_ON_GPU = json.dumps(json.loads(SQUARE) | {"engine": "cuda"}).encode()
 
 
-async def answer_valid(_request: EvaluateRequest) -> EvaluateResult:
+async def answer_valid(*_: object) -> EvaluateResult:
     return VALID
 
 
@@ -57,7 +67,6 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
             bad = await client.evaluate(square_request(challenger=b"junk"))
             failed = await client.evaluate(square_request(architecture=b"{}"))
             hidden = await client.evaluate(holdout_request(evaluator=holdout_evaluator("auroc"), formats=(FORMAT,)))
-            for_earlier_release = await client.evaluate(holdout_request())
         async with EvaluatorClient(f"tcp:{address}") as client:
             again = await client.evaluate(square_request())
             engines = await client.fetch_engines()
@@ -65,15 +74,18 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
                 await client.evaluate(square_request(architecture=SQUARE_ON_GPU))
         async with aiohttp.ClientSession() as session, session.get(f"http://{address}/metrics") as response:
             metrics = await response.text()
+            # Earlier releases name no formats and no priority.
+            earlier = [holdout_request(), square_request(architecture=SQUARE.replace(b'"exact"', b'"float32"'))]
+            replies = [await post(session, f"http://{address}/evaluate", encode_request_pieces(one)) for one in earlier]
 
     assert (good.code, len(good.champion_rounds), good.engine != "") == (Code.VALID, 16, True)
     assert again == good
-    assert (engines, no_gpu.value.reason) == ({"exact", "cpu"}, Reason.NO_GPU)  # the operator abstains
+    assert (engines, no_gpu.value.reason) == ({"float32", "exact", "cpu"}, Reason.NO_GPU)  # the operator abstains
     assert (bad.code, bad.reason) == (Code.INVALID, Reason.BAD_HEADER)
     assert (failed.code, failed.reason) == (Code.EVALUATOR_FAILED, Reason.BAD_FORMAT)
     assert hidden.gain is not None
     assert hidden.gain.is_jackknife
-    assert (for_earlier_release.code, for_earlier_release.reason) == (Code.EVALUATOR_FAILED, Reason.BAD_FORMAT)
+    assert [decode_result(one.body).reason for one in replies] == [Reason.BAD_FORMAT, Reason.BAD_ARGUMENT]
     # The request was sent twice and evaluated once: the second answer came from memory.
     assert 'zarathustra_evaluator_evaluations_total{code="VALID",reason=""} 2.0' in metrics
     assert "zarathustra_evaluator_worker_starts 2.0" in metrics  # one with torch, for the engine that has no GPU here
@@ -82,7 +94,7 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
 async def test_client__full_queue__is_told_to_try_again() -> None:
     gate = asyncio.Event()
 
-    async def wait(_request: EvaluateRequest) -> EvaluateResult:
+    async def wait(*_: object) -> EvaluateResult:
         await gate.wait()
         return VALID
 
@@ -98,8 +110,26 @@ async def test_client__full_queue__is_told_to_try_again() -> None:
     assert error.reason is Reason.EVALUATOR_BUSY
 
 
+async def test_client__cancelled__cancels_the_evaluation_that_had_its_priority() -> None:
+    priorities: list[int] = []
+
+    async def wait(_request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
+        priorities.append(get_priority())
+        try:
+            return await asyncio.Future()
+        finally:
+            priorities.clear()
+
+    async with serve(EvaluationQueue(wait, max_waiting=0)) as address, EvaluatorClient(address) as client:
+        with use_priority(Priority.PROPOSAL):
+            asking = asyncio.create_task(client.evaluate(square_request()))
+        await until(lambda: priorities == [Priority.PROPOSAL])
+        asking.cancel()
+        await until(lambda: not priorities)
+
+
 async def test_client__no_jail__passes_the_reason_on() -> None:
-    async def fail(_request: EvaluateRequest) -> EvaluateResult:
+    async def fail(*_: object) -> EvaluateResult:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, "test")
 
     async with serve(EvaluationQueue(fail, max_waiting=0)) as address:

@@ -5,18 +5,21 @@ from collections.abc import AsyncIterator
 
 import pytest
 
-from services.evaluator.handlers import MAX_ARRIVING, MAX_CACHED_RESULTS, EvaluationQueue
+from services.evaluator.evaluation_queue import MAX_ARRIVING, MAX_CACHED_RESULTS, EvaluationQueue
 from tests.kit.scoring.artefacts import square_request
-from tests.kit.waiting import let_others_run, within
+from tests.kit.simulated_time import simulate
+from tests.kit.waiting import let_others_run, until, within
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
+from zarathustra.scoring.pool import GetPriority
 from zarathustra.wire.evaluator import (
     MAX_REQUEST_BYTES,
     EvaluateRequest,
     EvaluateResult,
+    Priority,
     decode_result,
     encode_request_pieces,
     encode_result,
@@ -47,10 +50,16 @@ class FakeEvaluate:
         self.gate = asyncio.Event()
         self.gate.set()
         self.calls = 0
+        self.is_cancelled = False
 
-    async def __call__(self, _request: EvaluateRequest) -> EvaluateResult:
+    async def __call__(self, _request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
         self.calls += 1
-        await self.gate.wait()
+        self.get_priority = get_priority
+        try:
+            await self.gate.wait()
+        except asyncio.CancelledError:
+            self.is_cancelled = True
+            raise
         if isinstance(self.end, Retry):
             raise self.end
         return self.end
@@ -62,6 +71,36 @@ async def test_answer__same_request_twice__is_evaluated_once() -> None:
     first, second = await asyncio.gather(queue.answer(send()), queue.answer(send()))
     assert first == second
     assert fake.calls == 1
+
+
+async def test_answer__clients_share_a_run__it_has_their_best_priority_and_ends_with_the_last() -> None:
+    fake = FakeEvaluate()
+    fake.gate.clear()
+    queue = EvaluationQueue(fake, max_waiting=0)
+    early, vote = (asyncio.create_task(queue.answer(send(), one)) for one in (Priority.EARLY, Priority.VOTE))
+    await let_others_run()
+    assert (fake.calls, fake.get_priority()) == (1, Priority.VOTE)
+    await cancel_all([vote])
+    assert (fake.is_cancelled, fake.get_priority()) == (False, Priority.EARLY)
+    await cancel_all([early])
+    await until(lambda: fake.is_cancelled)
+    fake.gate.set()
+    assert (decode_result(await queue.answer(send())), fake.calls) == (VALID, 2)
+
+
+def test_answer__client_times_out_and_asks_again__joins_the_long_evaluation() -> None:
+    async def ask_twice() -> int:
+        fake = FakeEvaluate()
+        fake.gate.clear()
+        queue = EvaluationQueue(fake, max_waiting=0)
+        asyncio.get_running_loop().call_later(3000, fake.gate.set)
+        with pytest.raises(TimeoutError):
+            await asyncio.wait_for(queue.answer(send()), 1800)
+        await asyncio.sleep(60)
+        await queue.answer(send())
+        return fake.calls
+
+    assert simulate(ask_twice()) == 1
 
 
 async def test_answer__same_input_hash_other_bytes__is_evaluated_again() -> None:

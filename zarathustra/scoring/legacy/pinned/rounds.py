@@ -25,7 +25,6 @@ from zarathustra.scoring.metrics import Outputs, Round, join_rounds, score_round
 from zarathustra.scoring.model import GraphModule, build_with, name_tensors
 from zarathustra.scoring.owner_code.answers import Compute
 from zarathustra.scoring.rounds import Part, iter_parts, join_samples
-from zarathustra.scoring.shares import WHOLE, Share
 
 NOISE = 2.0**-46  # 128 times float64's own rounding
 FACTORS = np.array([1 - NOISE, 1 + NOISE])
@@ -45,20 +44,18 @@ SUBTRACTING_OPS = frozenset({"GELU", "LogSoftmax", "LSTM", "GRU"})
 
 
 def score_model(
-    architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int, share: Share = WHOLE
+    architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
 ) -> ModelRun:
     """Score a model in each round. Raises Invalid with the reason why there is no score.
 
-    The guard compares all rounds at once, so there is only one share.
+    The guard compares all rounds at once, so they cannot be split over workers.
     """
-    if share != WHOLE:
-        raise Invalid(Reason.BAD_ARGUMENT, "this engine scores all rounds of a model", share=share)
     official = build_official(architecture, tensors)
     guard = Guard(official, seed)
     draw = evaluator.open_task(architecture.inputs, seed, rounds)
     results: list[Round] = []
     shift = 0
-    for part in iter_parts(evaluator, draw, rounds, most=architecture.batch_size):  # small rounds share a batch
+    for part in iter_parts(evaluator, draw, range(rounds), most=architecture.batch_size):  # small rounds share a batch
         outputs = run_module(official, part.samples)
         ours = score_rounds(evaluator.goals, outputs, part.targets, rounds=len(part.drawn))
         theirs = guard.score(evaluator, part)

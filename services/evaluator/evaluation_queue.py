@@ -1,0 +1,177 @@
+"""Admission control and the result cache. Requests with equal bodies share one evaluation."""
+
+import asyncio
+import hashlib
+from collections import Counter
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+from functools import cached_property
+
+from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import MACHINE_REASONS, Reason
+from zarathustra.scoring.pool import GetPriority
+from zarathustra.wire.evaluator import (
+    MAX_REQUEST_BYTES,
+    EvaluateRequest,
+    EvaluateResult,
+    Priority,
+    decode_request,
+    encode_result,
+)
+
+MAX_CACHED_RESULTS = 1024  # a few KiB each; a retried task asks again, and so does the operator's other service
+MAX_ARRIVING = 64  # bodies that arrive at the same time; the next wait, so idle clients delay others and refuse none
+# An evaluation outlives its last client by this fraction of its age. Clients time out after 30 minutes and ask again,
+# and would otherwise restart a longer evaluation forever.
+GRACE_FRACTION = 0.05
+
+
+@dataclass
+class Received:
+    """A request's body and its SHA-256. The `input_hash` is no safe key: a caller could reuse it for other content."""
+
+    key: bytes
+    body: bytearray
+
+    @cached_property
+    def request(self) -> EvaluateRequest:
+        """The decoded request, which replaces the body in memory. Raises Invalid(UNPARSABLE)."""
+        request = decode_request(self.body)
+        self.body.clear()
+        return request
+
+
+Evaluate = Callable[[EvaluateRequest, GetPriority], Awaitable[EvaluateResult]]
+Forward = Callable[[Received, Priority], Awaitable[bytes | None]]  # another replica's result, or None to evaluate here
+
+
+@dataclass
+class _Run:
+    """A running evaluation, and the priorities of the clients that wait for it."""
+
+    started: float
+    task: asyncio.Task[bytes | Reason] = field(init=False)
+    clients: list[Priority] = field(default_factory=list)
+    expiry: asyncio.TimerHandle | None = None
+
+
+class EvaluationQueue:
+    """Admits a few requests of each priority, so that low ones cannot keep a proposal out."""
+
+    def __init__(self, evaluate: Evaluate, *, max_waiting: int, workers: int = 1) -> None:
+        """`evaluate` is called at once for each new evaluation; it shares the `workers` among them."""
+        self._evaluate = evaluate
+        self.workers = workers
+        self.slots = max_waiting + workers
+        # Of requests with the largest models, only one waits for its turn.
+        self._max_held_bytes = (workers + min(max_waiting, 1)) * MAX_REQUEST_BYTES
+        self._pending = Counter[Priority]()
+        self._arriving = asyncio.Semaphore(MAX_ARRIVING)
+        self._held_bytes = 0
+        self._runs: dict[bytes, _Run] = {}
+        self._results = Newest[bytes, bytes | Reason](MAX_CACHED_RESULTS)
+
+    @property
+    def pending(self) -> int:
+        return self._pending.total()
+
+    async def answer(
+        self, body: AsyncIterator[bytes], priority: Priority = Priority.VOTE, *, forward: Forward | None = None
+    ) -> bytes:
+        """Return the encoded result for the request that arrives as `body`. Raises Retry(EVALUATOR_BUSY) when full.
+
+        A slot belongs to a request that has arrived. A body that is on its way holds only the bytes that have come, so
+        clients that send nothing or little keep nobody out.
+        """
+        self._require_slot(priority)
+        async with self.receive(body) as received:
+            self._require_slot(priority)
+            self._pending[priority] += 1
+            try:
+                end = await self._find_end(received, priority, forward)
+            finally:
+                self._pending[priority] -= 1
+        if isinstance(end, Reason):
+            raise Retry(end, "this machine does not finish the evaluation")
+        return end
+
+    @asynccontextmanager
+    async def receive(self, body: AsyncIterator[bytes]) -> AsyncIterator[Received]:
+        """Collect a body, and count its bytes against the memory limit until the block ends.
+
+        Raises Invalid(OVERSIZE), Retry(EVALUATOR_BUSY), and what `body` raises.
+        """
+        held, digest, size = bytearray(), hashlib.sha256(), 0
+        try:
+            async with self._arriving:
+                async for piece in body:
+                    self._take(len(piece), so_far=size)
+                    size += len(piece)
+                    held += piece
+                    digest.update(piece)
+            yield Received(digest.digest(), held)
+        finally:
+            self._held_bytes -= size
+
+    def _take(self, size: int, *, so_far: int) -> None:
+        if so_far + size > MAX_REQUEST_BYTES:
+            raise Invalid(Reason.OVERSIZE, "request is too large", limit=MAX_REQUEST_BYTES)
+        if self._held_bytes + size > self._max_held_bytes:
+            raise Retry(Reason.EVALUATOR_BUSY, "the memory for requests is used up", held=self._held_bytes)
+        self._held_bytes += size
+
+    def _require_slot(self, priority: Priority) -> None:
+        if self._pending[priority] >= self.slots:
+            raise Retry(Reason.EVALUATOR_BUSY, "the queue is full", pending=self._pending[priority])
+
+    async def _find_end(self, received: Received, priority: Priority, forward: Forward | None) -> bytes | Reason:
+        """Return the result, or the reason why this machine could not finish. Both are cached."""
+        key = received.key
+        is_new = key not in self._results and key not in self._runs
+        if is_new and forward is not None and (result := await forward(received, priority)) is not None:
+            return result
+        if key in self._results:
+            self._results.move_to_end(key)
+            return self._results[key]
+        if key not in self._runs:
+            run = _Run(asyncio.get_running_loop().time())
+            run.task = asyncio.create_task(self._run(key, received.request, run))
+            self._runs[key] = run
+        received.body.clear()
+        return await self._wait_for(key, priority)
+
+    async def _wait_for(self, key: bytes, priority: Priority) -> bytes | Reason:
+        """Wait as one of a run's clients. The last one to leave cancels it."""
+        run, loop = self._runs[key], asyncio.get_running_loop()
+        if run.expiry is not None:
+            run.expiry.cancel()
+        run.clients.append(priority)
+        try:
+            return await asyncio.shield(run.task)
+        finally:
+            run.clients.remove(priority)
+            if not run.clients and not run.task.done():
+                run.expiry = loop.call_later(GRACE_FRACTION * (loop.time() - run.started), self._cancel, key, run)
+
+    def _cancel(self, key: bytes, run: _Run) -> None:
+        self._forget(key, run)  # at once: a new client must not join a run that is winding down
+        run.task.cancel()
+
+    def _forget(self, key: bytes, run: _Run) -> None:
+        if self._runs.get(key) is run:
+            del self._runs[key]
+
+    async def _run(self, key: bytes, request: EvaluateRequest, run: _Run) -> bytes | Reason:
+        end: bytes | Reason
+        try:
+            end = encode_result(await self._evaluate(request, lambda: min(run.clients, default=Priority.LOW)))
+        except Retry as error:
+            if error.reason not in MACHINE_REASONS:
+                raise
+            end = error.reason
+        finally:
+            self._forget(key, run)
+        self._results[key] = end
+        return end

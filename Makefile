@@ -12,7 +12,7 @@ help:
 prepare: ## install everything, locked by hash (a second run does nothing)
 	@$(PYTHON) tools/prepare.py --checks
 
-packages: # what the product needs, without compilers and linters
+packages: # what the product needs, without torch and the Solidity tools
 	@$(PYTHON) tools/prepare.py
 
 demo: packages ## run a competition on real data, and f(x) = x² with lying operators
@@ -62,4 +62,4 @@ locks: prepare ## resolve the lock files anew
 	    --no-deps locks/models.in -o locks/models.txt
 
 clean: ## remove what prepare and runs left behind
-	rm -rf .venv .cache .devnet contracts/node_modules contracts/out contracts/cache
+	rm -rf .venv .cache .devnet contracts/node_modules contracts/out contracts/cache zarathustra/scoring/float32/lib

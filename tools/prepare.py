@@ -3,6 +3,7 @@
 Runs on the system's Python with the standard library only:
 
     .venv  ◀ uv ◀ locks/python.txt ─┬─ .cache/anvil             (the chain; Node, which fetches it, is a wheel)
+                                    ├─ zarathustra/scoring/float32/lib   (the C kernels; their compiler is a wheel)
                                     └─ .cache/kafka             (Apache Kafka's jars; Java itself is a wheel)
 
 With `--checks` also what only the checks and developers need:
@@ -14,7 +15,7 @@ With `--checks` also what only the checks and developers need:
                                     ├─ .cache/slither           (in an environment of its own: it pins other versions)
                                     └─ .cache/kubernetes        (helm, kubectl, and the schemas of Kubernetes' objects)
 
-Every package is locked by hash. A second run does nothing unless a lock file changed.
+Every package is locked by hash. A second run does nothing unless a lock file or a C source changed.
 """
 
 import argparse
@@ -73,12 +74,12 @@ def main() -> None:
     CACHE.mkdir(exist_ok=True)
     with exclusive_lock(CACHE / "prepare.lock"):
         stamps = [STAMP, CHECKS_STAMP] if for_checks else [STAMP]
-        if all(stamp.exists() and stamp.read_text() == fingerprint() for stamp in stamps):
-            return
-        LOG.write_text("")
-        prepare(for_checks)
-        for stamp in stamps:
-            stamp.write_text(fingerprint())
+        if not all(stamp.exists() and stamp.read_text() == fingerprint() for stamp in stamps):
+            LOG.write_text("")
+            prepare(for_checks)
+            for stamp in stamps:
+                stamp.write_text(fingerprint())
+        sys.exit(subprocess.call([BIN / "python", ROOT / "tools" / "kernels.py"]))
 
 
 def prepare(for_checks: bool) -> None:
@@ -110,7 +111,7 @@ def install_uv() -> None:
 
 def install_python() -> None:
     install_locked(ROOT / "locks" / "python.txt")
-    # hatchling itself is in the lock: without isolation nothing unlocked is fetched.
+    # hatchling and the compiler are in the lock: without isolation nothing unlocked is fetched.
     uv_install("--no-deps", "--no-build-isolation", "--editable", ROOT)
 
 

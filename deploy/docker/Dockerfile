@@ -23,7 +23,12 @@ RUN /opt/venv/bin/pip install --quiet --require-hashes --no-deps -r /locks/torch
 
 # Our packages are installed, not on a path: the environment of the jailed worker is empty.
 FROM ${BASE} AS own
+# The compiler of the float32 kernels stays in this stage.
+COPY locks/compiler.txt /locks/
+RUN python3 -m pip install --quiet --no-cache-dir --require-hashes --no-deps -r /locks/compiler.txt
 COPY zarathustra /own/zarathustra
+COPY tools/kernels.py /own/tools/
+RUN python3 /own/tools/kernels.py && rm -r /own/tools
 COPY proto/topics.yaml /own/zarathustra/bus/topics.yaml
 COPY services /own/services
 COPY devnet /own/devnet

@@ -10,6 +10,7 @@ import pytest
 
 from tests.kit.paths import ROOT
 from zarathustra.cli.start import SERVICES
+from zarathustra.scoring.float32.native import TARGETS
 
 
 @pytest.fixture(scope="module")
@@ -37,6 +38,17 @@ def test_wheel__top_level__is_the_package_alone(site: Path) -> None:
     assert folders == {"zarathustra"}
     assert (site / "zarathustra/network/services/portal/pages/static/wallet.js").is_file()
     assert not list(site.rglob("node_modules"))
+
+
+def test_wheel__kernels__are_there_for_every_target_and_get_loaded(site: Path) -> None:
+    folder = site / "zarathustra/scoring/float32/lib"
+    program = "from zarathustra.scoring.float32.native import *; print(load_kernels().name, LIBRARIES)"
+
+    name, loaded = subprocess.check_output([sys.executable, "-c", program], cwd=site, text=True).split()  # noqa: S603
+
+    assert {path.name for path in folder.iterdir()} == {f"kernels-{target}.so" for target in TARGETS}
+    assert name in TARGETS
+    assert Path(loaded) == folder
 
 
 @pytest.mark.parametrize("service", SERVICES)

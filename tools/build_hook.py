@@ -1,0 +1,27 @@
+"""Hatch build hook: compiles the float32 kernels for wheels and for source, git and editable installs."""
+
+import platform
+import subprocess
+import sys
+import tomllib
+from pathlib import Path
+from typing import Any
+
+from hatchling.builders.hooks.plugin.interface import BuildHookInterface
+
+# Elsewhere no library could be loaded, so the compiler is not downloaded and the engine computes with numpy.
+HAS_KERNELS = sys.platform == "linux" and platform.machine() in ("x86_64", "aarch64")
+
+
+class KernelsHook(BuildHookInterface):  # type: ignore[type-arg]
+    def dependencies(self) -> list[str]:
+        project = tomllib.loads(Path(self.root, "pyproject.toml").read_text(encoding="utf-8"))
+        return list(project["dependency-groups"]["compiler"]) if HAS_KERNELS else []
+
+    def initialize(self, version: str, build_data: dict[str, Any]) -> None:
+        """A wheel with the libraries is tagged `py3-none-any`: it has all targets, and they link against nothing."""
+        if HAS_KERNELS:
+            subprocess.run([sys.executable, Path(self.root, "tools/kernels.py")], check=True)
+            build_data["artifacts"].append("/zarathustra/scoring/float32/lib/kernels-*.so")
+        else:
+            build_data["infer_tag"] = True  # so that nobody installs this wheel on an operator's machine

@@ -8,8 +8,8 @@
                   ├▶ slashed already: not_needed
                   ╰▶ refused: its reason; nothing is tried again
 
-No state is stored. The contract slashes an operator at most once for its conflicts in a task, and a simulation shows
-first whether anything is left to do: handled again after a crash, a proof is sent no second time.
+No state is stored. The contract slashes an operator at most once for its conflicts in a task, and from 0.3.0 on once
+per epoch. A simulation shows first whether anything is left to do, so a proof is not sent again after a crash.
 """
 
 from dataclasses import dataclass

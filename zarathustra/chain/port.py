@@ -200,7 +200,7 @@ class TaskSender(Protocol):
         ...
 
     async def prove_conflict(self, found: ConflictFound, slot: Slot, header: SeedHeader) -> Receipt | None:
-        """Call `proveConflict`; return None when the operator is slashed for this task already, or has no stake.
+        """Call `proveConflict`; return None if the operator has no stake, or was slashed for this task or recently.
 
         `slot` is the operator's place in the task's operator set, `header` that of its seed block.
         """

@@ -102,7 +102,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "NotModelSubmission": "Only the deployment's ModelSubmission may call this.",
         "NotOffered": "The operator was not offered to this account; its owner has to offer it first.",
         "NotThePerformer": "The second argument is the attempt's performer; no other may evaluate in it.",
-        "NothingToSlash": "Nobody signed both votes, or all who did were slashed for it or have left.",
+        "NothingToSlash": "Nobody signed both votes, or all who did have left or were slashed for this or recently.",
         "OpeningFailed": "The gas did not suffice to open a task; send more.",
         "PrecompileFailed": "The chain lacks a precompile of EIP-2537, or the call had too little gas.",
         "QuorumNotReached": "The signers' stake does not decide; collect more votes.",

@@ -71,7 +71,7 @@ contract HostileCampaign is Campaign {
         uint32 head = books[id].head;
         if (head == books[id].count || !center.canOpen()) return;
         uint256 gas = gasleft();
-        submissions.advance(id, 1);
+        submissions.advance{gas: BLOCK_GAS}(id, 1);
         if (gas - gasleft() > STEP_GAS) blame(GATE, "a gate burned a keeper's gas");
         sync(id);
         if (!chance(seed, 42, 3)) return;

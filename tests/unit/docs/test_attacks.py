@@ -1,23 +1,35 @@
-"""The page of attacks names tests that exist, and a test in every entry."""
+"""The list of attacks and the table of roles name a test in every entry, and those tests exist."""
 
 import re
 from pathlib import Path
 
+import pytest
+
 ROOT = Path(__file__).parents[3]
-PAGE = ROOT / "docs" / "contracts" / "attacks.md"
-TEST = re.compile(r"(?:function|def) (test\w+)\(")
+ATTACKS = ROOT / "docs" / "contracts" / "attacks.md"
+ROLES = ROOT / "docs" / "contracts" / "README.md"
+NAMED = re.compile(r"`((?:test|invariant)_\w+)`")
+DEFINED = re.compile(r"(?:function|def) ((?:test|invariant)_\w+)\(")
 
 
 def test_page__each_entry__names_tests() -> None:
-    entries = re.split(r"^- ", PAGE.read_text(), flags=re.MULTILINE)[1:]
+    entries = re.split(r"^- ", ATTACKS.read_text(), flags=re.MULTILINE)[1:]
 
     assert entries
-    assert [entry for entry in entries if "`test_" not in entry] == []
+    assert [entry for entry in entries if not NAMED.search(entry)] == []
 
 
-def test_page__named_tests__exist() -> None:
-    named = set(re.findall(r"`(test\w+)`", PAGE.read_text()))
+def test_roles__each_row__names_tests() -> None:
+    table = next(block for block in ROLES.read_text().split("\n\n") if block.startswith("| role |"))
+    rows = table.splitlines()[2:]
+
+    assert rows
+    assert [row for row in rows if not NAMED.search(row)] == []
+
+
+@pytest.mark.parametrize("page", [ATTACKS, ROLES], ids=["attacks", "roles"])
+def test_page__named_tests__exist(page: Path) -> None:
     files = [*(ROOT / "contracts" / "test").rglob("*.t.sol"), *(ROOT / "tests").rglob("test_*.py")]
-    existing = {name for file in files for name in TEST.findall(file.read_text())}
+    existing = {name for file in files for name in DEFINED.findall(file.read_text())}
 
-    assert sorted(named - existing) == []
+    assert sorted(set(NAMED.findall(page.read_text())) - existing) == []

@@ -51,6 +51,10 @@ OPENING_GAS: Final = {
     "revealFor": 250_000,
     "advance": 250_000,
 }
+# A commit reads every pending submission, and a whole queue can arrive between its gas estimate and its block.
+COMMIT_GAS: Final = 180_000  # into an empty queue, with a token's transfer
+PENDING_GAS: Final = 6_000  # for each slot of the queue: two cold reads and the loop
+MAX_COUNTED_PENDING: Final = 1_000  # keeps the floor below any block's gas limit
 
 F = TypeVar("F")
 
@@ -101,13 +105,14 @@ class SendingContract:
         value: Wei = NO_VALUE,
         may_restart: bool = True,
         journal: Journal | None = None,
+        least_gas: int = 0,
     ) -> "Executed":
         """Call the function in a transaction; return once it is mined.
 
-        `may_restart`: see `Sender.send`. With a `journal`, see `Sender.send_once`.
+        `may_restart`: see `Sender.send`. With a `journal`, see `Sender.send_once`. `least_gas`: see `Transaction`.
         """
         data = encode_call(self._abi, function, *arguments)
-        transaction = Transaction(self._address, data, value, OPENING_GAS.get(function, 0))
+        transaction = Transaction(self._address, data, value, least_gas or OPENING_GAS.get(function, 0))
         if journal is not None:
             mined = await self._sender.send_once(transaction, journal)
         else:
@@ -322,8 +327,10 @@ class MarketContract:
         self, project_id: ProjectId, commitment: bytes, *, value: Wei, journal: Journal | None = None
     ) -> SubmissionIndex:
         """Enter a hidden challenger. `value`: the bond when the project's token is the coin, else 0."""
-        market = self._of(project_id)
-        mined = await market.send("commit", project_id, commitment, value=value, may_restart=False, journal=journal)
+        market, gas = self._of(project_id), await self._fetch_commit_gas(project_id)
+        mined = await market.send(
+            "commit", project_id, commitment, value=value, may_restart=False, journal=journal, least_gas=gas
+        )
         return find_fact(mined, SubmissionCommitted).index
 
     async def commit_for(
@@ -333,8 +340,14 @@ class MarketContract:
 
         `value`: as for `commit`. Not in the first release.
         """
-        mined = await self._of(project_id).send("commitFor", project_id, commitment, author, signature, value=value)
+        market, gas = self._of(project_id), await self._fetch_commit_gas(project_id)
+        mined = await market.send("commitFor", project_id, commitment, author, signature, value=value, least_gas=gas)
         return find_fact(mined, SubmissionCommitted).index
+
+    async def _fetch_commit_gas(self, project_id: ProjectId) -> int:
+        """Return a gas limit that covers a commit into the last slot of the queue."""
+        ((max_pending, *_),) = await self._of(project_id).simulate("limits")
+        return COMMIT_GAS + PENDING_GAS * min(int(max_pending), MAX_COUNTED_PENDING)
 
     async def validate_commit(self, project_id: ProjectId, *, value: Wei) -> None:
         """Raise as `commit` if the market would refuse one now. Nothing is sent."""
@@ -345,10 +358,20 @@ class MarketContract:
         return (await self._of(project_id).send("reveal", project_id, index, parameters_cid, salt)).receipt
 
     async def validate_reveal(
-        self, project_id: ProjectId, index: SubmissionIndex, parameters_cid: Cid, salt: bytes
+        self,
+        project_id: ProjectId,
+        index: SubmissionIndex,
+        parameters_cid: Cid,
+        salt: bytes,
+        *,
+        signature: EcdsaSignature | None = None,
     ) -> None:
-        """Raise as `reveal` if the market would refuse it now. The node sees the arguments, and nothing is sent."""
-        await self._of(project_id).simulate("reveal", project_id, index, parameters_cid, salt)
+        """Raise as `reveal`, or with a `signature` as `reveal_for`, if the market would refuse it now.
+
+        The node sees the arguments, and nothing is sent.
+        """
+        function, consent = ("reveal", ()) if signature is None else ("revealFor", (signature,))
+        await self._of(project_id).simulate(function, project_id, index, parameters_cid, salt, *consent)
 
     async def reveal_for(
         self,
@@ -381,6 +404,11 @@ class MarketContract:
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt:
         """Do the steps that are due at the head of the project, at most `max_steps`."""
         return (await self._of(project_id).send("advance", project_id, max_steps)).receipt
+
+    async def advance_if_due(self, project_id: ProjectId) -> None:
+        """Do one step at the head of the project, but send nothing if none is due."""
+        if (await self._of(project_id).simulate("advance", project_id, 1))[0]:
+            await self.advance(project_id, 1)
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
         """Credit a withheld reward once it can no longer be disputed. Anyone may call."""

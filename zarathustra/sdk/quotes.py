@@ -18,7 +18,7 @@ from zarathustra.sdk.owning.owner import Terms
 # Gas of the calls with room for longer texts and colder storage; `contracts/snapshots` has what is measured.
 PUBLISH_GAS: Final = 600_000
 COMPETITION_GAS: Final = 200_000  # in addition: naming Holdout as the gate, and opening the competition
-SUBMIT_GAS: Final = 350_000  # the commit, and a reveal that opens the task
+SUBMIT_GAS: Final = 400_000  # a commit into a full queue, and a reveal that opens the task
 
 
 @dataclass(frozen=True)

@@ -9,6 +9,7 @@ from typing import Final, TypeVar
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_fact_of
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, fetch_logs_between, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
@@ -97,6 +98,11 @@ class ChainHistory:
             if fact.commitment == commitment:
                 return fact
         return None
+
+    async def fetch_since(self, fact_class: type[F], project_id: ProjectId, first: BlockNumber) -> list[F]:
+        """Return a project's events of one kind, from block `first` to the head."""
+        market, last = self._deployment.get_market(project_id), (await fetch_head(self._rpc)).number
+        return [fact async for fact in self._scan(market, fact_class, first, last, (_to_topic(project_id),))]
 
     async def fetch_withheld_between(self, first: BlockNumber, last: BlockNumber) -> list[RewardWithheld]:
         """Return the rewards that were withheld in the blocks first … last."""

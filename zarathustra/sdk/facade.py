@@ -38,6 +38,7 @@ from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.contributing.competing import Entrant, Position, register
 from zarathustra.sdk.contributing.entering import enter
+from zarathustra.sdk.contributing.extending import Extender
 from zarathustra.sdk.contributing.tickets import TicketFolder
 from zarathustra.sdk.files import read_file
 from zarathustra.sdk.models import Model, Module, encode_model
@@ -47,7 +48,6 @@ from zarathustra.sdk.owning.folder import fetch_files
 from zarathustra.sdk.profiles import Profile, find_folder, load_profile, read_password
 from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import Progress, fetch_progress
-from zarathustra.sdk.reading.watch import wait_for_outcome
 from zarathustra.sdk.trying.trials import Trial, try_model
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
@@ -203,9 +203,13 @@ class ProjectHandle:
         """The present state of the project's competition. Its phase is NONE without a hidden test set."""
         return self.network.read(lambda reader: reader.holdout.fetch_competition(self.project_id))
 
-    def submit(self, model: Model, *, wait: bool = False) -> "SubmissionHandle | Position":
+    def submit(
+        self, model: Model, *, wait: bool = False, max_extensions: int | None = None
+    ) -> "SubmissionHandle | Position":
         """Commit to a model with the bond, and reveal it; with `wait` return once it is final.
 
+        A model that cannot beat a new champion at its turn is given up for one fee. If operators give no verdict,
+        `wait` pays one fee each for up to `max_extensions` further tasks; by default, as many as the bond would cover.
         In a competition on a hidden test set, register the model for gas only, and continue as `resume` does.
         A ticket is kept first. After an interruption, `zarathustra submission resume` goes on without paying twice.
         """
@@ -217,7 +221,7 @@ class ProjectHandle:
                 return await Entrant(client, tickets, self.project_id).resume(until_final=wait)
             entered = await enter(client, tickets, self.project_id, content)
             if wait:
-                await wait_for_outcome(client.reader, self.project_id, entered.index)
+                await Extender(client, self.project_id, entered.index, limit=max_extensions).wait_for_outcome()
             entered.end(tickets, is_final=wait)
             return SubmissionHandle(self.network, self.project_id, entered.index)
 

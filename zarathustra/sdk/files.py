@@ -123,7 +123,7 @@ def write_file(path: Path, content: bytes) -> Path:
 
 
 @contextmanager
-def reserve_file(path: Path, *, is_overwriting: bool = False) -> Iterator[WriteFile]:
+def reserve_file(path: Path, *, is_overwriting: bool = False, mode: int = SHARED) -> Iterator[WriteFile]:
     """Check that `path` can be written, and give the function that writes it whole or not at all.
 
     Raises Invalid(BAD_SETTING) at once: when the file exists, unless `is_overwriting`, and when its folder takes no
@@ -139,7 +139,7 @@ def reserve_file(path: Path, *, is_overwriting: bool = False) -> Iterator[WriteF
 
     def write(text: str | bytes) -> None:
         with _explain(path):
-            put(path, text.encode() if isinstance(text, str) else text, mode=SHARED)
+            put(path, text.encode() if isinstance(text, str) else text, mode=mode)
 
     yield write
 

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import pytest
 import pytest_asyncio
 
 from devnet.parts.anvil import Anvil
@@ -13,9 +14,13 @@ from tests.kit.command_line import fill_folder, run_command
 from zarathustra.chain.contracts import COIN
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.stored import RewardStatus
+from zarathustra.core.errors import Retry
 from zarathustra.core.types import Address, ProjectId, SubmissionIndex
+from zarathustra.sdk.client import open_reader
+from zarathustra.sdk.network import load_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -53,7 +58,12 @@ async def test_submission__signed_by_the_author__is_paid_and_revealed_by_another
     assert "bad_ticket" in await shell.run("payer", "submission", "sign-reveal", "1", "1", "reveal.json", status=1)
     assert not (shell.folder / "reveal.json").exists()
     await shell.run("author", "submission", "sign-reveal", "1", "1", "reveal.json")
-    assert "revealed" in await shell.run("payer", "submission", "send-reveal", "reveal.json")
+    model = (shell.folder / "model.safetensors").read_bytes()
+    async with open_reader(load_network(shell.folder / "network.json")) as outside:
+        with pytest.raises(Retry):  # it is in the file only
+            await outside.artefacts.fetch(compute_cid(model), max_bytes=len(model))
+        assert (await shell.run("payer", "submission", "send-reveal", "reveal.json")).startswith("revealed")
+        assert await outside.artefacts.fetch(compute_cid(model), max_bytes=len(model)) == model
     await shell.market.certify(IMPROVED)
 
     reader = shell.market.reader

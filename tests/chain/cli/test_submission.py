@@ -2,6 +2,7 @@
 
 import asyncio
 import json
+import re
 import signal
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
@@ -106,13 +107,9 @@ async def test_submit__interrupted_while_the_commit_is_on_its_way__resume_pays_o
 async def test_submit__same_file_twice__second_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
     assert (await shell.run("submit", "1", "model.safetensors")).status == 0
     assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # operators have it: copies would pile up
-    before = await shell.fetch_paid()
     process = await shell.start("submit", "1", "model.safetensors")
-
-    async def is_paid() -> bool:
-        return await shell.fetch_paid() > before
-
-    await until(is_paid)
+    advice = " ".join((await within(process.stdout.readuntil(b"sign-reveal 1 2 FILE"))).decode().split())
+    assert re.search(r"around 20\S+ \S+ UTC you may stop .* before 20\S+ \S+ UTC.* whole bond of 0.2 ETH", advice)
     process.send_signal(signal.SIGINT)
     stopped = await shell.finish(process)
     assert (stopped.status, len(shell.tickets)) == (INTERRUPTED, 2)

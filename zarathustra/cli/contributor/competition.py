@@ -1,12 +1,12 @@
 """What `submission submit` and `submission resume` do and print in a competition on a hidden test set."""
 
-from typing import Final
-
-import click
+from functools import partial
+from math import inf
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.cli.context import Steps, wrap
 from zarathustra.cli.contributor.desk import GO_ON
+from zarathustra.cli.contributor.notices import INDENT, print_notice
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
@@ -16,10 +16,9 @@ from zarathustra.core.types import ProjectId
 from zarathustra.kit.measures import Measure
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.competing import Entrant, Position, register
+from zarathustra.sdk.contributing.retrying import Notice, retry
 from zarathustra.sdk.contributing.tickets import TicketFolder
 from zarathustra.sdk.reading.competitions import fetch_measure
-
-INDENT: Final = 16  # of the values that `Steps` prints
 
 
 async def register_model(
@@ -42,10 +41,13 @@ async def compete(
 
     It waits while a bond is at risk; with `wait` until the end, but for that many seconds at most.
     """
-    project = await client.reader.market.fetch_stored_project(project_id)
+    seconds, market = inf if wait is None else wait, client.reader.market
+    project = await retry(
+        lambda: market.fetch_stored_project(project_id), partial(print_notice, steps), seconds=seconds
+    )
     printer = _Printer(steps, project, await fetch_measure(client.reader, project_id))
     entrant = Entrant(client, tickets, project_id, printer.tell)
-    position = await entrant.resume(until_final=wait is not None, seconds=float("inf") if wait is None else wait)
+    position = await entrant.resume(until_final=wait is not None, seconds=seconds)
     if wait is not None and not position.stage.is_final:
         message = f"the competition is not over; continue with `{GO_ON}`"
         raise Retry(Reason.STILL_RUNNING, message, project_id=project_id, stage=position.stage.value)
@@ -64,7 +66,7 @@ class _Printer:
     def tell(self, news: Position | Retry) -> None:
         if isinstance(news, Retry):
             if news.reason is not self._outage:
-                click.echo(f"{'retrying':<{INDENT}}{news}", err=True)
+                print_notice(self._steps, Notice("retrying", str(news), is_warning=True))
             self._outage = news.reason
         elif news.stage is not self._stage:
             self._stage, self._outage = news.stage, None

@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from zarathustra.cli.context import FILE, ID, echo_answer, json_option, network_option, wrap
+from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.core.outcomes import SCORED, Outcome
@@ -27,6 +28,7 @@ def dry_run(network: Network, project_id: int, parameters: Path, as_json: bool) 
     In a competition, this scores on training rows until the test set is released, and gives the exact verdict after.
     """
     content = read_parameters(parameters)
+    read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     with showing_progress("downloading the project and scoring the model"):
         trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial)}

@@ -1,6 +1,6 @@
 """`zarathustra submission quote`, `list`, `show` and `watch`: what an entry costs, and how far it is."""
 
-from collections.abc import Sequence
+from collections.abc import Awaitable, Callable, Sequence
 from datetime import timedelta
 from itertools import zip_longest
 from typing import Final
@@ -26,6 +26,7 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.contributor.desk import GO_ON, tickets_option
+from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow
@@ -59,6 +60,7 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
     address = account.address
 
     async def fetch(reader: Reader) -> tuple[EntryQuote, Project]:
+        await print_engine_warning(reader, ProjectId(project_id))
         project = await reader.market.fetch_project(ProjectId(project_id))
         return await quote_submission(reader, address, ProjectId(project_id)), project
 
@@ -158,20 +160,29 @@ def show(network: Network, project_id: int, index: int, as_json: bool) -> None:
 def watch(network: Network, project_id: int, index: int, timeout: float | None, as_json: bool) -> None:
     """Print each stage of a submission until it is final."""
     place = ProjectId(project_id), SubmissionIndex(index)
-    progress = read(network, lambda reader: follow_submission(reader, *place, seconds=timeout, as_json=as_json))
+
+    async def work(reader: Reader) -> Progress:
+        return await follow_progress(lambda: fetch_progress(reader, *place), *place, seconds=timeout, as_json=as_json)
+
+    progress = read(network, work)
     if as_json:
         _echo_progress(progress, as_json=True)
     else:
         tell_outcome(Steps(as_json=False), progress)
 
 
-async def follow_submission(
-    reader: Reader, project_id: ProjectId, index: SubmissionIndex, *, seconds: float | None, as_json: bool
+async def follow_progress(
+    fetch: Callable[[], Awaitable[Progress]],
+    project_id: ProjectId,
+    index: SubmissionIndex,
+    *,
+    seconds: float | None,
+    as_json: bool,
 ) -> Progress:
     """Print each stage until the submission is final. Raises Retry(STILL_RUNNING) with its place."""
     try:
         return await follow(
-            lambda: fetch_progress(reader, project_id, index),
+            fetch,
             describe=lambda progress: progress.status,
             is_done=lambda progress: progress.submission.status is SubmissionStatus.FINAL,
             seconds=seconds,

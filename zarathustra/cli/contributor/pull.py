@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from zarathustra.cli.context import FOLDER, ID, echo_json, json_option, network_option
+from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
 from zarathustra.core.types import ProjectId
@@ -26,6 +27,7 @@ def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) 
     chosen = folder or Path(f"project-{project_id}")
     with showing_progress(f"downloading project {project_id}"):
         paths = read(network, lambda reader: pull_project(reader, ProjectId(project_id), chosen))
+    read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     files = [str(path) for path in paths]
     if as_json:
         echo_json({"project_id": project_id, "files": files})

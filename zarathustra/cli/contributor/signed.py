@@ -1,18 +1,32 @@
 """`zarathustra submission sign-reveal` and `send-reveal`: let another account reveal a model when its turn comes."""
 
+from functools import partial
 from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, ID, INDEX, NEW_FILE, Account, account_options, echo_rows, network_option
-from zarathustra.cli.contributor.desk import Desk, tickets_option
+from zarathustra.cli.context import (
+    FILE,
+    ID,
+    INDEX,
+    NEW_FILE,
+    Account,
+    Steps,
+    account_options,
+    echo_rows,
+    network_option,
+)
+from zarathustra.cli.contributor.desk import Desk, describe_standing, tickets_option
+from zarathustra.cli.contributor.notices import print_notice, print_reveal
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing.contributor import find_submission, hand_in
-from zarathustra.sdk.contributing.signed_reveals import encode_reveal, load_reveal, send_reveal, sign_reveal
-from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.core.types import SubmissionIndex
+from zarathustra.durable import PRIVATE
+from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.contributing.contributor import hand_in, read_kept_parameters
+from zarathustra.sdk.contributing.entering import fetch_standing
+from zarathustra.sdk.contributing.signed_reveals import load_reveal, pack_reveal, send_reveal, sign_reveal
+from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
 from zarathustra.sdk.files import reserve_file
 from zarathustra.sdk.network import Network
 
@@ -21,29 +35,46 @@ from zarathustra.sdk.network import Network
 @click.argument("project_id", type=ID)
 @click.argument("index", type=INDEX)
 @click.argument("file", type=NEW_FILE)
+@click.option(
+    "--upload",
+    is_flag=True,
+    help="Upload the model now instead of putting it into FILE. Whoever runs the upload service, usually the project's "
+    "owner, can then read it even if it is never evaluated.",
+)
 @tickets_option
 @account_options
 @network_option
-def sign(network: Network, account: Account, tickets: TicketFolder, project_id: int, index: int, file: Path) -> None:
+def sign(
+    network: Network, account: Account, tickets: TicketFolder, project_id: int, index: int, file: Path, upload: bool
+) -> None:
     """Sign the reveal of submission INDEX, and write it to FILE, for somebody who is online when its turn comes.
 
-    Whoever has FILE sees the model's CID. The model is handed in now, so your machine may be off then.
+    FILE contains your model, so give it only to somebody you trust. They upload it at its turn.
     """
     key = account.unlock()
     desk = Desk(network, key, tickets)
-    place = ProjectId(project_id), SubmissionIndex(index)
 
     async def work(client: Client) -> None:
-        for _path, ticket in desk.list_open().tickets:
-            if ticket.project_id == project_id and await find_submission(client.reader, ticket) == index:
-                await hand_in(client, ticket, tickets.find_parameters(ticket))
-                write(encode_reveal(sign_reveal(key, ticket, place[1])))
-                return
-        raise Invalid(Reason.BAD_TICKET, "no open ticket is of this submission", project_id=project_id, index=index)
+        ticket = await _find_unrevealed(client.reader, desk, project_id, index)
+        path, model = tickets.find_parameters(ticket), None
+        if upload or path is None:  # without a kept model, this only asks the pinning service
+            await hand_in(client, ticket, path)
+        else:
+            model = read_kept_parameters(ticket, path)
+        write(pack_reveal(sign_reveal(key, ticket, SubmissionIndex(index), model)))
 
-    with reserve_file(file) as write:
+    with reserve_file(file, mode=PRIVATE) as write:
         desk.run(work)
     echo_rows({"signed": file, "then run": f"zarathustra submission send-reveal {file}"})
+
+
+async def _find_unrevealed(reader: Reader, desk: Desk, project_id: int, index: int) -> Ticket:
+    for _path, ticket in desk.list_open().tickets:
+        if ticket.project_id == project_id and (standing := await fetch_standing(reader, ticket)).index == index:
+            if not standing.is_unfinished:
+                raise Invalid(Reason.BAD_TICKET, f"there is nothing to sign: {describe_standing(standing)}")
+            return ticket
+    raise Invalid(Reason.BAD_TICKET, "no open ticket is of this submission", project_id=project_id, index=index)
 
 
 @click.command("send-reveal")
@@ -53,6 +84,10 @@ def sign(network: Network, account: Account, tickets: TicketFolder, project_id: 
 @network_option
 def send(network: Network, account: Account, tickets: TicketFolder, file: Path) -> None:
     """Wait for the turn of the submission in FILE, and reveal it. This account pays the transaction, and no bond."""
-    signed = load_reveal(file)
-    Desk(network, account.unlock(), tickets).run(lambda client: send_reveal(client, signed))
-    echo_rows({"revealed": f"submission {signed.index} of project {signed.ticket.project_id}"})
+    signed, steps = load_reveal(file), Steps(as_json=False)
+
+    async def work(client: Client) -> None:
+        await send_reveal(client, signed, partial(print_notice, steps))
+        await print_reveal(client.reader, signed.ticket.project_id, signed.index, steps)
+
+    Desk(network, account.unlock(), tickets).run(work)

@@ -6,6 +6,7 @@ from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass, field
 from functools import partial
+from math import inf
 from pathlib import Path
 
 import click
@@ -23,24 +24,26 @@ from zarathustra.cli.context import (
     network_option,
 )
 from zarathustra.cli.contributor.competition import compete, register_model
-from zarathustra.cli.contributor.desk import GO_ON, Desk, describe_standing, is_interruption, tickets_option
+from zarathustra.cli.contributor.desk import GO_ON, Desk, is_interruption, tickets_option
 from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
-from zarathustra.cli.contributor.follow import follow_submission, list_command, quote, show, tell_outcome, watch
+from zarathustra.cli.contributor.follow import follow_progress, list_command, quote, show, tell_outcome, watch
+from zarathustra.cli.contributor.notices import print_engine_warning, print_notice, print_reveal
 from zarathustra.cli.contributor.signed import send, sign
 from zarathustra.cli.errors import describe_error, find_status, to_document
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing.contributor import is_revealed
+from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.entering import Entered, Standing, enter, fetch_standing, go_on
+from zarathustra.sdk.contributing.extending import Extender
+from zarathustra.sdk.contributing.retrying import Notice, retry
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
 from zarathustra.sdk.files import read_parameters
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.reading.competitions import is_in_competition
-from zarathustra.sdk.reading.submissions import fetch_progress
+from zarathustra.sdk.reading.submissions import Progress, fetch_progress
 
 
 def wait_option(command: F) -> F:
@@ -50,10 +53,18 @@ def wait_option(command: F) -> F:
         type=SECONDS,
         metavar="[SECONDS]",
         is_flag=False,
-        flag_value=float("inf"),
+        flag_value=inf,
         help="Wait for the outcome, at most SECONDS if they are named; the exit status is 4 when they are over.",
     )
     return option(command)
+
+
+extensions_option = click.option(
+    "--max-extensions",
+    type=click.IntRange(min=0),
+    help="If operators give no verdict, pay one fee each for at most this many further tasks to stay first in the "
+    "queue. By default, as many as the bond would cover.",
+)
 
 
 @click.group()
@@ -69,6 +80,7 @@ for command in (quote, dry_run, list_command, show, watch, sign, send, consent, 
 @click.argument("project_id", type=ID)
 @click.argument("parameters", type=FILE)
 @wait_option
+@extensions_option
 @json_option
 @tickets_option
 @account_options
@@ -80,13 +92,15 @@ def submit(
     project_id: int,
     parameters: Path,
     wait: float | None,
+    max_extensions: int | None,
     as_json: bool,
 ) -> None:
     """Submit the model in PARAMETERS (safetensors) to a project.
 
     If the project has a hidden test set, this registers the model for gas only, and the model stays on your machine.
     Run `zarathustra submission resume` once the test set is released. In other projects it pays the bond, waits for the
-    submission's turn, and reveals the model.
+    submission's turn, and reveals the model. If a new champion has left the model no chance by then, the submission is
+    given up for one fee and the model stays private. After the commit, outages are retried until the deadline.
 
     A ticket file is saved first. Keep it: the model cannot be revealed without it. If the command is interrupted, run
     it again or run `submission resume`. Neither pays twice.
@@ -97,13 +111,15 @@ def submit(
         desk = Desk(network, account.unlock(), tickets, as_json)
 
         async def work(client: Client) -> None:
+            await print_engine_warning(client.reader, ProjectId(project_id))
             if await is_in_competition(client.reader, ProjectId(project_id)):
                 await register_model(client, tickets, ProjectId(project_id), content, steps)
                 await compete(client, tickets, ProjectId(project_id), steps, wait)
                 steps.finish()
                 return
-            entered = await enter(client, tickets, ProjectId(project_id), content, partial(_tell, steps))
-            is_final = await _follow(client, entered, steps, wait)
+            tell, notify = partial(_tell, steps), partial(print_notice, steps)
+            entered = await enter(client, tickets, ProjectId(project_id), content, tell, notify=notify)
+            is_final = await _follow(client, entered, steps, wait, max_extensions)
             steps.finish()
             entered.end(tickets, is_final=is_final)
 
@@ -112,11 +128,19 @@ def submit(
 
 @submission.command()
 @wait_option
+@extensions_option
 @json_option
 @tickets_option
 @account_options
 @network_option
-def resume(network: Network, account: Account, tickets: TicketFolder, wait: float | None, as_json: bool) -> None:
+def resume(
+    network: Network,
+    account: Account,
+    tickets: TicketFolder,
+    wait: float | None,
+    max_extensions: int | None,
+    as_json: bool,
+) -> None:
     """Continue all of this account's unfinished submissions. It is safe to run this more than once.
 
     In a competition whose test set is released, it scores your models locally and claims with the bond if the best one
@@ -134,21 +158,22 @@ def resume(network: Network, account: Account, tickets: TicketFolder, wait: floa
     async def finish(client: Client, run: Run, earlier: Sequence[Run]) -> None:
         for one in earlier:
             await one.is_entered.wait()
+        tell, notify = partial(_tell, run.steps), partial(print_notice, run.steps)
         with failures.tell(run.steps):
             try:
-                entered = await go_on(client, tickets, run.path, run.ticket, partial(_tell, run.steps))
+                entered = await go_on(client, tickets, run.path, run.ticket, tell, notify=notify)
             finally:
                 run.is_entered.set()
-            entered.end(tickets, is_final=await _follow(client, entered, run.steps, wait))
+            entered.end(tickets, is_final=await _follow(client, entered, run.steps, wait, max_extensions))
 
     async def finish_competition(client: Client, run: Run) -> None:
         with failures.tell(run.steps):
             await compete(client, tickets, run.ticket.project_id, run.steps, wait)
 
     async def work(client: Client) -> None:
-        competing = [run for run in runs if await is_in_competition(client.reader, run.ticket.project_id)]
+        notify, seconds = partial(print_notice, Steps(as_json=as_json)), inf if wait is None else wait
+        competing, standings = await retry(lambda: _sort_runs(client.reader, runs), notify, seconds=seconds)
         competitions = {run.ticket.project_id: run for run in competing}.values()  # one run serves all its tickets
-        standings = [(await fetch_standing(client.reader, run.ticket), run) for run in runs if run not in competing]
         ours = [one for one in standings if not _waits_for_payer(tickets, *one)]
         order = sorted(ours, key=lambda one: one[0].urgency)
         urgent = [run for standing, run in order if standing.reveal_until is not None]
@@ -181,6 +206,12 @@ class Run:
     ticket: Ticket
     steps: Steps
     is_entered: asyncio.Event = field(default_factory=asyncio.Event)
+
+
+async def _sort_runs(reader: Reader, runs: Sequence[Run]) -> tuple[list[Run], list[tuple[Standing, Run]]]:
+    """Return the runs in competitions, and the others with their standings."""
+    competing = [run for run in runs if await is_in_competition(reader, run.ticket.project_id)]
+    return competing, [(await fetch_standing(reader, run.ticket), run) for run in runs if run not in competing]
 
 
 def _waits_for_payer(tickets: TicketFolder, standing: Standing, run: Run) -> bool:
@@ -230,30 +261,32 @@ def _tell(steps: Steps, path: Path, standing: Standing) -> None:
     if "ticket" not in steps.document:
         steps.add("parameters", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
         steps.add("ticket", path, ticket=str(path))
-    if index is None or "index" in steps.document:
-        return
-    place = f"submission {index} of project {ticket.project_id}"
-    steps.add("committed", place, project_id=ticket.project_id, index=index, reveal_until=standing.reveal_until)
-    if standing.status is SubmissionStatus.COMMITTED and standing.reveal_until is None:
-        steps.add("waiting", describe_standing(standing))
-        steps.add("you may stop", f"{GO_ON} goes on")
+    if index is not None and "index" not in steps.document:
+        place = f"submission {index} of project {ticket.project_id}"
+        steps.add("committed", place, project_id=ticket.project_id, index=index, reveal_until=standing.reveal_until)
 
 
-async def _follow(client: Client, entered: Entered, steps: Steps, wait: float | None) -> bool:
-    """Tell how far a revealed submission is, after at most `wait` seconds; return whether it is final."""
-    project_id, index = entered.ticket.project_id, entered.index
-    if await is_revealed(client.reader, project_id, index):
-        steps.add("revealed", f"submission {index} of project {project_id}")
-    else:
-        steps.add("not revealed", f"submission {index} of project {project_id} ended first; the model stays private")
+async def _follow(client: Client, entered: Entered, steps: Steps, wait: float | None, extensions: int | None) -> bool:
+    """Print a submission's progress for up to `wait` seconds, extending it when due. Return whether it is final."""
+    project_id, index, notify = entered.ticket.project_id, entered.index, partial(print_notice, steps)
+    await print_reveal(client.reader, project_id, index, steps)
+    extender = Extender(client, project_id, index, limit=extensions, notify=notify)
+
+    async def fetch() -> Progress:
+        await extender.extend_if_due()
+        return await fetch_progress(client.reader, project_id, index)
+
     if wait is None:
-        progress = await fetch_progress(client.reader, project_id, index)
+        progress = await retry(fetch, notify)
     else:
-        progress = await follow_submission(client.reader, project_id, index, seconds=wait, as_json=steps.as_json)
+        fetch_patiently = partial(retry, fetch, notify, seconds=wait)
+        progress = await follow_progress(fetch_patiently, project_id, index, seconds=wait, as_json=steps.as_json)
     steps.note(status=progress.status)
     is_final = progress.submission.status is SubmissionStatus.FINAL
     if is_final:
         tell_outcome(steps, progress)
     elif wait is None:
         steps.add("then run", f"zarathustra submission watch {project_id} {index}")
+        if client.reader.deployment.get_release(project_id).protects_contributors:
+            notify(Notice("or", f"`{GO_ON} --wait`, which also keeps your place if operators give no verdict"))
     return is_final

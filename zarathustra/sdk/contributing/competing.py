@@ -14,7 +14,9 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.holdout import require_holdout
+from zarathustra.chain.nodes.answers import Refused
 from zarathustra.core.competition import Claim, Competition, Phase, Registration
 from zarathustra.core.entrant import (
     MAX_BETTER_CLAIMS,
@@ -31,19 +33,22 @@ from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.competitions import explain_stage
 from zarathustra.core.texts.dates import format_date
-from zarathustra.core.types import ProjectId
+from zarathustra.core.turn import Action, choose_action
+from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.contributor import (
     draw_ticket,
     fit_to_project,
+    hand_in,
     handing_in,
     list_same,
     read_kept_parameters,
 )
 from zarathustra.sdk.contributing.drop_box import find_upload_service, validate_upload
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
+from zarathustra.sdk.contributing.turns import fetch_turn
 from zarathustra.sdk.kept_test_sets import KeptTestSets
 from zarathustra.sdk.owning.folder import fetch_named
 from zarathustra.sdk.owning.owner import Artefacts
@@ -100,8 +105,12 @@ async def register(client: Client, tickets: TicketFolder, project_id: ProjectId,
     await _validate_registration(client.reader, project_id, len(parameters))
     if not known:
         known = [tickets.create_once(await draw_ticket(client, project_id, cid), parameters, known=())]
-    ticket = known[0][1]
-    await _send_registration(client, ticket)
+    path, ticket = known[0]
+    try:
+        await _send_registration(client, ticket)
+    except Invalid:
+        tickets.finish(path)  # or a later `resume` would register it unasked, and could stake a bond
+        raise
     return ticket
 
 
@@ -115,7 +124,7 @@ async def _validate_registration(reader: Reader, project_id: ProjectId, length: 
     if find_holdout(evaluator) is None or params.tolerance:
         raise Invalid(Reason.BAD_TERMS, "this project's scores are not exact, so a true claim could lose its bond")
     find_upload_service(reader, project_id)
-    validate_upload(length, params.reveal_blocks)
+    validate_upload(length, params.reveal_blocks, await fetch_block_seconds(reader.rpc))
 
 
 async def _send_registration(client: Client, ticket: Ticket) -> None:
@@ -171,6 +180,12 @@ async def _fetch_baseline(reader: Reader, project_id: ProjectId) -> Artefacts:
     )
 
 
+def _get_ticket(position: Position) -> Ticket:
+    if position.ticket is None:
+        raise ValueError("a claim has a ticket")
+    return position.ticket
+
+
 class Entrant:
     """Takes all models that one account has registered in one competition to their end. Only the best is claimed."""
 
@@ -185,7 +200,8 @@ class Entrant:
         self._tell = tell
         self._test_sets = KeptTestSets(tickets.path / TEST_SETS)
         self._scored: tuple[Ticket, Scores] | None = None
-        self._has_claimed = False
+        self._may_have_claimed = False
+        self._uploaded: SubmissionIndex | None = None
         found = tickets.list_open(client.reader.deployment, client.address).tickets
         self._tickets: dict[Path, Ticket] = {path: one for path, one in found if one.project_id == project_id}
         if not self._tickets:
@@ -198,11 +214,13 @@ class Entrant:
         once the stage is final.
         """
         clock = asyncio.get_running_loop().time
-        end, is_waiting = clock() + seconds, until_final
+        end, is_waiting = clock() + seconds, True  # until the chain has answered, a bond may be at stake
         while True:
             try:
-                position = await self._fetch_position()
+                position = await fetch_position(self._client.reader, list(self._tickets.values()))
                 is_waiting = until_final or position.stage.is_bond_at_risk
+                if position.stage is Stage.CLAIMABLE:
+                    position = await self._judge(position)
                 self._tell(position)
                 if position.stage.is_final:
                     self._put_away(position)
@@ -212,16 +230,10 @@ class Entrant:
                 if not is_waiting or clock() >= end:
                     return position
             except Retry as error:
-                if not (is_waiting or self._has_claimed) or clock() >= end:
+                if not (is_waiting or self._may_have_claimed) or clock() >= end:
                     raise
                 self._tell(error)
             await asyncio.sleep(POLL_SECONDS)
-
-    async def _fetch_position(self) -> Position:
-        position = await fetch_position(self._client.reader, list(self._tickets.values()))
-        if position.stage is Stage.CLAIMABLE:
-            return await self._judge(position)
-        return position
 
     async def _act(self, position: Position) -> bool:
         """Take the step that is due, and return whether there was one that the contracts accepted."""
@@ -233,6 +245,8 @@ class Entrant:
             Stage.REFUNDABLE: self._refund,
         }.get(position.stage)
         if step is None:
+            if position.stage is Stage.VERIFYING and self._uploaded != position.competition.index:
+                await self._upload_late(position)
             return False
         try:
             await step(position)
@@ -241,7 +255,7 @@ class Entrant:
                 raise
             if (await fetch_position(self._client.reader, list(self._tickets.values()))).stage is not position.stage:
                 return True  # a keeper or another process was faster, or the phase has changed
-            if not position.stage.is_bond_at_risk and not self._has_claimed:
+            if not position.stage.is_bond_at_risk and not self._may_have_claimed:
                 raise
             # A pause or too few operators, neither of which uses up the entrant's time; or a node that lags.
             raise Retry(Reason.REVERTED, "the market cannot take the model now", **error.details) from error
@@ -287,8 +301,12 @@ class Entrant:
         project = await reader.market.fetch_stored_project(self._project_id)
         holdout = require_holdout(reader.deployment, self._project_id).address
         value = await prepare_payment(self._client, project.token, project.bond, to=holdout)
-        await self._client.holdout.claim(self._project_id, ticket.commitment, scores.gain_lower_bound, value=value)
-        self._has_claimed = True
+        try:
+            await self._client.holdout.claim(self._project_id, ticket.commitment, scores.gain_lower_bound, value=value)
+        except Retry as error:
+            self._may_have_claimed |= not isinstance(error, Refused)  # perhaps only the answer was lost
+            raise
+        self._may_have_claimed = True
 
     async def _enter(self, position: Position) -> None:
         with suppress(Retry):  # a precaution only: the service pinned the file before the claim
@@ -296,13 +314,25 @@ class Entrant:
         await self._client.holdout.enter(self._project_id)
 
     async def _reveal(self, position: Position) -> None:
-        ticket, index = position.ticket, position.competition.index
-        if ticket is None:
-            raise ValueError("a claim has a ticket")
+        client, ticket, index = self._client, _get_ticket(position), position.competition.index
         reveal = self._project_id, index, ticket.parameters_cid, ticket.salt
-        await self._client.market.validate_reveal(*reveal)
-        async with handing_in(self._client, ticket, index, self._require_model(ticket)):
-            await self._client.market.reveal(*reveal)
+        try:
+            await client.market.validate_reveal(*reveal)
+        except Invalid:
+            if choose_action(await fetch_turn(client.reader, ticket, index)) is Action.STOP_CLOCK:
+                await client.market.advance_if_due(self._project_id)
+            raise
+        async with handing_in(client, ticket, index, self._require_model(ticket)):
+            await client.market.reveal(*reveal)
+        self._uploaded = index
+
+    async def _upload_late(self, position: Position) -> None:
+        """Upload the model again while its task is open: the reveal may have gone ahead of an upload that failed."""
+        ticket, index = _get_ticket(position), position.competition.index
+        self._may_have_claimed = True  # a model that operators cannot fetch counts as a false claim
+        if choose_action(await fetch_turn(self._client.reader, ticket, index)) is Action.UPLOAD:
+            await hand_in(self._client, ticket, self._folder.find_parameters(ticket))
+            self._uploaded = index
 
     async def _refund(self, position: Position) -> None:
         await self._client.holdout.refund(self._project_id, position.number)

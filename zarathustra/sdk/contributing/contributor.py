@@ -11,18 +11,32 @@ from contextlib import asynccontextmanager
 from pathlib import Path
 from typing import Final
 
+from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.sending.flights import SentElsewhere
 from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, ProjectId, SubmissionIndex, Wei
+from zarathustra.core.turn import LAST_BLOCKS as LAST_BLOCKS  # noqa: PLC0414  (programs import it from here)
+from zarathustra.core.turn import Action
+from zarathustra.core.types import (
+    ZERO_ADDRESS,
+    Address,
+    BlockNumber,
+    Cid,
+    EcdsaSignature,
+    ProjectId,
+    SubmissionIndex,
+    Wei,
+)
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
-from zarathustra.formats.parameters import parse_parameters
+from zarathustra.formats.parameters import parse_trained
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.drop_box import find_drop_box, find_upload_service, validate_upload
+from zarathustra.sdk.contributing.retrying import retry
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder, draw_salt
+from zarathustra.sdk.contributing.turns import fetch_turn, wait_for_action
 from zarathustra.sdk.files import read_file
 from zarathustra.sdk.models import fit_parameters
 from zarathustra.sdk.owning.folder import fetch_named
@@ -31,11 +45,10 @@ from zarathustra.sdk.payments import prepare_payment
 from zarathustra.sdk.quotes import quote_submission, validate_funds
 from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.credits import withdraw_credit
-from zarathustra.sdk.reading.watch import POLL_SECONDS, wait_for_turn
+from zarathustra.sdk.reading.watch import POLL_SECONDS
 from zarathustra.store.unixfs import compute_cid
 
 REORGANISED_BLOCKS: Final = 128  # the commit may be in an earlier block than the head at which its ticket was drawn
-LAST_BLOCKS: Final = 5  # to reveal in: as many as a transaction may need when fees rise
 
 # What `prepare_parameters` has checked, until it is handed in: programs of the first release keep no file of it.
 _PREPARED: Final[dict[Cid, bytes]] = {}
@@ -62,7 +75,7 @@ async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: byte
     architecture = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     parsed = parse_architecture(architecture)
     parameters = fit_parameters(parameters, parsed)
-    parse_parameters(parameters, parsed.tensors)
+    parse_trained(parsed, parameters)
     return parameters
 
 
@@ -122,7 +135,7 @@ async def _validate_entry(client: Client, project_id: ProjectId, length: int) ->
     validate_funds(quote)
     if client.writer is None:
         project = await client.reader.market.fetch_stored_project(project_id)
-        validate_upload(length, project.reveal_blocks)
+        validate_upload(length, project.reveal_blocks, await fetch_block_seconds(client.reader.rpc))
     market = client.reader.deployment.get_market(project_id)
     value = await prepare_payment(client, quote.token, quote.payment, to=market.address)
     await client.market.validate_commit(project_id, value=value)
@@ -213,30 +226,40 @@ async def reveal(client: Client, ticket: Ticket, index: SubmissionIndex, paramet
         await asyncio.to_thread(parameters.unlink, missing_ok=True)
 
 
-async def show(client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | None) -> None:
-    """Reveal the committed parameters, if they are not revealed yet, as soon as it is their turn.
+async def show(
+    client: Client,
+    ticket: Ticket,
+    index: SubmissionIndex,
+    parameters: Path | bytes | None,
+    *,
+    signature: EcdsaSignature | None = None,
+) -> None:
+    """Wait for the submission's turn, then upload and reveal its model. Does nothing for a final submission.
 
-    `parameters` is the file that is kept with the ticket. It is first put where operators find it, but only if the
-    market takes the reveal now: who hands a model out earlier may never be paid for it. In the last blocks the reveal
-    goes ahead of it. At the head of the project the reveal also opens the task.
+    `parameters` is the file that is kept with the ticket, or its content. It is uploaded only while the submission has
+    a task, or the reveal would open one: a model that is handed out otherwise is never paid for. With the contributor's
+    `signature`, any account can reveal. This is one attempt; `entering` retries it.
     """
-    _require_own(client, ticket)
-    await wait_for_turn(client.reader, ticket.project_id, index)
-    if not await _is_committed(client, ticket, index):
-        # Not committed does not mean revealed: a cancelled or timed-out submission was never paid for.
-        if parameters is not None and await is_revealed(client.reader, ticket.project_id, index):
-            await hand_in(client, ticket, parameters)  # the reveal went ahead of the upload
-        return
-    await _require_data(client.reader, ticket.project_id, index)
-    shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
-    try:
-        await client.market.validate_reveal(*shown)
-        async with handing_in(client, ticket, index, parameters):
-            await client.market.reveal(*shown)
-    except Invalid:
-        # A reveal by an earlier process may have been on its way, and have been mined just now.
-        if await _is_committed(client, ticket, index):
-            raise
+    if signature is None:
+        _require_own(client, ticket)
+    is_hidden = await _is_committed(client, ticket, index)
+    if is_hidden and await wait_for_action(client, ticket, index) is Action.REVEAL:
+        await _require_data(client.reader, ticket.project_id, index)
+        shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
+        try:
+            await client.market.validate_reveal(*shown, signature=signature)
+            async with handing_in(client, ticket, index, parameters):
+                if signature is None:
+                    await client.market.reveal(*shown)
+                else:
+                    await client.market.reveal_for(*shown, signature)
+        except Invalid:
+            # A reveal by an earlier process may have been on its way, and have been mined just now.
+            if await _is_committed(client, ticket, index):
+                raise
+        else:
+            return
+    await _upload_for_task(client, ticket, index, parameters)
 
 
 async def _require_data(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
@@ -252,15 +275,19 @@ async def _require_data(reader: Reader, project_id: ProjectId, index: Submission
 
 @asynccontextmanager
 async def handing_in(
-    client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | None
+    client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> AsyncIterator[None]:
-    """Run the block once the parameters are handed in; in the last blocks to reveal them, at the same time.
+    """Upload the model and then run the block, which reveals it. The caller has checked that the reveal would succeed.
 
-    UNREVEALED costs the whole bond; UNAVAILABLE, the worst that a late copy brings, at most the fee.
+    In the last blocks the reveal goes first: UNREVEALED costs the whole bond, and a late upload at most the fee.
     """
+    if (await fetch_turn(client.reader, ticket, index)).must_reveal_first:
+        yield
+        await _upload_for_task(client, ticket, index, parameters)
+        return
     working = asyncio.create_task(hand_in(client, ticket, parameters))
     try:
-        while not await _is_done(working) and not await _is_urgent(client.reader, ticket.project_id, index):
+        while not await _is_done(working) and await _can_wait(client.reader, ticket, index):
             if working.done():
                 await working  # raises why it failed
         yield
@@ -269,27 +296,39 @@ async def handing_in(
         working.cancel()
 
 
+async def _upload_for_task(
+    client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
+) -> None:
+    """Upload the model of a revealed submission once it has a task, unless it ends first."""
+    has_upload = parameters is not None or ticket.parameters_cid in _PREPARED or client.pinning is not None
+    if has_upload and await wait_for_action(client, ticket, index) is not Action.NOTHING:
+        await hand_in(client, ticket, parameters)
+
+
 async def _is_done(working: asyncio.Task[None]) -> bool:
     """Wait for a moment, and return whether the work has succeeded."""
     await asyncio.wait({working}, timeout=POLL_SECONDS)
     return working.done() and working.exception() is None
 
 
-async def _is_urgent(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bool:
+async def _can_wait(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> bool:
+    """Return whether the reveal can go on waiting for the upload. An outage of the node does not abort an upload."""
     try:
-        last = await reader.market.fetch_reveal_end(project_id, index)
-        return last is not None and last - await reader.tasks.fetch_block_number() <= LAST_BLOCKS
+        turn = await fetch_turn(reader, ticket, index)
     except Retry:
-        return False
+        return True
+    return turn.status is not SubmissionStatus.FINAL and not turn.must_reveal_first
 
 
-async def hand_in(client: Client, ticket: Ticket, parameters: Path | None) -> None:
-    """Put the parameters on the account's node, else into the project's drop box; have the pinning service copy them.
+async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
+    """Upload a model to the account's IPFS node, else to the project's upload service, and have it pinned.
 
-    In a competition, the operators' upload service takes the place of the owner's drop box, and always gets a copy.
-    Without `parameters` only those count that `prepare_parameters` was given; a node has all others.
+    This does not ask the chain whether it is safe to; `show` does. In a competition, the operators' upload service
+    takes the place of the owner's, and always gets a copy. Without `parameters`, only a model that was given to
+    `prepare_parameters` is uploaded.
     """
-    content = read_kept_parameters(ticket, parameters) if parameters else _PREPARED.get(ticket.parameters_cid)
+    content = read_kept_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
+    content = content or _PREPARED.get(ticket.parameters_cid)
     if content is not None:
         if client.writer is not None:
             await client.writer.add(content)
@@ -317,7 +356,7 @@ async def is_revealed(reader: Reader, project_id: ProjectId, index: SubmissionIn
 
 
 async def _is_committed(client: Client, ticket: Ticket, index: SubmissionIndex) -> bool:
-    submission = await client.reader.market.fetch_submission(ticket.project_id, index)
+    submission = await retry(lambda: client.reader.market.fetch_stored_submission(ticket.project_id, index))
     return submission.status is SubmissionStatus.COMMITTED
 
 

@@ -14,6 +14,7 @@ from typing import Any, Final
 import aiohttp
 from yarl import URL
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, ProjectId
@@ -32,7 +33,7 @@ MAX_ANSWER_BYTES: Final = 4_096
 MAX_CAUSE: Final = 200
 LAG_ATTEMPTS: Final = 10
 LAG_SECONDS: Final = 3.0
-BLOCK_SECONDS: Final = 12.0  # on most chains
+BLOCK_SECONDS: Final = ETHEREUM_BLOCK_SECONDS
 
 
 @dataclass(frozen=True)
@@ -140,9 +141,9 @@ async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:
     return DropBox(metadata.drop_box, project_id, may_be_local=reader.network.is_local)
 
 
-def validate_upload(length: int, reveal_blocks: int) -> None:
+def validate_upload(length: int, reveal_blocks: int, block_seconds: float = BLOCK_SECONDS) -> None:
     """Raise Invalid(DROP_BOX_FAILED) if parameters of `length` bytes may arrive after the time to reveal them."""
-    needed, given = length / BYTES_PER_SECOND, reveal_blocks * BLOCK_SECONDS
+    needed, given = length / BYTES_PER_SECOND, reveal_blocks * block_seconds
     if needed > given:
         raise Invalid(
             Reason.DROP_BOX_FAILED,

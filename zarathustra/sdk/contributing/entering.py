@@ -12,14 +12,21 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Final
 
+from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.turns import PYTHON_WARNING
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.contributor import check_parameters, commit, find_submission, keep_ticket, show
+from zarathustra.sdk.contributing.contributor import check_parameters, commit, find_submission, keep_ticket
+from zarathustra.sdk.contributing.retrying import Notice, Notify, log_notice, retry
+from zarathustra.sdk.contributing.revealing import Revealer, TryModel, has_python_evaluator
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
+from zarathustra.sdk.trying.trials import try_model
 from zarathustra.store.unixfs import compute_cid
 
 NEVER: Final = BlockNumber(2**64)
@@ -52,7 +59,7 @@ class Standing:
 
 @dataclass(frozen=True)
 class Entered:
-    """A submission that is revealed, and its ticket's file."""
+    """A submission that is revealed, given up or final, and its ticket's file."""
 
     path: Path
     ticket: Ticket
@@ -93,9 +100,16 @@ async def _fetch_submission(reader: Reader, ticket: Ticket, index: SubmissionInd
 
 
 async def enter(
-    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, tell: Tell = tell_nobody
+    client: Client,
+    tickets: TicketFolder,
+    project_id: ProjectId,
+    parameters: bytes,
+    tell: Tell = tell_nobody,
+    *,
+    notify: Notify = log_notice,
+    score: TryModel = try_model,
 ) -> Entered:
-    """Enter parameters in a project, and return once they are revealed. `tell` hears of each step on the way.
+    """Submit a model to a project, and continue as `go_on` does.
 
     Called again before `Entered.end`, or at the same time by another process, it goes on with the same submission.
     Raises Invalid before anything is kept or paid when operators or the market would refuse it.
@@ -104,30 +118,73 @@ async def enter(
     parameters = await check_parameters(client, project_id, parameters)
     if client.writer is not None:
         await client.reader.artefacts.probe()  # the account's own node: after the commit it has to take the model
+    if await has_python_evaluator(client.reader, project_id):
+        notify(Notice("warning", PYTHON_WARNING, is_warning=True))
     path, ticket = await keep_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
-    return await go_on(client, tickets, path, ticket, tell)
+    return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
 
 
-async def go_on(client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, tell: Tell = tell_nobody) -> Entered:
-    """Do what a ticket's submission still lacks, and return once it is revealed.
+async def go_on(
+    client: Client,
+    tickets: TicketFolder,
+    path: Path,
+    ticket: Ticket,
+    tell: Tell = tell_nobody,
+    *,
+    notify: Notify = log_notice,
+    score: TryModel = try_model,
+) -> Entered:
+    """Commit a ticket's submission unless that is done, and return once it is revealed, given up or final.
 
-    Errors have the facts `ticket`, `index` and `reveal_until`: what is kept and paid, and how long it is safe. Raises
-    Invalid(BAD_TICKET) instead of paying for a model that nobody could hand in.
+    Outages are retried. `tell` is called before and after the commit, and `notify` with all that happens on the way.
+    `score` compares the model with a new champion. Errors have the details `ticket`, `index` and `reveal_until`. Raises
+    Invalid(BAD_TICKET) instead of paying for a model that nobody could upload.
     """
-    standing = await fetch_standing(client.reader, ticket)
+    standing = await retry(lambda: fetch_standing(client.reader, ticket), notify)
     tell(path, standing)
     try:
         if standing.index is None and client.writer is None and tickets.find_parameters(ticket) is None:
             raise Invalid(Reason.BAD_TICKET, "the model is not kept with the ticket: submit its file again")
-        index = await commit(client, ticket, tickets.open_payment(ticket))
-        standing = await _fetch_submission(client.reader, ticket, index)
+        index = await _commit(client, tickets, path, ticket, notify)
+        standing = await retry(lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_never)
         tell(path, standing)
-        if standing.status is not SubmissionStatus.FINAL:
-            await show(client, ticket, index, tickets.find_parameters(ticket))
+        return Entered(path, ticket, await Revealer(client, tickets, ticket, notify, score).run())
     except ZarathustraError as error:
         with suppress(Retry):  # else the last answer counts
             standing = await fetch_standing(client.reader, ticket)
         facts = {"ticket": path, "index": standing.index, "reveal_until": standing.reveal_until}
         error.details |= {name: value for name, value in facts.items() if value is not None}
         raise
-    return Entered(path, ticket, index)
+
+
+def _never(_error: ZarathustraError) -> bool:
+    return False  # a node that lags behind the commit calls the submission unknown
+
+
+async def _commit(client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, notify: Notify) -> SubmissionIndex:
+    """Commit through any outage, since a request without an answer may have paid. A refused ticket is put away."""
+
+    def is_fatal(error: ZarathustraError) -> bool:
+        return isinstance(error, Invalid | Refused) or isinstance(client.sender, WalletSender)  # ask a person once
+
+    try:
+        return await retry(lambda: commit(client, ticket, tickets.open_payment(ticket)), notify, is_fatal=is_fatal)
+    except ZarathustraError as error:
+        if error.reason is Reason.BAD_TICKET:
+            raise
+        may_be_paid = await retry(lambda: _may_be_paid(client, tickets, ticket), notify)
+        index = await retry(lambda: find_submission(client.reader, ticket), notify)
+        if index is not None:
+            return index
+        if not may_be_paid:
+            tickets.finish(path)  # or a later `resume` would pay for a submission that was reported as failed
+            error.add_note("No bond was paid, and `submission resume` will not pay it. Submit again to retry.")
+        raise
+
+
+async def _may_be_paid(client: Client, tickets: TicketFolder, ticket: Ticket) -> bool:
+    """Return whether a payer, a wallet or a pending transaction could still commit the ticket."""
+    if tickets.is_left_to_payer(ticket) or tickets.open_payment(ticket).is_begun:
+        return True
+    account = AccountView(client.reader.rpc, client.address)
+    return await account.count_mined() < await account.count_pending()

@@ -71,6 +71,7 @@ async def prepare_entry(client: Client, tickets: TicketFolder, project_id: Proje
             break
     else:
         ticket = await draw_ticket(client, project_id, cid)
+        tickets.leave_to_payer(ticket)  # first: if this process dies in between, `resume` must not pay
         tickets.create(ticket, parameters)
     tickets.leave_to_payer(ticket)
     return ticket

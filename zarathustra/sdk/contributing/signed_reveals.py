@@ -1,11 +1,15 @@
 """A reveal that its contributor signed, so that anyone can send it: a model's turn may come at any hour.
 
-Whoever has the file sees the model's CID, and can send the reveal when its turn comes, but nothing else. The model must
-be on a node that operators reach by then.
+The file holds the model too, so that it reaches the project's owner only at its turn, from the sender's machine.
+Whoever has the file can read the model and send the reveal, but nothing else.
+
+    signed-reveal/1    JSON; operators must be able to fetch the model from somewhere else
+    signed-reveal/2    the same JSON, then SEPARATOR, then the model's bytes
 """
 
 import json
-from dataclasses import dataclass
+from dataclasses import dataclass, field
+from functools import partial
 from pathlib import Path
 from typing import Final
 
@@ -13,10 +17,12 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.digests import Domain, reveal_digest
 from zarathustra.core.errors import Invalid
-from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Digest, EcdsaSignature, SubmissionIndex
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.sdk.client import Client
+from zarathustra.sdk.contributing.contributor import show
+from zarathustra.sdk.contributing.retrying import Notify, can_never_reveal, log_notice, retry
 from zarathustra.sdk.contributing.tickets import (
     MAX_TICKET_BYTES,
     Ticket,
@@ -26,12 +32,16 @@ from zarathustra.sdk.contributing.tickets import (
     take_bytes,
     take_number,
 )
-from zarathustra.sdk.files import read_text
-from zarathustra.sdk.reading.watch import wait_for_turn
+from zarathustra.sdk.contributing.turns import fetch_turn
+from zarathustra.sdk.files import read_file, read_text
 from zarathustra.signing.ecdsa import SIGNATURE_LENGTH, recover_address, sign_digest
 from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
 
 FORMAT: Final = "signed-reveal/1"
+WITH_MODEL: Final = "signed-reveal/2"
+SEPARATOR: Final = b"\0safetensors\0"
+MAX_JSON_BYTES: Final = 2 * MAX_TICKET_BYTES
 
 
 @dataclass(frozen=True)
@@ -41,49 +51,69 @@ class SignedReveal:
     ticket: Ticket
     index: SubmissionIndex
     signature: EcdsaSignature
+    parameters: bytes | None = field(default=None, repr=False)
 
 
-def sign_reveal(key: EcdsaSecretKey, ticket: Ticket, index: SubmissionIndex) -> SignedReveal:
-    """Sign the reveal of a ticket's submission with the contributor's key."""
-    return SignedReveal(ticket, index, sign_digest(key, _compute_digest(ticket, index)))
+def sign_reveal(
+    key: EcdsaSecretKey, ticket: Ticket, index: SubmissionIndex, parameters: bytes | None = None
+) -> SignedReveal:
+    """Sign the reveal of a ticket's submission with the contributor's key. The sender will upload `parameters`."""
+    return SignedReveal(ticket, index, sign_digest(key, _compute_digest(ticket, index)), parameters)
 
 
-async def send_reveal(client: Client, signed: SignedReveal) -> None:
-    """Wait for the submission's turn, and reveal it with the client's account. Called again, it sends nothing.
+async def send_reveal(client: Client, signed: SignedReveal, notify: Notify = log_notice) -> None:
+    """Wait for the submission's turn, then upload and reveal its model with the client's account.
 
-    Raises Invalid(BAD_TICKET) for a submission on another network.
+    Outages are retried. Nothing is sent for a submission that is revealed already, or ends first. Raises
+    Invalid(BAD_TICKET) for a submission on another network.
     """
     ticket, deployment = signed.ticket, client.reader.deployment
     if not deployment.has_project(ticket.chain_id, ticket.market, ticket.project_id):
         raise Invalid(Reason.BAD_TICKET, "the reveal belongs to another network", chain_id=ticket.chain_id)
-    await wait_for_turn(client.reader, ticket.project_id, signed.index)
-    stored = await client.reader.market.fetch_stored_submission(ticket.project_id, signed.index)
-    if stored.status is SubmissionStatus.COMMITTED:
-        shown = (ticket.project_id, signed.index, ticket.parameters_cid, ticket.salt)
-        await client.market.reveal_for(*shown, signed.signature)
+    await retry(
+        lambda: fetch_turn(client.reader, ticket, signed.index), notify
+    )  # raises if there is no such submission
+    reveal = partial(show, client, ticket, signed.index, signed.parameters, signature=signed.signature)
+    await retry(reveal, notify, is_fatal=can_never_reveal)
 
 
 def encode_reveal(signed: SignedReveal) -> str:
-    """Return the reveal as JSON."""
+    """Return the reveal as JSON, without its model."""
+    return _encode(signed, FORMAT)
+
+
+def pack_reveal(signed: SignedReveal) -> bytes:
+    """Return the content of a reveal's file, with the model if the reveal has one."""
+    if signed.parameters is None:
+        return encode_reveal(signed).encode()
+    return _encode(signed, WITH_MODEL).encode() + SEPARATOR + signed.parameters
+
+
+def _encode(signed: SignedReveal, form: str) -> str:
     ticket = json.loads(encode_ticket(signed.ticket))
-    document = {"format": FORMAT, "ticket": ticket, "index": signed.index, "signature": format_data(signed.signature)}
+    document = {"format": form, "ticket": ticket, "index": signed.index, "signature": format_data(signed.signature)}
     return json.dumps(document, indent=2) + "\n"
 
 
 def load_reveal(path: Path) -> SignedReveal:
     """Read the file of a signed reveal.
 
-    Raises as `files.read_text`, and Invalid(BAD_TICKET), also when its contributor did not sign it.
+    Raises as `files.read_file`, and Invalid(BAD_TICKET), also for a wrong signature or a damaged model.
     """
-    document = parse_document(read_text(path, max_bytes=2 * MAX_TICKET_BYTES), FORMAT)
+    header, has_model, model = read_file(path, max_bytes=MAX_JSON_BYTES + MAX_PARAMETERS_BYTES).partition(SEPARATOR)
+    text = header[:MAX_JSON_BYTES].decode(errors="replace") if has_model else read_text(path, max_bytes=MAX_JSON_BYTES)
+    document = parse_document(text, WITH_MODEL if has_model else FORMAT)
     signed = SignedReveal(
         ticket=parse_ticket(json.dumps(document.get("ticket"))),
         index=SubmissionIndex(take_number(document, "index")),
         signature=EcdsaSignature(take_bytes(document, "signature", SIGNATURE_LENGTH)),
+        parameters=model if has_model else None,
     )
     signer = recover_address(_compute_digest(signed.ticket, signed.index), signed.signature)
     if signer != signed.ticket.contributor:
         raise Invalid(Reason.BAD_TICKET, "the reveal is signed by another account", signer=format_address(signer))
+    if has_model and compute_cid(model) != signed.ticket.parameters_cid:
+        raise Invalid(Reason.BAD_TICKET, "the model in the file is damaged or incomplete", path=path)
     return signed
 
 

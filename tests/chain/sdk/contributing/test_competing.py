@@ -12,6 +12,7 @@ import pytest_asyncio
 
 from tests.kit.chain.anvil import mine
 from tests.kit.chain.competition import ARTEFACTS, BAD, BEST, ENTRANTS, GOOD, TERMS, Contest, prepare_contest
+from tests.kit.chain.hooked_rpc import HookedRpc
 from tests.kit.chain.market import ACCOUNTS, OWNER, TestMarket, Verdict
 from tests.kit.effects import Effects, Killed, MortalRpc, watch_folder
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE
@@ -265,6 +266,23 @@ async def test_resume__test_set_lost_after_the_claim__entrant_uploads_its_copy(c
         await contest.market.artefacts.add(artefact)
     await win(contest)
     assert await is_stored(contest, TEST_SET)
+
+
+async def test_resume__node_fails_and_the_reveal_went_ahead_of_the_upload__retries_and_uploads(contest):
+    await claim_best(contest)
+    await contest.end_claims()
+    [(_, ticket)] = contest.tickets(0).list_open(contest.market.deployment, contest.entrant(0).address).tickets
+    index = await contest.entrant(0).holdout.enter(contest.project_id)
+    await contest.entrant(0).market.reveal(contest.project_id, index, ticket.parameters_cid, ticket.salt)
+    outages = [Retry(Reason.RPC_UNREACHABLE, "the node restarts")]
+
+    async def fail_once(_calls):
+        if outages:
+            raise outages.pop()
+
+    flaky = replace(contest, market=replace(contest.market, rpc=HookedRpc(contest.market.rpc, before=fail_once)))
+    position = await within(Entrant(flaky.entrant(0), contest.tickets(0), contest.project_id).resume())
+    assert (position.stage, await is_stored(contest, BEST)) == (Stage.VERIFYING, True)
 
 
 async def test_resume__by_default__waits_for_the_turn_and_reveals(contest):

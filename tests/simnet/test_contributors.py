@@ -1,0 +1,133 @@
+"""The contributors' client among real operators and keepers: nobody who stays online loses more than a fee.
+
+The gate runs the popular project with five contributors, and `make nightly` with CONTRIBUTORS=16.
+"""
+
+import asyncio
+import os
+from collections.abc import Sequence
+from dataclasses import replace
+from pathlib import Path
+
+from tests.kit.chain.hooked_rpc import HookedRpc
+from tests.kit.drop_box import serve_drop_box
+from tests.kit.scoring.artefacts import square_parameters, square_request
+from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, ETHER, build_client
+from tests.kit.simnet.connections import OperatorStore
+from tests.kit.simnet.evaluator import ENGINE, _score
+from tests.kit.simnet.net import POLL_S, Simnet
+from tests.kit.simnet.projects import ARTEFACTS, BEST_PARAMETERS, FIRST, TERMS, open_project
+from zarathustra.chain.nodes.rpc import Call
+from zarathustra.core.errors import Retry
+from zarathustra.core.facts.events import BondReturned, SubmissionExtended, TaskOpened
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Cid, ProjectId, Wei
+from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.report import compute_scores
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.contributing.entering import enter
+from zarathustra.sdk.contributing.extending import Extender
+from zarathustra.sdk.contributing.retrying import Notice
+from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.trying.trials import Trial, build_trial, draw_often
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.store.unixfs import compute_cid
+
+CONTRIBUTORS = int(os.environ.get("CONTRIBUTORS", "5"))
+
+
+def is_down(period_s: int, phase_s: int = 0) -> bool:
+    """Return whether a service is down that fails for the first half of each period."""
+    return (asyncio.get_running_loop().time() + phase_s) % period_s < period_s / 2
+
+
+class OwnersStore(OperatorStore):
+    """The store behind the owner's upload service. It sees every upload, and fails the first one of each model."""
+
+    def __init__(self, net: Simnet) -> None:
+        super().__init__(net.artefacts)
+        self.seen: set[Cid] = set()
+
+    async def add(self, data: bytes, *, is_pinned: bool = True) -> Cid:
+        is_first = compute_cid(data) not in self.seen
+        self.seen.add(compute_cid(data))
+        if is_first or is_down(10):
+            raise Retry(Reason.UNAVAILABLE, "the store restarts")
+        return await super().add(data, is_pinned=is_pinned)
+
+
+async def try_in_process(reader: Reader, project_id: ProjectId, model: bytes) -> Trial:
+    """A dry run by the simnet's evaluator: a sandboxed worker would not run in simulated time."""
+    cid = await reader.market.fetch_champion_cid(project_id)
+    request = square_request(
+        champion=await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES), challenger=model
+    )
+    result, pairs = await draw_often(_score, request, ENGINE)
+    return build_trial(compute_scores(result), None, await reader.market.fetch_project(project_id), pairs)
+
+
+async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Path) -> tuple[int, Cid, list[Notice]]:
+    """Submit through a node that keeps failing once the ticket is saved. Every third model is a new best."""
+    notices, steps = list[Notice](), list[object]()
+
+    async def fail(_calls: Sequence[Call]) -> None:
+        if steps and is_down(6, phase_s=number):
+            raise Retry(Reason.RPC_UNREACHABLE, "the node restarts")
+
+    async def lose_answer(calls: Sequence[Call]) -> None:
+        if calls[0].method == "eth_sendRawTransaction":
+            raise Retry(Reason.RPC_ERROR, "the proxy answers 502")
+
+    key, rpc = EcdsaSecretKey.from_int(0xF00 + number), HookedRpc(net.rpc, before=fail, after=lose_answer)
+    client = replace(build_client(rpc, net.deployment, key, OperatorStore(net.artefacts), poll_s=POLL_S), writer=None)
+    await net.rpc.call("anvil_setBalance", "0x" + client.address.hex(), hex(ETHER))
+    await asyncio.sleep(6 * number)  # one period apart, so that they commit in this order
+    model = square_parameters(noise=0.6 + number / 100 if number % 3 else 0.5 - number / 30)
+    tickets, options = TicketFolder(folder / str(number)), {"notify": notices.append, "score": try_in_process}
+    entered = await enter(client, tickets, project_id, model, lambda *step: steps.append(step), **options)
+    await Extender(client, project_id, entered.index, notify=notices.append).wait_for_outcome()
+    return entered.index, compute_cid(model), notices
+
+
+async def test_simnet__popular_project_with_outages__nobody_loses_more_than_a_fee_or_a_model(
+    net: Simnet, tmp_path: Path
+) -> None:
+    store, rewards = OwnersStore(net), (CONTRIBUTORS + 1) // 3  # the pool runs out before the last contributors
+    async with serve_drop_box(net.rpc, net.deployment, net.artefacts, store) as (url, _runtime):
+        metadata = ARTEFACTS.metadata.replace(b"}", f', "dropBox": "{url}"}}'.encode())
+        artefacts = replace(ARTEFACTS, parameters=square_parameters(noise=1.0), metadata=metadata)
+        project = await open_project(
+            net, artefacts=artefacts, terms=replace(TERMS, pool=Wei(rewards * TERMS.max_reward))
+        )
+        people = [contribute(net, project.project_id, number, tmp_path) for number in range(CONTRIBUTORS)]
+        entries = await asyncio.gather(*people)
+    await net.wait_blocks(3)
+
+    returned = {fact.index: fact.amount for fact in net.facts(BondReturned)}
+    assert len(returned) == CONTRIBUTORS == (await net.fetch_project(project.project_id)).submission_count - 1
+    assert min(returned.values()) == TERMS.bond - TERMS.fee
+    with_task = {fact.submission_index for fact in net.facts(TaskOpened)}
+    assert store.seen == {cid for index, cid, _ in entries if index in with_task}
+    outcomes = [(await net.fetch_submission(project.project_id, index)).outcome for index, *_ in entries]
+    assert set(outcomes) == {Outcome.IMPROVED, Outcome.UNREVEALED, Outcome.CANCELLED}
+    for outcome, (*_, notices) in zip(outcomes, entries, strict=True):
+        assert any(one.facts.get("plan") == "forfeit" for one in notices) == (outcome is Outcome.UNREVEALED)
+
+
+async def test_simnet__no_verdict__client_pays_for_further_tasks_up_to_its_limit(net: Simnet, tmp_path: Path) -> None:
+    project_id = (await open_project(net, terms=replace(TERMS, max_attempts=1))).project_id
+    for number in (2, 3):
+        await net.stop_operator(number)
+    client = net.open_client(CONTRIBUTOR_KEYS[0])
+    await enter(client, TicketFolder(tmp_path), project_id, BEST_PARAMETERS)
+    first = asyncio.create_task(Extender(client, project_id, FIRST).wait_for_outcome())
+
+    async def is_extended() -> bool:
+        return bool(net.facts(SubmissionExtended))
+
+    await net.wait_until(is_extended)
+    first.cancel()  # the next process must count this payment
+    submission = await Extender(client, project_id, FIRST, limit=1).wait_for_outcome()
+    assert (submission.outcome, submission.opening) == (Outcome.EXPIRED, 3)
+    assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == TERMS.bond  # and the prepaid fee is lost

@@ -1,0 +1,62 @@
+"""A contributor's decisions after the commit."""
+
+from itertools import product
+
+import pytest
+
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.texts.turns import describe_stopping
+from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_action, choose_plan, limit_extensions
+
+
+def test_choose_action__any_state__uploads_only_with_a_task_or_a_reveal_that_gets_one() -> None:
+    flags, clocks = (False, True), (None, -1, LAST_BLOCKS, LAST_BLOCKS + 1)
+    for status, is_due, is_certain, left in product(SubmissionStatus, flags, flags, clocks):
+        turn = Turn(status, is_due, is_certain, left)
+        action = choose_action(turn)
+        uploads = action is Action.UPLOAD or (action is Action.REVEAL and not turn.must_reveal_first)
+        is_in_time = status is SubmissionStatus.COMMITTED and left in (None, LAST_BLOCKS + 1)
+        gets_task = is_due and is_certain and (is_in_time or status is SubmissionStatus.REVEALED)
+        assert uploads == (status is SubmissionStatus.EVALUATING or gets_task), turn
+        assert (action is Action.REVEAL) == (status is SubmissionStatus.COMMITTED and is_due), turn
+
+
+@pytest.mark.parametrize(
+    ("outcome", "chance", "can_forfeit", "owner_pays_misses", "plan"),
+    [
+        (Outcome.NOT_IMPROVED, 0.01, True, False, Plan.REVEAL),
+        (Outcome.IMPROVED, 0.0, True, False, Plan.REVEAL),
+        (Outcome.EVALUATOR_FAILED, 0.0, True, False, Plan.REVEAL),
+        (Outcome.NONE, None, True, False, Plan.REVEAL),
+        (Outcome.NOT_IMPROVED, 0.0, True, True, Plan.FORFEIT),
+        (Outcome.INVALID, 0.0, True, False, Plan.FORFEIT),
+        (Outcome.NOT_IMPROVED, 0.0, False, True, Plan.REVEAL),
+        (Outcome.NOT_IMPROVED, 0.0, False, False, Plan.WITHHOLD),
+        (Outcome.WORSE, 0.0, False, True, Plan.WITHHOLD),
+    ],
+)
+def test_choose_plan__overtaken_model__gives_up_only_without_a_chance(
+    outcome: Outcome, chance: float | None, can_forfeit: bool, owner_pays_misses: bool, plan: Plan
+) -> None:
+    assert choose_plan(outcome, chance, can_forfeit=can_forfeit, owner_pays_misses=owner_pays_misses) is plan
+
+
+def test_limit_extensions__by_default__fees_add_up_to_at_most_the_bond() -> None:
+    assert [limit_extensions(requested, bond=45, fee=10) for requested in (None, 0, 9)] == [4, 0, 9]
+
+
+@pytest.mark.parametrize(
+    ("has_gate", "can_forfeit", "cost"),
+    [
+        (False, False, "your whole bond of 4, and"),
+        (False, True, "bond of 4 (only the fee of 1"),
+        (True, True, "costs the fee"),
+    ],
+)
+def test_describe_stopping__any_project__rounds_the_date_down_and_names_the_cost(
+    has_gate: bool, can_forfeit: bool, cost: str
+) -> None:
+    text = describe_stopping(119, bond="4", fee="1", has_gate=has_gate, can_forfeit=can_forfeit)
+    assert "before 1970-01-01 00:01 UTC" in text
+    assert cost in text

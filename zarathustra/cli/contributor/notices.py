@@ -1,0 +1,42 @@
+"""Prints the SDK's notices and the warnings about a project."""
+
+from contextlib import suppress
+from functools import partial
+from typing import Final
+
+import click
+
+from zarathustra.cli.context import Steps, wrap
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.sdk.client import Reader
+from zarathustra.sdk.contributing.contributor import is_revealed
+from zarathustra.sdk.contributing.retrying import Notice, retry
+
+INDENT: Final = 16  # of the values that `Steps` prints
+
+
+def print_notice(steps: Steps, notice: Notice) -> None:
+    """Print a notice as a step, or a warning on standard error."""
+    text = wrap(notice.text, indent=INDENT)
+    if not notice.is_warning:
+        steps.add(notice.label, text, **notice.facts)
+        return
+    with suppress(OSError):  # a closed terminal must not end a command that holds a bond
+        click.echo(f"{notice.label:<{INDENT}}{text}", err=True)
+
+
+async def print_reveal(reader: Reader, project_id: ProjectId, index: SubmissionIndex, steps: Steps) -> None:
+    """Print whether the chain shows the submission's reveal."""
+    place = f"submission {index} of project {project_id}"
+    if await retry(lambda: is_revealed(reader, project_id, index), partial(print_notice, steps)):
+        steps.add("revealed", place)
+    else:
+        steps.add("not revealed", f"{place} has ended without a reveal")
+
+
+async def print_engine_warning(reader: Reader, project_id: ProjectId) -> None:
+    """Warn on standard error if the project's engine can let a worse model win."""
+    from zarathustra.sdk.reading.engines import fetch_engine_warning  # loads numpy
+
+    if warning := await fetch_engine_warning(reader, project_id):
+        click.echo(wrap(f"warning: {warning}", indent=0), err=True)

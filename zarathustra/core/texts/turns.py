@@ -1,0 +1,44 @@
+"""Messages for a contributor who waits for its turn. Times are Unix seconds, amounts are already formatted."""
+
+from typing import Final
+
+from zarathustra.core.texts.dates import format_date
+from zarathustra.core.turn import Plan
+
+PYTHON_WARNING: Final = (
+    "This project is scored by its owner's Python code. If that code makes the operators disagree, your model gets no "
+    "verdict, and the owner can read it without paying."
+)
+
+
+def describe_turn(index: int, ahead: int, expected: int) -> str:
+    """Say when the turn of a submission may come."""
+    if not ahead:
+        return f"submission {index} is next; its turn comes as soon as a task can open, which may be at any time"
+    return (
+        f"submission {index} has {ahead} ahead of it; its turn may come at any time, probably around "
+        f"{_format_minute(expected)}"
+    )
+
+
+def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, can_forfeit: bool) -> str:
+    """Say by when a contributor must be back, and what it costs to miss the reveal deadline."""
+    cost = f"the fee of {fee}" if has_gate else f"your whole bond of {bond}"
+    if can_forfeit and not has_gate:
+        cost += f" (only the fee of {fee} if the champion has changed since your commit)"
+    return (
+        f"but start `zarathustra submission resume` before {_format_minute(safe_until)}, the earliest possible reveal "
+        f"deadline, and leave it running. Missing the deadline costs {cost}, and holds up the queue."
+    )
+
+
+def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
+    """Say what the client does with a model that it has scored against a new champion."""
+    if plan is Plan.REVEAL:
+        return f"your model has a chance of about {chance:.0%} against it, and is revealed"
+    how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"
+    return f"your model cannot beat it; {how} for the fee of {fee}. The model stays private."
+
+
+def _format_minute(seconds: int) -> str:
+    return format_date(seconds - seconds % 60)

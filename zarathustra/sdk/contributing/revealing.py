@@ -1,0 +1,168 @@
+"""Takes a committed submission to its reveal without anybody at the terminal.
+
+    wait for the turn ─ champion changed? ─ no ──────────────────────────┬─ upload ─ reveal
+                                          └ yes ─ score locally ─ can win ┘
+                                                                └ cannot ─ give up for one fee; the model stays private
+
+Every error is retried until the submission is revealed and uploaded, or final.
+"""
+
+import asyncio
+from collections.abc import Awaitable, Callable
+from pathlib import Path
+from typing import Final
+
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.events.history import ChainHistory
+from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.facts.events import ModelImproved
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_payment
+from zarathustra.core.texts.turns import describe_plan, describe_stopping, describe_turn
+from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
+from zarathustra.core.types import ProjectId, SubmissionIndex
+from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.contributing.contributor import find_submission, read_kept_parameters, show
+from zarathustra.sdk.contributing.retrying import Notice, Notify, can_never_reveal, retry
+from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
+from zarathustra.sdk.contributing.turns import fetch_turn, wait_for_action
+from zarathustra.sdk.reading.watch import POLL_SECONDS
+from zarathustra.sdk.trying.trials import Trial
+
+USUAL_BLOCKS: Final = 8  # of one turn beside the seed delay: the reveal, the evaluation and the certificate
+NO_ENGINE: Final = frozenset({Reason.NO_TORCH, Reason.SANDBOX_UNAVAILABLE})
+
+TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
+
+
+class Revealer:
+    """Reveals one committed submission at its turn, or gives it up if a new champion has left it no chance."""
+
+    def __init__(self, client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify, score: TryModel) -> None:
+        self._client = client
+        self._reader = client.reader
+        self._tickets = tickets
+        self._ticket = ticket
+        self._project_id = ticket.project_id
+        self._notify = notify
+        self._score = score
+        self._is_wait_announced = False
+        self._plan: Plan | None = None
+
+    async def run(self) -> SubmissionIndex:
+        """Return the submission's index once operators have its model, or it was given up, or it is final."""
+        return await retry(self._attempt, self._notify, is_fatal=can_never_reveal)
+
+    async def _attempt(self) -> SubmissionIndex:
+        client, ticket = self._client, self._ticket
+        index = await find_submission(self._reader, ticket)  # each time: a reorg can change it
+        if index is None:
+            raise Retry(Reason.STALE_HEAD, "the node no longer shows the commit")
+        turn, model = await fetch_turn(self._reader, ticket, index), self._tickets.find_parameters(ticket)
+        if turn.status is SubmissionStatus.COMMITTED:
+            if not turn.is_due and not self._is_wait_announced:
+                await self._announce_wait(index, turn)
+            if await wait_for_action(client, ticket, index) is Action.REVEAL:
+                self._plan = self._plan or await self._choose_plan(index, model)
+                if self._plan is not Plan.REVEAL:
+                    await self._give_up(index)
+                    return index
+        await show(client, ticket, index, model)
+        return index
+
+    async def _announce_wait(self, index: SubmissionIndex, turn: Turn) -> None:
+        reader = self._reader
+        project = await reader.market.fetch_stored_project(self._project_id)
+        now, block_seconds = (await fetch_head(reader.rpc)).timestamp_s, await fetch_block_seconds(reader.rpc)
+        expected = now + int(block_seconds * turn.ahead * (project.seed_delay + USUAL_BLOCKS))
+        safe_until = now + int(
+            block_seconds * (project.reveal_blocks if turn.blocks_left is None else turn.blocks_left)
+        )
+        stopping = describe_stopping(
+            safe_until,
+            bond=format_payment(project.token, project.bond),
+            fee=format_payment(project.token, project.fee),
+            has_gate=await reader.market.find_gate(self._project_id) is not None,
+            can_forfeit=self._can_forfeit,
+        )
+        signing = f"`zarathustra submission sign-reveal {self._project_id} {index} FILE` lets somebody else reveal it"
+        self._notify(Notice("waiting", describe_turn(index, turn.ahead, expected), {"expected_turn": expected}))
+        self._notify(Notice("you may stop", stopping, {"resume_before": safe_until}))
+        self._notify(Notice("offline then?", signing))
+        self._is_wait_announced = True
+
+    @property
+    def _can_forfeit(self) -> bool:
+        return self._reader.deployment.get_release(self._project_id).protects_contributors
+
+    async def _choose_plan(self, index: SubmissionIndex, model: Path | None) -> Plan:
+        """Score an overtaken model against the new champion. A model that cannot be scored here is revealed."""
+        if model is None or not await self._is_overtaken(index):
+            return Plan.REVEAL
+        project = await self._reader.market.fetch_stored_project(self._project_id)
+        try:
+            trial = await self._score_in_time(index, model, project.reveal_blocks)
+        except ZarathustraError as error:
+            self._notify(Notice("new champion", f"your model is revealed without a local check: {error.message}"))
+            return Plan.REVEAL
+        chance, is_free = trial.promotion_chance, project.owner_pays_misses
+        plan = choose_plan(trial.outcome, chance, can_forfeit=self._can_forfeit, owner_pays_misses=is_free)
+        text = describe_plan(plan, chance or 0, fee=format_payment(project.token, project.fee))
+        self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
+        return plan
+
+    async def _is_overtaken(self, index: SubmissionIndex) -> bool:
+        reader = self._reader
+        if self._can_forfeit:
+            return await reader.market.fetch_is_overtaken(self._project_id, index)
+        committed_at = (await reader.market.fetch_stored_submission(self._project_id, index)).since
+        history = ChainHistory(reader.rpc, reader.deployment)
+        return bool(await history.fetch_since(ModelImproved, self._project_id, committed_at))
+
+    async def _score_in_time(self, index: SubmissionIndex, model: Path, reveal_blocks: int) -> Trial:
+        """Score the model in the first half of the remaining time; the second half is for the upload."""
+
+        async def count_blocks_left() -> int:
+            left = (await retry(lambda: fetch_turn(self._reader, self._ticket, index), self._notify)).blocks_left
+            return reveal_blocks if left is None else left
+
+        def is_fatal(error: ZarathustraError) -> bool:
+            return isinstance(error, Invalid) or error.reason in NO_ENGINE
+
+        margin = max(LAST_BLOCKS, await count_blocks_left() // 2)
+        scoring = asyncio.create_task(retry(lambda: self._try_model(model), self._notify, is_fatal=is_fatal))
+        try:
+            while not scoring.done():
+                if await count_blocks_left() <= margin:
+                    raise Retry(Reason.STILL_RUNNING, "the reveal deadline is too close")
+                await asyncio.wait({scoring}, timeout=POLL_SECONDS)
+            return scoring.result()
+        finally:
+            scoring.cancel()
+            await asyncio.gather(scoring, return_exceptions=True)  # its sandbox must be gone before the command ends
+
+    async def _try_model(self, model: Path) -> Trial:
+        reader = self._reader
+        if await reader.market.find_gate(self._project_id) is not None:
+            raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")
+        if await has_python_evaluator(reader, self._project_id):
+            raise Invalid(Reason.BAD_EVALUATOR, "the owner's Python code runs only when you ask for it, by `dry-run`")
+        return await self._score(reader, self._project_id, read_kept_parameters(self._ticket, model))
+
+    async def _give_up(self, index: SubmissionIndex) -> None:
+        ticket = self._ticket
+        if self._plan is Plan.FORFEIT:
+            await self._client.market.forfeit(self._project_id, index)
+        else:
+            self._tickets.forget_parameters(ticket)  # first: a later `resume` would upload it and lose the bond
+            await self._client.market.reveal(self._project_id, index, ticket.parameters_cid, ticket.salt)
+
+
+async def has_python_evaluator(reader: Reader, project_id: ProjectId) -> bool:
+    """Return whether a project is scored by its owner's code."""
+    params = (await reader.market.fetch_project(project_id)).params
+    return is_python(await reader.artefacts.fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES))

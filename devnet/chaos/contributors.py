@@ -1,14 +1,14 @@
 """The load of a chaos run: contributors who submit models whose outcomes are known before.
 
 Each has a project of its own. Its first submission is a trained model, which improves the champion. Then worse models
-and copies of the champion follow, each after the last one's outcome. Who gets an error tries again, as people do.
+and copies of the champion follow, each after the last one's outcome. They use the same client as
+`submission submit`, without retries of their own: an error after the ticket is saved fails the run.
 """
 
 import asyncio
 import time
-from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, replace
-from typing import Final, TypeVar
+from typing import Final
 
 from devnet.accounts import open_account
 from devnet.demo import TERMS
@@ -18,17 +18,16 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.client import Client
-from zarathustra.sdk.contributing import contributor as sdk
+from zarathustra.sdk.contributing.entering import enter
+from zarathustra.sdk.contributing.extending import Extender
+from zarathustra.sdk.contributing.tickets import TicketFolder
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project
-from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
+from zarathustra.sdk.reading.watch import wait_for_project_open
 
-AGAIN_S: Final = 1.0  # after an error
 COPY_EVERY: Final = 4
 PATIENT: Final = replace(TERMS, attempt_blocks=60)  # no outage here lasts for an attempt
 WORSE_SCALE: Final = 3.0  # of random weights: far from any useful model
-
-T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -72,13 +71,20 @@ async def publish(devnet: Devnet, count: int) -> list[ProjectId]:
 async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace: Pace) -> list[Entry]:
     """Submit to a project until the time is over; return what became of it."""
     entries: list[Entry] = []
+    tickets = TicketFolder(devnet.directory / f"tickets-{project_id}")
     async with open_account(devnet) as client:
         while await pace.wait():
             parameters, expected = _choose(client, project_id, trained, len(entries))
             started = time.monotonic()
-            index = await _submit(client, project_id, parameters)
-            submission = await wait_for_outcome(client.reader, project_id, index)
-            entries.append(Entry(project_id, index, expected, submission.outcome, time.monotonic() - started))
+            try:
+                entered = await enter(client, tickets, project_id, parameters)
+            except Retry as error:
+                if "ticket" in error.details:
+                    raise
+                continue  # the checks failed, before anything was kept or paid
+            submission = await Extender(client, project_id, entered.index).wait_for_outcome()
+            entered.end(tickets, is_final=True)
+            entries.append(Entry(project_id, entered.index, expected, submission.outcome, time.monotonic() - started))
     return entries
 
 
@@ -91,19 +97,3 @@ def _choose(client: Client, project_id: ProjectId, trained: bytes, count: int) -
     architecture = load_artefacts().architecture
     seed = int(project_id) * 1_000 + count
     return build_random_parameters(architecture, seed=seed, scale=WORSE_SCALE), Outcome.WORSE
-
-
-async def _submit(client: Client, project_id: ProjectId, parameters: bytes) -> SubmissionIndex:
-    cid = await _persist(lambda: sdk.prepare_parameters(client, project_id, parameters))
-    ticket = await _persist(lambda: sdk.draw_ticket(client, project_id, cid))
-    index = await _persist(lambda: sdk.commit(client, ticket))
-    await _persist(lambda: sdk.reveal(client, ticket, index))
-    return index
-
-
-async def _persist(call: Callable[[], Awaitable[T]]) -> T:
-    while True:
-        try:
-            return await call()
-        except Retry:
-            await asyncio.sleep(AGAIN_S)

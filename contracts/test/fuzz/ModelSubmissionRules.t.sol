@@ -11,15 +11,10 @@ import {Test} from "../support/Test.sol";
 contract Rules {
     ProjectEntry private _entry;
 
-    function setReward(RewardRule rule, uint96 maximum, uint96 rate, int64 baseline) external {
+    function setReward(RewardRule rule, uint96 maximum, uint96 rate) external {
         _entry.project.rewardRule = rule;
         _entry.project.maxReward = maximum;
         _entry.project.rewardRate = rate;
-        _entry.project.baselineScore = baseline;
-    }
-
-    function setPaid(uint96 paid) external {
-        _entry.project.rewardsPaid = paid;
     }
 
     function rewardOf(Evaluation calldata evaluation) external view returns (uint96) {
@@ -120,52 +115,21 @@ contract ModelSubmissionRulesTest is Test {
 
     // ---- rewards
 
-    function testFuzz_rewardOf__linear__least_of_three(
+    function testFuzz_rewardOf__linear__rate_times_gain_up_to_the_maximum(
         uint96 maximum,
         uint96 rate,
-        uint96 paid,
-        int64 baseline,
         int64 challenger,
         int64 gain
     ) public {
         gain = int64(_within(gain, 1, type(int64).max));
-        rules.setReward(RewardRule.LINEAR, maximum, rate, baseline);
-        rules.setPaid(paid);
+        rules.setReward(RewardRule.LINEAR, maximum, rate);
         // forge-lint: disable-next-line(unsafe-typecast) A positive number.
         uint256 expected = uint256(rate) * uint256(int256(gain));
-        uint256 left = _worth(rate, baseline, challenger);
-        left = left > paid ? left - paid : 0;
-        if (left < expected) expected = left;
         if (maximum < expected) expected = maximum;
         assertEq(rules.rewardOf(_evaluation(Code.VALID, 0, challenger, gain)), expected);
 
-        rules.setReward(RewardRule.FIXED, maximum, rate, baseline);
+        rules.setReward(RewardRule.FIXED, maximum, rate);
         assertEq(rules.rewardOf(_evaluation(Code.VALID, 0, challenger, gain)), maximum);
-    }
-
-    /// @dev Attack: many slices of one gain, or the same gain again and again. After each reward, all rewards together
-    ///      are worth at most the gain over the baseline that was ever reached.
-    function testFuzz_rewardOf__linear__never_pays_a_gain_twice(
-        uint96 maximum,
-        uint32 rate,
-        int64 baseline,
-        int64[6] memory challengers,
-        int64[6] memory gains
-    ) public {
-        baseline = int64(_within(baseline, -SCORE_LIMIT, SCORE_LIMIT));
-        rules.setReward(RewardRule.LINEAR, maximum, rate, baseline);
-        uint256 paid = 0;
-        uint256 worth = 0;
-        for (uint256 i = 0; i < challengers.length; ++i) {
-            int64 challenger = int64(_within(challengers[i], -SCORE_LIMIT, SCORE_LIMIT));
-            int64 gain = int64(_within(gains[i], 1, 2 * SCORE_LIMIT));
-            paid += rules.rewardOf(_evaluation(Code.VALID, 0, challenger, gain));
-            // forge-lint: disable-next-line(unsafe-typecast) At most 2³² × 2 × SCORE_LIMIT, if the rule holds.
-            rules.setPaid(uint96(paid));
-            uint256 reached = _worth(rate, baseline, challenger);
-            if (reached > worth) worth = reached;
-            assertLe(paid, worth);
-        }
     }
 
     // ---- fees
@@ -273,12 +237,6 @@ contract ModelSubmissionRulesTest is Test {
     }
 
     /// @dev `rate` × the gain over the baseline, or 0 for a loss.
-    function _worth(uint256 rate, int64 baseline, int64 challenger) private pure returns (uint256) {
-        int256 gain = int256(challenger) - baseline;
-        // forge-lint: disable-next-line(unsafe-typecast) A positive number.
-        return gain > 0 ? rate * uint256(gain) : 0;
-    }
-
     function _evaluation(Code code, int64 champion, int64 challenger, int64 lowerBound)
         private
         pure

@@ -67,11 +67,14 @@ contract WholeFlowTest is FlowTest {
         checkInput(2, terms, Digests.cidHash(BETTER_CID), Digests.cidHash(BEST_CID), 1);
     }
 
-    function test_flow__signer_absent__its_part_returns_to_the_budget() public {
+    /// @dev Attack: an owner who is also an operator leaves other operators' signatures out of a certificate.
+    function test_flow__signer_absent__its_share_goes_to_the_treasury_not_the_owner() public {
         createProject(defaultProject());
         decideInTurn(start(0, 0), 0, 3, true); // the aggregator's part is scaled too
         uint256 unearned = FEE / 10 / 3 + FEE / 2 / 3;
-        assertEq(submissions.getProject(1).budgetFree, BUDGET - FEE + unearned);
+        assertEq(submissions.getProject(1).budgetFree, BUDGET - FEE);
+        assertEq(creditOf(treasury), unearned);
+        withdraw(treasury);
         for (uint256 i = 0; i < 3; ++i) {
             center.claim(operatorOf(i), 1); // operator 2 may be the performer
         }

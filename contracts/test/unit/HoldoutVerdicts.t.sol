@@ -1,6 +1,8 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
+import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
+
 import {ResetFirstToken} from "../../devtokens/ResetFirstToken.sol";
 import {IHoldout} from "../../src/interfaces/IHoldout.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
@@ -105,6 +107,39 @@ contract HoldoutVerdictsTest is HoldoutTest {
         win(bob, BOB_GAIN);
         assertEq(uint256(center.requests()[2].championIndex), 0);
         assertDrains(2, BOND);
+    }
+
+    /// @dev The champion changes twice before Bob's entry, which must not give him a cheap way out of his claim.
+    function test_forfeit__after_an_overturned_claim__reverts() public {
+        enterAndReveal(alice);
+        certifyGain(ALICE_GAIN);
+        disputeBy(stranger, projectId, 1);
+        center.resolve(projectId, 1, true);
+        holdout.settle(projectId);
+        uint32 index = enter(bob);
+        vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotOvertaken.selector, index));
+        vm.prank(bob);
+        market.forfeit(projectId, index);
+    }
+
+    /// @dev Attack: the owner closes the competition once the model is public, so that an expired claim gets no new turn.
+    function test_extend__closed_while_the_operators_are_silent__claim_still_wins() public {
+        uint32 index = enterAndReveal(alice);
+        closeBy(owner, projectId);
+        vm.startPrank(alice);
+        if (asset != COIN) IERC20(asset).approve(address(market), FEE);
+        market.extend{value: coinIn(asset, FEE)}(projectId, index, 1);
+        vm.stopPrank();
+        for (uint256 i = 0; i < 2; ++i) {
+            expireHead(projectId);
+            market.advance(projectId, 1);
+        }
+        certifyGain(ALICE_GAIN);
+        assertEq(creditOf(alice), FEE); // the refund is not Holdout's, although Holdout paid the bond
+        skipBlocks(DISPUTE_BLOCKS);
+        holdout.settle(projectId);
+        assertPhase(IHoldout.Phase.WON);
+        assertDrains(3, 0);
     }
 
     function test_settle__never_revealed__loses_the_bond() public {

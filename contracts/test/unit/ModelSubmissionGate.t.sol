@@ -14,7 +14,8 @@ contract Shards is IGate {
         HONEST,
         BURNING,
         ENDLESS, // answers with more bytes than a caller can pay for
-        REFUSING // with a reason, which is no answer
+        REFUSING, // with a reason, which is no answer
+        EXPENSIVE // honest, for nearly all the gas that a gate gets
     }
 
     bytes32 private _data;
@@ -36,6 +37,10 @@ contract Shards is IGate {
             assembly {
                 return(0, 3000000)
             }
+        }
+        if (_mood == Mood.EXPENSIVE) {
+            uint256 start = gasleft();
+            while (start - gasleft() < 90_000) {}
         }
         if (_mood == Mood.REFUSING) revert("not yet");
         return _data;
@@ -135,6 +140,31 @@ contract ModelSubmissionGateTest is MarketTest {
         }
     }
 
+    /// @dev Attack: a gate that is cheap in a keeper's simulation and burns all the gas of its transaction.
+    function test_advance__gate_burns_gas__caller_pays_a_bounded_amount() public {
+        gate.setMood(Shards.Mood.BURNING);
+        uint256 before = gasleft();
+        commit(projectId, alice, BETTER);
+        assertLe(before - gasleft(), 300_000);
+        market.advance(projectId, 8);
+
+        before = gasleft();
+        assertEq(market.advance(projectId, 8), 0);
+        assertLe(before - gasleft(), 150_000);
+    }
+
+    /// @dev Attack: give the gate too little gas to answer, so that a commit is accepted although its data are known.
+    function test_commit__gate_starved_of_gas__never_accepted() public {
+        gate.publish("today");
+        gate.setMood(Shards.Mood.EXPENSIVE);
+        for (uint256 gas = 20_000; gas < 300_000; gas += 5_000) {
+            vm.prank(alice);
+            (bool isAccepted,) =
+                address(market).call{gas: gas, value: BOND}(abi.encodeCall(market.commit, (projectId, SALT)));
+            assertFalse(isAccepted, "accepted");
+        }
+    }
+
     /// @dev Its author could have learned the data by heart.
     function test_commit__data_are_known__refused() public {
         commit(projectId, alice, BETTER);
@@ -156,7 +186,7 @@ contract ModelSubmissionGateTest is MarketTest {
         assertEq(creditOf(treasury), FEE);
     }
 
-    /// @dev What LINEAR has paid and still may pay follows from scores on one kind of data.
+    /// @dev A LINEAR rate prices gains on one data set.
     function test_setGate__linear_rewards__refused() public {
         ProjectParams memory params = defaultParams();
         (params.rewardRule, params.rewardRate) = (RewardRule.LINEAR, 1);

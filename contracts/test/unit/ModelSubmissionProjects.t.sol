@@ -304,7 +304,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Attack: a budget so large that what absent stake would have earned cannot come back to it.
+    /// @dev Attack: a budget so large that a reserved fee cannot come back to it.
     function test_topUp__budget__leaves_room_for_what_comes_back() public {
         useToken();
         uint40 projectId = openProject();

@@ -268,8 +268,8 @@ contract ModelSubmissionQueueTest is MarketTest {
 
     // ---- copiers
 
-    /// @dev Attack: copy the commitment before it is revealed. The copy cannot be revealed and costs its bond.
-    function test_copier__copies_the_commitment__loses_the_bond() public {
+    /// @dev Attack: copy the commitment before it is revealed. The copy cannot be revealed and costs at least a fee.
+    function test_copier__copies_the_commitment__cannot_reveal_and_pays() public {
         submit(projectId, alice, BETTER);
         vm.prank(bob);
         uint32 copy = market.commit{value: BOND}(projectId, commitmentOf(projectId, alice, BETTER));
@@ -281,8 +281,8 @@ contract ModelSubmissionQueueTest is MarketTest {
         waitOutHead(projectId);
         market.advance(projectId, 9);
         assertFinal(projectId, copy, Outcome.UNREVEALED);
-        assertEq(creditOf(bob), 0);
-        assertEq(creditOf(treasury), BOND);
+        assertEq(creditOf(bob), BOND - FEE); // overtaken by the original
+        assertEq(creditOf(treasury), FEE);
     }
 
     /// @dev Attack: copy a revealed model. The copy is evaluated later, against the original, and pays the fee.

@@ -45,50 +45,14 @@ contract ModelSubmissionRewardsTest is MarketTest {
         assertEq(_improve(15_000, 5_385), MAX_REWARD);
     }
 
-    /// @dev Attack: claim again a gain that was paid already. All rewards together pay for the gain over the baseline.
-    function test_linear__sum_of_rewards__at_most_rate_times_total_gain() public {
+    /// @dev The baseline was scored with another seed, so a true first gain can score below it.
+    function test_linear__score_below_the_baseline__pays_for_the_proven_gain() public {
         _openLinear(100);
         assertEq(market.getProject(projectId).baselineScore, 100);
-        assertEq(_improve(4_100, 4_000), 52_000); // all of 13 × 4,000
-        assertEq(_improve(5_100, 4_000), 13_000); // 13 × 5,000 in all
-        assertEq(_improve(5_100, 1_000), 0);
-        assertEq(_improve(50, 1_000), 0); // below the baseline
-        assertEq(_improve(5_101, 1_000), 13);
-        assertEq(market.getProject(projectId).rewardsPaid, 13 * 5_001);
+        assertEq(_improve(50, 1_000), 13_000);
+        assertEq(_improve(1_050, 2_000), 26_000);
+        assertEq(market.getProject(projectId).rewardsPaid, 39_000);
         assertSolvent();
-    }
-
-    function test_linear__edges_of_what_is_left() public {
-        _openLinear(0);
-        assertEq(_improve(1_000, 1_000), 13_000); // exactly what is left
-        _openLinear(0);
-        assertEq(_improve(999, 1_000), 12_987); // one step less
-        _openLinear(0);
-        assertEq(_improve(1_001, 1_000), 13_000); // one step more
-        _openLinear(0);
-        assertEq(_improve(1, 1_000), 13);
-        _openLinear(0);
-        assertEq(_improve(0, 1_000), 0);
-        _openLinear(0);
-        assertEq(_improve(-1, 1_000), 0);
-    }
-
-    function test_linear__negative_baseline__gain_is_the_difference() public {
-        _openLinear(-500);
-        assertEq(_improve(500, 2_000), 13_000);
-    }
-
-    /// @dev No reward is left: the contributor still gets its bond, and the model is the champion.
-    function test_linear__reward_0__improved_all_the_same() public {
-        _openLinear(0);
-        uint32 index = submit(projectId, alice, BETTER);
-        vm.expectEmit(address(market));
-        emit IModelSubmission.RewardPaid(projectId, index, alice, 0);
-        settleHead(projectId, Code.VALID, -2_000, 0, 1_000);
-        assertFinal(projectId, index, Outcome.IMPROVED);
-        assertEq(creditOf(alice), BOND);
-        assertEq(market.getProject(projectId).championIndex, index);
-        assertFree(projectId, POOL, BUDGET - 2 * FEE);
     }
 
     function test_linear__largest_numbers__dont_overflow() public {

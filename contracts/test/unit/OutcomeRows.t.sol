@@ -10,7 +10,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 abstract contract OutcomeRows is MarketTest {
     uint256 private constant CERTIFICATES = 4;
 
-    /// @dev What one outcome must move. `budgetSpent` is before the unearned part of the fee comes back.
+    /// @dev What one outcome must move. `treasury` is without the share of absent signers.
     struct Row {
         Outcome outcome;
         uint256 contributor;
@@ -155,8 +155,6 @@ abstract contract OutcomeRows is MarketTest {
 
     // ---- baseline
 
-    /// @dev What absent stake would have earned of the baseline's fee comes back too: into the budget of an open project,
-    ///      to the owner of a cancelled one.
     function test_row__baseline() public {
         for (uint256 way = 0; way < CERTIFICATES; ++way) {
             uint256 before = vm.snapshotState();
@@ -164,7 +162,8 @@ abstract contract OutcomeRows is MarketTest {
             projectId = createProject(defaultParams());
             center.settle(_verdictBy(certified, Numbers(Code.VALID, 0, 0, 0)));
             _payAttesters(certified);
-            assertFree(projectId, POOL, BUDGET - FEE + certified.unearned);
+            assertFree(projectId, POOL, BUDGET - FEE);
+            assertEq(creditOf(treasury), certified.unearned);
             assertEq(creditOf(performer), PERFORMER_FEE);
             assertEq(creditOf(aggregator), certified.aggregator);
             assertEq(center.unclaimedIn(asset), certified.dust);
@@ -172,7 +171,7 @@ abstract contract OutcomeRows is MarketTest {
 
             projectId = createProject(defaultParams());
             center.settle(_verdictBy(certified, Numbers(Code.INVALID, 0, 0, 0)));
-            assertEq(creditOf(owner), POOL + BUDGET - FEE + certified.unearned);
+            assertEq(creditOf(owner), POOL + BUDGET - FEE);
             assertSolvent();
             vm.revertToState(before);
         }
@@ -227,9 +226,9 @@ abstract contract OutcomeRows is MarketTest {
     function _assertAlice(uint32 index, Row memory row, uint256 unearned) private view {
         assertFinal(projectId, index, row.outcome);
         assertEq(creditOf(alice), row.contributor);
-        assertEq(creditOf(treasury), row.treasury);
+        assertEq(creditOf(treasury), row.treasury + unearned);
         assertEq(creditOf(owner), 0);
-        assertFree(projectId, POOL - row.poolSpent, BUDGET - FEE - row.budgetSpent + unearned);
+        assertFree(projectId, POOL - row.poolSpent, BUDGET - FEE - row.budgetSpent);
         assertSolvent();
     }
 

@@ -23,13 +23,15 @@ from tests.kit.chain.market import (
     build_parameters,
     deploy_market,
     deploy_record,
+    deploy_release,
     make_params,
     make_sender,
+    open_market,
 )
 from zarathustra.chain.abi import FACT_CLASSES, MODEL_SUBMISSION, PROJECT_DESK, encode_call, load_abi
 from zarathustra.chain.contracts import COIN, SendingContract
 from zarathustra.chain.deployments.deploy import ORDER, build_creation_code, deploy, plan_deployment
-from zarathustra.chain.deployments.releases import find_desk
+from zarathustra.chain.deployments.releases import SECOND, find_desk
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.events.search import EventSearch
@@ -44,6 +46,7 @@ from zarathustra.core.facts.events import (
     ChainEvent,
     Fact,
     HoldoutFact,
+    SubmissionExtended,
     SubmissionSettled,
     TaskSubmitted,
     TaskUnfinished,
@@ -75,6 +78,8 @@ UNKNOWN_TASK = TaskId(b"\x01" * 32)
 SLOW_EVENTS = {"OperatorExited"}
 # Need a later market, an author's signature, or a head that waits: every log is also decoded in the property tests.
 RARE_EVENTS = {"FeesClaimedIn", "HeadWaits", "SubmissionPaidFor", "TaskUnfinished"}
+# Need stake that falls below the minimum, or a task that is extended, which has its own test.
+RARE_EVENTS |= {"OperatorJailed", "OperatorUnjailed", "SubmissionExtended"}
 # Need a gate or a competition, which have their own tests.
 RARE_EVENTS |= {"GateNamed", *(fact.__name__ for fact in get_args(HoldoutFact))}
 DISPUTE_BLOCKS = 3
@@ -278,6 +283,49 @@ async def test_submit_certificate__nobody_finishes_twice__contributor_pays_the_f
     assert len(find_facts(await read_events(market), TaskUnfinished)) == 2
 
 
+async def test_extend__second_task_expires_too__third_one_wins(market: TestMarket, project_id: ProjectId) -> None:
+    index = await market.commit_and_reveal(project_id, "bafkbetter")
+    assert not await market.reader.fetch_is_extension_due(project_id, index)
+    await expire_task(market)
+    assert await market.reader.fetch_is_extension_due(project_id, index)
+    await market.owner_market.close_project(project_id)
+    await market.task_sender().advance(project_id, 1)
+    assert await market.reader.fetch_is_extension_due(project_id, index)
+
+    await market.contributor_market.extend(project_id, index, 1, COIN, FEE)
+    assert not await market.reader.fetch_is_extension_due(project_id, index)
+    await expire_task(market)
+    await market.task_sender().advance(project_id, 1)
+    await market.certify(IMPROVED)
+    credit = await market.reader.fetch_credit(market.contributor.address, COIN)
+    assert credit == BOND + FEE + make_params().max_reward
+    assert find_facts(await read_events(market), SubmissionExtended) == [SubmissionExtended(project_id, index, 1)]
+
+
+async def expire_task(market: TestMarket) -> None:
+    task = await market.open_task()
+    await mine(market.rpc, task.deadline - await market.tasks.fetch_block_number())
+    await market.task_sender().expire_task(task.task_id)
+
+
+async def test_forfeit__overtaken__costs_one_fee(market: TestMarket, project_id: ProjectId) -> None:
+    await market.commit_and_reveal(project_id, "bafkbetter")
+    index = await market.owner_market.commit(project_id, b"\x01" * 32, value=BOND)
+    assert not await market.reader.fetch_is_overtaken(project_id, index)
+    await market.certify(IMPROVED)
+    assert await market.reader.fetch_is_overtaken(project_id, index)
+    await market.owner_market.forfeit(project_id, index)
+    assert await market.reader.fetch_credit(market.owner.address, COIN) == BOND - FEE
+
+
+async def test_market_reader__second_release__nothing_is_overtaken_or_extendable(rpc: HttpRpc) -> None:
+    reader = open_market(rpc, await deploy_release(rpc, SECOND)).reader
+    place = ProjectId(1), SubmissionIndex(1)
+    assert not await reader.fetch_is_overtaken(*place)
+    assert not await reader.fetch_is_extension_due(*place)
+    assert await reader.fetch_prepaid_tasks(*place) is None
+
+
 async def test_advance__reveal_window_passed__finalises(market: TestMarket, project_id: ProjectId) -> None:
     index = await market.contributor_market.commit(project_id, b"\x01" * 32, value=BOND)
     for _ in ("starts the time to reveal", "finds that it is over"):
@@ -391,9 +439,6 @@ async def play_events_of_operators(market: TestMarket) -> None:
     """Make the contracts emit the events of operators' own calls and of the accounts with roles."""
     governance = SendingContract(market.owner, market.deployment.get_contract("AvsGovernance"))
     first, _second, third, fourth = [OperatorId(sender.address) for sender in market.operators]
-    for keys in OPERATOR_KEYS:
-        if (await market.reader.fetch_operator(keys.operator_id)).status is OperatorStatus.JAILED:
-            await market.governance.unjail(keys.operator_id)
     await market.governance.admit(Address(b"\x11" * 20))
     await governance.send("expel", Address(b"\x11" * 20))
     await governance.send("setRewardsReceiver", first, Address(b"\x12" * 20))

@@ -76,6 +76,12 @@ async def test_find_of_submission__two_tasks_and_other_submissions__its_own_hist
     assert found[1].transaction_hash == found[2].transaction_hash != found[3].transaction_hash
 
 
+async def test_find_of_submission__reopened_twice__has_its_third_task() -> None:
+    reopened, approved = SubmissionReopened(PROJECT, INDEX), approve(name_task(2))
+    _, search = make_search((20, reopened), (30, reopened), (40, approved))
+    assert (await search.find_of_submission(PROJECT, INDEX, FIRST))[-1].fact == approved
+
+
 async def test_find_reveals__node_lacks_the_block_of_an_event__retry() -> None:
     node, search = make_search((20, SubmissionRevealed(PROJECT, INDEX, "bafk")))
     find_block = node.rpc.answers["eth_getBlockByNumber"]

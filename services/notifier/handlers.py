@@ -36,6 +36,7 @@ TOLD_FACTS = frozenset(
         events.ProjectOpened,
         events.ProjectSuspended,
         events.ProjectCancelled,
+        events.SubmissionReopened,
         events.SubmissionSettled,
         events.ModelImproved,
         events.ChampionRestored,

@@ -14,7 +14,7 @@ from services.notifier.rules import Rules, Subject
 from services.notifier.subjects import BASELINE, Subjects
 from services.notifier.words import WORDS, build_link, describe
 from zarathustra.core.errors import Retry
-from zarathustra.core.facts.events import RECORD_NAMESPACE, Fact, HoldoutReleased
+from zarathustra.core.facts.events import RECORD_NAMESPACE, Fact, HoldoutReleased, SubmissionReopened
 from zarathustra.core.facts.messages import Message as BusMessage
 from zarathustra.runtime.lifecycle import Job, Runtime
 from zarathustra.runtime.stopping import pause
@@ -60,6 +60,8 @@ class Teller:
             due_ms = wanted_ms
             if isinstance(fact, HoldoutReleased):
                 due_ms = _leave_time_to_act(wanted_ms, now_ms, fact.claims_until)
+            elif isinstance(fact, SubmissionReopened):
+                due_ms = now_ms  # the author has only as long as one task lasts, often minutes
             self._outbox.add(channel, self._build_message(channel, notification, fact, subject), due_ms=due_ms)
 
     def remind(self) -> None:

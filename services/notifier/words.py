@@ -6,6 +6,7 @@ from typing import Any, Final
 
 from services.notifier.reminders import ClaimDue, ReleaseDue, Reminder, TurnStarted
 from services.notifier.rules import Subject
+from services.notifier.subjects import BASELINE
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.facts import events, messages
 from zarathustra.core.facts.events import Fact
@@ -18,6 +19,11 @@ from zarathustra.core.texts.explanations import explain_outcome
 from zarathustra.core.types import Address, Micro, Wei
 
 RESUME: Final = "`zarathustra submission resume`"
+
+EXTENSION_DUE: Final = (
+    "If that task expires too, the model is public and loses its place in the queue. Contributor: since contracts"
+    f" 0.3.0 you can prepay a further task for one fee. If you have not, run {RESUME} now."
+)
 
 # {place} is the submission or project; the other names are the fact's fields.
 WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
@@ -43,6 +49,8 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.ProjectCancelled: "{place} is cancelled: its baseline could not be scored.",
         events.SubmissionCommitted: "{place} is committed.",
         events.SubmissionRevealed: "{place} is revealed.",
+        events.SubmissionReopened: "{place} has no verdict yet and gets another task. {meaning}",
+        events.SubmissionExtended: "{place}: further tasks were prepaid: {tasks}.",
         events.SubmissionSettled: "{place} is settled: {outcome}. {meaning}",
         events.ModelImproved: "{place} is the new champion, better by at least {gain_lower_bound}.",
         events.ChampionRestored: "{place} is the champion again.",
@@ -50,7 +58,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.RewardDisputed: "{place}: {disputer} disputes the reward.",
         events.RewardPaid: "{place}: the reward of {amount} was paid.",
         events.RewardReturned: "{place}: the reward of {amount} went back to the project.",
-        events.BondSlashed: "{place}: the bond of {amount} is lost.",
+        events.BondSlashed: "{place}: {amount} of its bond or prepaid fees went to the treasury.",
         events.CompetitionOpened: "{place} is a competition on a hidden test set. Register your model by {deadline}.",
         events.ModelRegistered: "{place}: a model was registered for {author}.",
         events.HoldoutReleased: (
@@ -122,6 +130,8 @@ def _name_place(subject: Subject) -> str:
 def _explain(fact: Fact | Message | Reminder, token: Address | None) -> str:
     if isinstance(fact, events.SubmissionSettled):
         return explain_outcome(fact.outcome)
+    if isinstance(fact, events.SubmissionReopened):
+        return "" if fact.index == BASELINE else EXTENSION_DUE
     if not isinstance(fact, events.ClaimEnded):
         return ""
     if fact.is_winner:

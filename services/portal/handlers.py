@@ -74,7 +74,7 @@ class Pages:
         project = "/projects/{project}"
         return [
             web.get("/", self.on_start),
-            web.get(project, self._show("project.html", find_project)),
+            web.get(project, self._show("project.html", self._find_project)),
             web.get(f"{project}/leaderboard", self._show("leaderboard.html", find_leaders, has_parts=True)),
             web.get(f"{project}/submissions", self._show("submissions.html", find_submissions, has_parts=True)),
             web.get(f"{project}/submissions/{{submission}}", self._show("submission.html", self._find_submission)),
@@ -129,6 +129,10 @@ class Pages:
         response = respond(request, body, HTML)
         response.headers["Content-Security-Policy"] = build_policy(*find_origin(drop_box))
         return response
+
+    async def _find_project(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+        found = await find_project(connection, asked)
+        return {**found, "release": self._deployment.get_release(found["project"].project_id)}
 
     async def _find_submission(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         found = await find_submission(connection, asked)

@@ -110,6 +110,7 @@ class Submission:
         int | None,
         Meta(description="In a competition, the claim that it verifies. That claim says what became of the bond."),
     ] = None
+    reopened: Annotated[int, Meta(description="How often it got another task because it had no verdict.")] = 0
 
 
 @dataclass(frozen=True)

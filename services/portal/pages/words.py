@@ -187,6 +187,7 @@ def tell_verdict(story: SubmissionStory, project: Project) -> str:
     one = story.submission
     if story.claim is not None and one.outcome not in (None, "UNAVAILABLE"):
         return _tell_claim_verdict(one, story.claim)
+    cost = "the bond is lost" if one.bond_returned is None else "one fee is lost; the rest of the bond came back"
     match one.outcome:
         case None:
             return f"Now: {story.timeline[-1].text}."
@@ -200,11 +201,11 @@ def tell_verdict(story: SubmissionStory, project: Project) -> str:
             return f"Its gain is at least {show_gain(one.gain_lower_bound)}, and {needed} was needed to win."
         case "WORSE":
             limit = write_gain(Micro(project.terms.worse_tolerance))
-            return f"Worse than the champion by more than {limit}, so the bond is lost."
+            return f"Worse than the champion by more than {limit}, so {cost}."
         case "INVALID":
             return "The operators could not score this model, so the bond is lost."
         case "UNREVEALED":
-            return "The model was not shown in time, so the bond is lost."
+            return f"The model was not revealed, so {cost}."
         case "UNAVAILABLE":
             return "No operator could fetch the model."
         case _:

@@ -19,8 +19,8 @@ LOSES_BOND: Final = frozenset({Outcome.WORSE, Outcome.INVALID, Outcome.UNREVEALE
 class Money:
     """What is left, what running tasks hold included, and what was paid to contributors.
 
-    Amounts are decimal text, because they are longer than JSON's integers. The chain's budget is a little larger: fees
-    that no operator earned return to it, and events do not tell them.
+    Amounts are decimal text, because they are longer than JSON's integers. Before contracts 0.3.0 the chain's budget is
+    a little larger: fees that no operator earned return to it, and no event reports them.
     """
 
     pool: str = "0"

@@ -235,7 +235,7 @@ def _change_submission(old: Submission, fact: events.Fact, at: datetime) -> Subm
         case events.ClaimEntered():
             return replace(old, claim_number=fact.number)
         case events.SubmissionReopened():
-            return replace(old, status=SubmissionStatus.REVEALED.name)
+            return replace(old, status=SubmissionStatus.REVEALED.name, reopened=old.reopened + 1)
         case events.TaskOpened():
             return replace(old, status=SubmissionStatus.EVALUATING.name)
         case events.SubmissionSettled():

@@ -7,6 +7,7 @@ from typing import Final
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 
+_OVERTAKEN: Final = "Since contracts 0.3.0, only one fee is lost if the champion changed after the commit."
 MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         Outcome.NONE: "The submission is not final.",
@@ -19,7 +20,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "the fee unless the owner pays it. Try a model with `zarathustra submission dry-run` before you submit it."
         ),
         Outcome.WORSE: (
-            "The model is clearly worse than the champion, and the bond is lost. Try a model with "
+            f"The model is clearly worse than the champion, and the bond is lost. {_OVERTAKEN} Try a model with "
             "`zarathustra submission dry-run` before you submit it."
         ),
         Outcome.INVALID: (
@@ -34,14 +35,17 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "The project's own artefacts failed, which is its owner's fault. The bond comes back, and the project "
             "takes no more submissions."
         ),
-        Outcome.EXPIRED: "The operators did not finish in time, twice. The bond comes back; submit the model again.",
+        Outcome.EXPIRED: (
+            "None of its tasks got a verdict in time. The bond comes back, less the fee if no machine could finish the "
+            "model. Submit it again."
+        ),
         Outcome.CANCELLED: (
             "The project could not evaluate the submission: its money is used up, it was suspended, or no task could "
             "open. The bond comes back."
         ),
         Outcome.UNREVEALED: (
-            "The parameters were not revealed in time, and the bond is lost. After an interruption, run "
-            "`zarathustra submission resume` at once."
+            f"The model was forfeited or not revealed in time, and the bond is lost. {_OVERTAKEN} After an "
+            "interruption, run `zarathustra submission resume` at once."
         ),
     }
 )

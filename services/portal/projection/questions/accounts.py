@@ -68,6 +68,8 @@ def find_next_step(submission: Submission, project: Project, *, reveals_in_turn:
             return Step("Reveal the model", submission.reveal_until)
         case SubmissionStatus.COMMITTED.name:
             return Step("It waits for its turn; then reveal the model")
+        case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name if submission.reopened:
+            return Step(f"A task got no verdict. Keep {RESUME} running: since contracts 0.3.0 it prepays further tasks")
         case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name:
             return Step("The operators score it; nothing to do")
     match submission.reward_status:

@@ -14,6 +14,7 @@ from services.notifier.outbox import HOUR_MS, KEEP_MS, PATIENCE_MS, Message, Out
 from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
 from services.notifier.telling import POLL_SECONDS, Courier, Teller
+from services.notifier.wiring import TOLD_NAMES
 from services.notifier.words import NAMES
 from tests.golden.make_wire import EXAMPLES
 from tests.kit.full_disk import limit_files
@@ -121,6 +122,16 @@ async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -
     assert f"Submission {place[1]} of project {place[0]}" in failed
 
 
+async def test_hear__task_without_a_verdict__author_is_told_at_once_to_prepay_another(desk: Desk) -> None:
+    desk.rule = Rule("mine", "team", TOLD_NAMES, contributors=frozenset({ALICE}), digest_minutes=60)
+    with desk.open() as (teller, courier):
+        hear(teller, COMMITTED)
+        hear(teller, events.SubmissionReopened(PROJECT, INDEX))
+        await courier.send_due("team")
+    [text] = desk.told
+    assert "prepay a further task" in text
+
+
 async def test_hear__history_of_an_old_network__is_not_told(desk: Desk) -> None:
     with desk.open() as (teller, courier):
         hear(teller, SETTLED, at=NOW_MS - PATIENCE_MS - 1)
@@ -224,7 +235,7 @@ async def test_send__digest__is_one_message(desk: Desk) -> None:
         await courier.send_due("team")
     [text] = desk.told
     assert "is committed" in text
-    assert "the bond of 5 (smallest unit) is lost" in text
+    assert "5 (smallest unit) of its bond" in text
 
 
 async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_ones(desk: Desk) -> None:
@@ -241,7 +252,7 @@ async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_
         await courier.send_due("team")
         assert desk.count("webhook_failed") == 1
     [text] = desk.told
-    assert "the bond of 5" in text
+    assert "of its bond" in text
     assert "is committed" not in text
 
 

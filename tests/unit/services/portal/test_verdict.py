@@ -5,14 +5,15 @@ from xml.etree import ElementTree
 
 import pytest
 
-from services.portal.api.answers import About, Project, Submission
+from services.portal.api.answers import About, Project, Submission, SubmissionStory
 from services.portal.pages.badge import draw_badge
 from services.portal.pages.verdict import build_verdict
-from services.portal.pages.words import invite, show_prose
-from services.portal.projection.views import Dated, ProjectStage, answer_project, fold_project, to_time
+from services.portal.pages.words import invite, show_prose, tell_verdict
+from services.portal.projection.questions.accounts import find_next_step
+from services.portal.projection.views import Dated, ProjectStage, answer_project, fold_project, fold_submission, to_time
 from tests.kit.chain.projects import OWNER, build_params
 from zarathustra.core.facts import events
-from zarathustra.core.types import BlockNumber, ProjectId, Wei
+from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex, Wei
 
 CREATED = events.ProjectCreated(ProjectId(1), OWNER, build_params(max_reward=Wei(2 * 10**18)))
 CHAMPION = Submission(1, 0, "0x", "FINAL", "NOT_IMPROVED", to_time(0), challenger_score=990_700)
@@ -35,6 +36,23 @@ def test_verdict__any_gain__lies_in_the_picture_between_its_limits(gain: int) ->
     assert 45 < picture.loses.at < picture.champion < picture.wins.at < 360 - 45  # the words beside them fit
     assert (picture.low.at >= picture.wins.at) == (gain - 20 >= 100)
     assert (picture.high.at < picture.loses.at) == (gain + 20 < -1_000)
+
+
+@pytest.mark.parametrize("outcome", ["WORSE", "UNREVEALED"])
+def test_tell_verdict__part_of_the_bond_returned__says_that_only_a_fee_is_lost(outcome: str) -> None:
+    def tell(bond_returned: str | None) -> str:
+        submission = replace(CHAMPION, index=1, outcome=outcome, bond_returned=bond_returned)
+        return tell_verdict(SubmissionStory(submission, "", (), (), None, None), build_project())
+
+    assert "the bond is lost" in tell(None)
+    assert "one fee is lost" in tell("20")
+
+
+def test_next_step__task_without_a_verdict__tells_the_author_to_prepay() -> None:
+    place = ProjectId(1), SubmissionIndex(1)
+    facts = events.SubmissionCommitted(*place, OWNER, bytes(32)), events.SubmissionReopened(*place)
+    submission = fold_submission(Dated(fact, BlockNumber(1), 0) for fact in facts)
+    assert "prepays" in find_next_step(submission, build_project(), reveals_in_turn=True).text
 
 
 def test_invite__project_that_pays__says_what_to_beat_and_what_it_brings() -> None:

@@ -13,6 +13,7 @@ from zarathustra.bus.topics import Profile, group_name
 from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.sending.transactions import Sender
@@ -81,7 +82,9 @@ async def deploy_contracts(
         claim_time_s=period_s,
         turn_time_s=period_s,
     )
-    return await deploy(sender, rpc, parameters, chain_id=chain.chain_id)
+    record = await deploy(sender, rpc, parameters, chain_id=chain.chain_id)
+    await validate_chain(rpc)  # a new chain has blocks to test only now
+    return record
 
 
 async def offer_token(

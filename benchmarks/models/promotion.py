@@ -1,28 +1,40 @@
-"""Measures how often a challenger that is not better is promoted, and how often a better one is.
+"""Measures how often challengers are promoted, and what it earns to submit one gain in slices.
 
     python -m benchmarks.models.promotion [evaluations]
 
 A project counts as fooled if one of TRIES submissions of a model that is not better is promoted. Three rules see the
-same samples: this project's, "a higher score than the champion's stored one", and "a loss that is smaller by 1 % on the
-same samples". Submissions are drawn alike, so the share of fooled projects follows from the evaluations of a row: from
-how many are promoted, and up to which number of earlier submissions.
+same samples: the falling level of `evaluator/1`, "a higher score than the champion's stored one", and "a loss that is
+smaller by 1 % on the same samples". Submissions are drawn alike, so the share of fooled projects follows from the
+evaluations of a row: from how many are promoted, and up to which number of earlier submissions. The constant level of
+`evaluator/3` bounds the chance of each entry instead, so its column counts entries.
 """
 
 import sys
 from collections.abc import Callable, Sequence
+from dataclasses import replace
+from decimal import Decimal
+from itertools import pairwise
 from typing import NamedTuple
 
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.core.promotion import ModelRun, compute_gain, mean_score
-from zarathustra.core.types import Ppm
+from zarathustra.core.project import RewardRule
+from zarathustra.core.promotion import LEVEL, ModelRun, compute_gain, mean_score
+from zarathustra.core.types import Micro, Ppm
 from zarathustra.scoring.metrics import join_rounds, score_round
+from zarathustra.sdk.owning.folder import SCAFFOLD, load_terms
+from zarathustra.sdk.owning.offer import Terms
+from zarathustra.sdk.owning.publishing import ANY_LIMITS
+from zarathustra.sdk.quotes import compute_reward
 
 ROUNDS, SAMPLES = 32, 1024
 TRIES = 100_000
 EVALUATIONS = 1_000
-POWER_RUNS = 50
+POWER_RUNS = 400
+JUNK_ENTRIES = (0, 16, 89, 10_000)
+SLICING_RUNS = 20
+ERROR_RATES = (0.10, 0.05)  # of the first champion, and of the contributor's best model
 ALPHA_PPM = Ppm(10_000)
 MIN_GAIN = 20  # micro: ten times the usual tolerance
 LOSS_RANGE = 16.0
@@ -40,6 +52,7 @@ class Verdict(NamedTuple):
     champion_score: int
     challenger_score: int
     is_smaller_by_epsilon: bool
+    wins_at_constant_level: bool
 
 
 def main(evaluations: int) -> None:
@@ -47,26 +60,59 @@ def main(evaluations: int) -> None:
     print(
         f"projects fooled within {TRIES:,} submissions of a model that is not better; {evaluations:,} evaluations a row"
     )
-    print(f"{'losses':34}{'two locks':>12}{'higher score':>14}{'1 % smaller':>14}")
+    print(f"{'losses':34}{'falling':>12}{'higher score':>14}{'1 % smaller':>14}{'entries that win at 0.001':>28}")
     for name, draw in NOT_BETTER.items():
         verdicts = [judge(*draw(random)) for _ in range(evaluations)]
         shares = fool_ours(verdicts), fool_higher_score(verdicts), fool_epsilon(verdicts)
-        print(f"{name:34}{shares[0]:12.2%}{shares[1]:14.0%}{shares[2]:14.0%}", flush=True)
+        wins = sum(verdict.wins_at_constant_level for verdict in verdicts)
+        print(f"{name:34}{shares[0]:12.2%}{shares[1]:14.0%}{shares[2]:14.0%}{wins:28}", flush=True)
+    show_junk(random)
+    show_slicing(random)
 
-    print(f"\nfirst submissions promoted that are better; {POWER_RUNS} a row")
+
+def show_junk(random: np.random.Generator) -> None:
+    print(f"\nbetter models that are promoted after so many junk entries; {POWER_RUNS} a row")
+    print(f"{'':36}" + "".join(f"{k:8,}" for k in JUNK_ENTRIES))
     for gain in (0.01, 0.02, 0.03, 0.05):
-        promoted = np.mean([judge(*draw_errors(random, gain)).promotions > 0 for _ in range(POWER_RUNS)])
-        print(f"loss smaller by {gain:4.0%}{promoted:12.0%}")
+        pairs = [[build_run(losses) for losses in draw_errors(random, gain)] for _ in range(POWER_RUNS)]
+        for name, level in (("falling", None), ("constant", LEVEL)):
+            shares = [np.mean([bound(old, new, k, level) >= MIN_GAIN for old, new in pairs]) for k in JUNK_ENTRIES]
+            print(f"loss smaller by {gain:.0%}, {name + ' level':16}" + "".join(f"{one:8.0%}" for one in shares))
+
+
+def show_slicing(random: np.random.Generator) -> None:
+    linear = load_terms(SCAFFOLD, ANY_LIMITS)
+    print(f"\nrewards for lowering the error rate from {ERROR_RATES[0]:.0%} to {ERROR_RATES[1]:.0%} in slices")
+    print(f"{'slices':8}{'fixed, in rewards':>20}{'linear, of rate × gain':>26}")
+    fixed, full = replace(linear, reward_rule=RewardRule.FIXED), linear.reward_rate * -np.diff(ERROR_RATES)[0] * 1e6
+    for slices in (1, 2, 5, 10, 20):
+        earned = [np.mean([earn(random, terms, slices) for _ in range(SLICING_RUNS)]) for terms in (fixed, linear)]
+        print(f"{slices:<8}{earned[0] / fixed.max_reward:20.1f}{earned[1] / full:26.0%}")
+
+
+def earn(random: np.random.Generator, terms: Terms, slices: int) -> float:
+    """Return the rewards for one gain in equal slices. Each only corrects errors: the best case for slicing."""
+    earned = 0.0
+    for k, rates in enumerate(pairwise(np.linspace(*ERROR_RATES, slices + 1))):
+        draws = random.random((ROUNDS, SAMPLES))
+        old, new = (build_run((draws < rate).astype(np.float64)) for rate in rates)
+        earned += compute_reward(terms, bound(old, new, k, LEVEL))
+    return earned
+
+
+def bound(old: ModelRun, new: ModelRun, k: int, level: Decimal | None) -> Micro:
+    return compute_gain(old, new, k=k, alpha_ppm=ALPHA_PPM, level=level).lower_bound
 
 
 def judge(champion: Losses, challenger: Losses) -> Verdict:
-    """Apply the three rules to the losses of one evaluation."""
+    """Apply the rules to the losses of one evaluation."""
     old, new = build_run(champion), build_run(challenger)
     return Verdict(
         count_promotions(old, new),
         mean_score(old.scores),
         mean_score(new.scores),
         bool(challenger.mean() < (1 - EPSILON) * champion.mean()),
+        bound(old, new, 0, LEVEL) >= MIN_GAIN,
     )
 
 
@@ -74,7 +120,7 @@ def count_promotions(old: ModelRun, new: ModelRun) -> int:
     """Return up to how many submissions' turn the challenger is promoted: each makes the next one's level stricter."""
 
     def is_promoted(k: int) -> bool:
-        return compute_gain(old, new, k=k, alpha_ppm=ALPHA_PPM).lower_bound >= MIN_GAIN
+        return bound(old, new, k, None) >= MIN_GAIN
 
     low, high = 0, 1  # promoted on turns up to `low`
     while high <= TRIES and is_promoted(high - 1):

@@ -12,6 +12,7 @@ from typing import Final
 
 import click
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
 from zarathustra.cli.context import FILE, FOLDER, HASH, echo_json, echo_rows, json_option, optional_network_option, wrap
 from zarathustra.cli.output import show_progress, showing_progress
 from zarathustra.cli.running import read
@@ -21,9 +22,10 @@ from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_payment, format_score
 from zarathustra.core.texts.dates import format_date
-from zarathustra.core.types import Micro, Seed
+from zarathustra.core.types import ZERO_ADDRESS, Micro, Seed
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.kit.measures import ONE, Measure
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.client import Reader
@@ -34,7 +36,6 @@ from zarathustra.sdk.owning.publishing import LocalProject, fit_to_network, load
 from zarathustra.sdk.quotes import compute_reward
 from zarathustra.sdk.trying.advice import Advice
 from zarathustra.sdk.trying.preflight import (
-    BLOCK_SECONDS,
     CANNOT_SCORE,
     CompetitionPreflight,
     OpenScorer,
@@ -59,6 +60,7 @@ class Findings:
     """The results of scoring. `tried` is a reason if this machine cannot score the project's models."""
 
     tried: Preflight | CompetitionPreflight | Reason
+    block_seconds: float
     recall: Recall | None = None
     reversal: Reversal | None = None
 
@@ -76,8 +78,8 @@ def check(network: Network | None, folder: Path, seed: bytes | None, test_set: P
     """
     with showing_progress("reading the project"):
         project = load_project(folder, test_set)
-    not_checked = _check_network(network, project)
-    findings = _examine(project, None if seed is None else Seed(seed))
+    not_checked, block_seconds = _check_network(network, project)
+    findings = _examine(project, None if seed is None else Seed(seed), block_seconds)
     if as_json:
         echo_json(_to_document(project, findings, not_checked))
         return
@@ -88,12 +90,13 @@ def check(network: Network | None, folder: Path, seed: bytes | None, test_set: P
     echo_rows({**wrapped, "then run": f"zarathustra project publish {shlex.join(arguments)}"})
 
 
-def _check_network(network: Network | None, project: LocalProject) -> str:
-    """Check the project against the network, and return what could not be checked and why."""
+def _check_network(network: Network | None, project: LocalProject) -> tuple[str, float]:
+    """Check the project against the network. Return what could not be checked and why, and the block time."""
 
-    async def validate(reader: Reader) -> None:
+    async def validate(reader: Reader) -> float:
         await validate_competition(reader, project.artefacts, project.terms)
         await fit_to_network(reader, project)
+        return await fetch_block_seconds(reader.rpc)
 
     if network is None:
         support = "the engine and hidden test sets" if project.test_set else "the engine"
@@ -102,33 +105,33 @@ def _check_network(network: Network | None, project: LocalProject) -> str:
         validate_engine(project.artefacts, project.terms, network)
         try:
             with showing_progress("asking the network for its limits"):
-                read(network, validate)
+                return "", read(network, validate)
         except Retry as error:
             not_checked = f"{ON_CHAIN}: the node did not answer ({error.reason.code})"
-        else:
-            return ""
     if 0 < project.terms.deadline <= time.time():
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")
-    return not_checked
+    return not_checked, ETHEREUM_BLOCK_SECONDS
 
 
-def _examine(project: LocalProject, seed: Seed | None) -> Findings:
+def _examine(project: LocalProject, seed: Seed | None, block_seconds: float) -> Findings:
     artefacts, terms = project.artefacts, project.terms
     if project.test_set:
         with showing_progress("scoring the baseline on the hidden test set, locally"):
-            return Findings(asyncio.run(try_competition(artefacts, terms, project.test_set)))
-    tried = _try_evaluator(project, seed)
+            trying = try_competition(artefacts, terms, project.test_set, block_seconds=block_seconds)
+            return Findings(asyncio.run(trying), block_seconds)
+    tried = _try_evaluator(project, seed, block_seconds)
     with showing_progress("checking for memorization"):
         recall = measure_recall(artefacts, rounds=terms.rounds)
         if recall is not None:
             validate_recall(recall)
-        return Findings(tried, recall, find_reversal(artefacts, rounds=terms.rounds))
+        return Findings(tried, block_seconds, recall, find_reversal(artefacts, rounds=terms.rounds))
 
 
-def _try_evaluator(project: LocalProject, seed: Seed | None) -> Preflight | Reason:
+def _try_evaluator(project: LocalProject, seed: Seed | None, block_seconds: float) -> Preflight | Reason:
     """Try the evaluator, or return what this machine lacks for that. The other checks do not need it."""
+    artefacts, terms, scorer = project.artefacts, project.terms, show_models(open_jailed)
     try:
-        return asyncio.run(try_evaluator(project.artefacts, project.terms, show_models(open_jailed), seed=seed))
+        return asyncio.run(try_evaluator(artefacts, terms, scorer, seed=seed, block_seconds=block_seconds))
     except ZarathustraError as error:
         if error.reason not in CANNOT_SCORE:
             raise
@@ -165,6 +168,7 @@ def _to_document(project: LocalProject, findings: Findings, not_checked: str) ->
         "pool": terms.pool,
         "budget": terms.budget,
         "deadline": terms.deadline or None,
+        "level": float(find_level(project.artefacts.evaluator) or 0) or None,
         "measure": asdict(project.measure),
         "test_data": project.test_data,
         "tried": asdict(tried) if isinstance(tried, Preflight) else None,
@@ -181,7 +185,7 @@ def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
     rows = {
         "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample",
         "test data": project.test_data,
-        **_describe_scoring(project, tried),
+        **_describe_scoring(project, tried, findings.block_seconds),
         **_describe_public_rows(findings),
     }
     if warning := warn_of_engine(project.artefacts):
@@ -189,6 +193,8 @@ def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
     if project.test_set:
         rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}
     else:
+        rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_splitting(project, tried)
+        rows["level"] = _describe_level(project)
         rows["uploads"] = parse_metadata(project.artefacts.metadata).drop_box or "none; contributors need an IPFS node"
     work = (
         "" if isinstance(tried, Reason) else f", which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
@@ -201,7 +207,9 @@ def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
     }
 
 
-def _describe_scoring(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> dict[str, str]:
+def _describe_scoring(
+    project: LocalProject, tried: Preflight | CompetitionPreflight | Reason, block_seconds: float
+) -> dict[str, str]:
     if isinstance(tried, Reason):
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
@@ -210,13 +218,31 @@ def _describe_scoring(project: LocalProject, tried: Preflight | CompetitionPrefl
     else:
         rows = _describe_preflight(tried)
     blocks = (
-        f"{tried.needed_blocks} blocks of {BLOCK_SECONDS:.0f} s, and attempt_blocks is {project.terms.attempt_blocks}"
+        f"{tried.needed_blocks} blocks of {block_seconds:.3g} s, and attempt_blocks is {project.terms.attempt_blocks}"
     )
     return {**rows, "time": f"{tried.seconds:.1f} s per model here; an attempt needs {blocks}"}
 
 
+def _describe_level(project: LocalProject) -> str:
+    if level := find_level(project.artefacts.evaluator):
+        return f"{level:g}: each entry that is no better has at most this chance to win"
+    return f"stricter after each entry, so even junk raises the bar for later ones. {EVALUATOR_3} keeps it constant"
+
+
+def _warn_of_splitting(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
+    """Return a warning if one improvement can earn the largest reward twice, when it is submitted in steps."""
+    terms, best = project.terms, project.measure.best
+    if terms.gate != ZERO_ADDRESS:  # which allows no other rule
+        return ""
+    headroom = best - tried.highest_score if best is not None and isinstance(tried, Preflight) else 0
+    if terms.reward_rule is RewardRule.FIXED:
+        return '. Contributors earn more by submitting a gain in small steps: prefer reward_rule = "linear"'
+    is_steep = terms.reward_rate * headroom >= 2 * terms.max_reward
+    return ". A larger gain earns more in several steps: lower reward_rate, or raise max_reward" if is_steep else ""
+
+
 def describe_rewards(terms: Terms, measure: Measure) -> str:
-    """Say what the smallest and the best-paid gain earn in a competition."""
+    """Say what the smallest and the best-paid gain earn."""
     least = f"a proven gain of {measure.format_gain(terms.min_gain)} in {measure.name}"
     reward = compute_reward(terms, terms.min_gain)
     if terms.reward_rule is RewardRule.FIXED or reward == terms.max_reward:

@@ -4,6 +4,7 @@ import shlex
 import sys
 import time
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
@@ -11,6 +12,7 @@ from typing import TYPE_CHECKING, Any, Final
 
 import click
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
 from zarathustra.cli.context import FILE, FOLDER, ID, load_context_profile
 from zarathustra.cli.output import (
     echo_json,
@@ -22,6 +24,8 @@ from zarathustra.cli.output import (
     showing_progress,
     wrap,
 )
+from zarathustra.cli.running import read
+from zarathustra.core.errors import Retry
 from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
 from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.texts.dates import format_date
@@ -122,12 +126,14 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     if data is not None and given.keys() & {"holdout", "after"}:
         _init_competition(folder, data, {**given, "engines": engines}, network=network, as_json=as_json)
         return
-    shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": engines}
+    formats = network.formats if network else ()
+    shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": engines, "formats": formats}
     if data is None:
         written = create_project(folder, options["architecture"], has_code=options["has_code"], **shared)
         document: dict[str, Any] = {}
     else:
         start = _build_start(data, options, as_json=as_json)
+        shared |= {"headroom": start.headroom, "block_seconds": _measure_block_seconds(network)}
         written = create_from_data(folder, start.artefacts, start.rounds, **shared)
         document = {"data": start.notes}
     for warning in _check_engine(folder, engines):
@@ -183,13 +189,12 @@ def _build_start(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "S
 def _init_competition(
     folder: Path, data: Path, given: Mapping[str, Any], *, network: Network | None, as_json: bool
 ) -> None:
-    from zarathustra.cli.running import read
     from zarathustra.sdk.tables.competition import init_competition
     from zarathustra.sdk.tables.next_round import fetch_finished_round, init_next_round
 
     settings = {"holdout": 1.0, **given}
     after = settings.pop("after", None)
-    options = Options(**settings, progress=show_progress)
+    options = Options(**settings, block_seconds=_measure_block_seconds(network), progress=show_progress)
     with showing_progress(""):
         if after is None:
             draft = init_competition(folder, data, options)
@@ -210,6 +215,14 @@ def _init_competition(
         _echo_next_step(folder)
     for warning in warnings:
         _warn(warning)
+
+
+def _measure_block_seconds(network: Network | None) -> float:
+    """Return the chain's block time, or Ethereum's if no node answers: `project check` compares it again."""
+    if network is not None:
+        with suppress(Retry):
+            return read(network, lambda reader: fetch_block_seconds(reader.rpc))
+    return ETHEREUM_BLOCK_SECONDS
 
 
 def _check_network(network: Network | None) -> list[str]:

@@ -3,14 +3,15 @@
 from pathlib import Path
 from typing import Final
 
-from zarathustra.chain.calls import fetch_head, fetch_header
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.holdout import require_holdout
 from zarathustra.core.competition import Competition, Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.dates import format_date
-from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, ProjectId
+from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, find_holdout
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.drop_box import find_upload_service
@@ -21,7 +22,6 @@ from zarathustra.sdk.profiles import find_folder
 from zarathustra.sdk.trying.holdout import score_test_set
 
 DAYS_AFTER_DEADLINE: Final = 45  # time for the release, the claims, and some forty turns
-SAMPLED_BLOCKS: Final = 256
 MAX_BLOCK_SECONDS: Final = 12
 
 
@@ -80,9 +80,7 @@ async def count_open_blocks(reader: Reader, deadline: int) -> int:
     head = await fetch_head(reader.rpc)
     if deadline <= head.timestamp_s:
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(deadline)} has already passed")
-    earlier = await fetch_header(reader.rpc, BlockNumber(max(1, head.number - SAMPLED_BLOCKS))) or head
-    measured = (head.timestamp_s - earlier.timestamp_s) // max(1, head.number - earlier.number)
-    block_seconds = min(max(1, measured), MAX_BLOCK_SECONDS)
+    block_seconds = min(max(1, int(await fetch_block_seconds(reader.rpc))), MAX_BLOCK_SECONDS)
     overtime = DAYS_AFTER_DEADLINE * 86_400
     latest = head.timestamp_s + MAX_OPEN_BLOCKS * block_seconds - overtime
     if deadline > latest:

@@ -8,6 +8,7 @@ from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
@@ -50,7 +51,7 @@ class Options:
 
     `holdout` is the share of rows to hide; 1 is allowed only in a further round. `metric` is a key of METRICS, and is
     chosen from the target by default. `baseline` is "best" or "linear". `engines` are the network's: the project uses
-    `float32` if they include it.
+    `float32` if they include it. `block_seconds` is the chain's block time.
     """
 
     deadline: int
@@ -66,6 +67,7 @@ class Options:
     tokenizer: Path | None = None
     drop_box: str = ""
     engines: Sequence[str] = LEGACY_ENGINES
+    block_seconds: float = ETHEREUM_BLOCK_SECONDS
     progress: Progress = lambda _step: None
 
     def __post_init__(self) -> None:
@@ -169,7 +171,7 @@ def score_outputs(metric: str, outputs: Array, targets: Array, where: str) -> Ps
         raise Invalid(Reason.BAD_DATA, why, cause=error.message) from error
 
 
-def build_draft(parts: Parts, deadline: int) -> Draft:
+def build_draft(parts: Parts, options: Options) -> Draft:
     """Complete the evaluator and the metadata, and derive the terms from the baseline's validation score."""
     training, hidden, validation = parts.training, parts.test_set, parts.validation
     if tuple(validation.runs[validation.baseline]) == OUT_OF_RANGE:
@@ -186,8 +188,11 @@ def build_draft(parts: Parts, deadline: int) -> Draft:
     measure = describe_evaluator(evaluator, preprocessing)
     baseline = mean_score(validation.runs[validation.baseline])
     prize = choose_prize(measure, baseline)
-    blocks = count_attempt_blocks(parts.architecture, samples=-(-hidden.rows // BLOCKS), rounds=BLOCKS)
-    terms = write_terms(prize, measure, baseline=baseline, deadline=deadline, attempt_blocks=blocks)
+    samples = -(-hidden.rows // BLOCKS)
+    blocks = count_attempt_blocks(
+        parts.architecture, samples=samples, rounds=BLOCKS, block_seconds=options.block_seconds
+    )
+    terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks)
     estimates, provable = _estimate(validation, prize, hidden.rows)
     warnings = list(parts.warnings)
     if prize.full_gain == MIN_FULL_GAIN:

@@ -7,10 +7,12 @@ from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
 from typing import Final
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ProjectId
+from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.types import Micro, ProjectId
 from zarathustra.durable import PRIVATE, create_file
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
@@ -23,6 +25,8 @@ from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.versions import EVALUATOR_3
+from zarathustra.kit.measures import ONE
 from zarathustra.kit.training import SCRIPT, write_owner_script
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_data_set, read_file, read_parameters, read_text, write_file
@@ -31,7 +35,9 @@ from zarathustra.sdk.network import LEGACY_ENGINES
 from zarathustra.sdk.owning.documents import read_document, tidy_document
 from zarathustra.sdk.owning.initial import build_random_parameters, count_attempt_blocks
 from zarathustra.sdk.owning.kit import build_kit
+from zarathustra.sdk.owning.levels import add_level
 from zarathustra.sdk.owning.owner import Artefacts, Terms
+from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize
 from zarathustra.sdk.owning.terms import parse_terms
 from zarathustra.sdk.reading.preprocessing import fetch_linked_preprocessing
 from zarathustra.sdk.reading.projects import fetch_metadata_cid
@@ -65,11 +71,12 @@ def create_project(
     has_code: bool = False,
     drop_box: str = "",
     engines: Sequence[str] = LEGACY_ENGINES,
+    formats: Sequence[str] = (),
 ) -> list[Path]:
     """Write the files of a small project that can be published as it is; return them.
 
     With `has_code` its evaluator is a Python file, otherwise a declared one. `drop_box`: the address where contributors
-    put parameters, for the metadata. `engines`: those of the network's operators.
+    put parameters, for the metadata. `engines` and `formats`: those that the network's operators have enabled.
 
     With an architecture of the owner's, its untrained parameters are drawn; the evaluator must then be fitted to it.
     Raises Invalid: FILE_EXISTS when the folder has files already, UNREADABLE when it cannot be written, and the reason
@@ -80,7 +87,7 @@ def create_project(
     if has_code:
         del files[EVALUATOR]
         files[PYTHON_EVALUATOR] = (SCAFFOLD / "python" / PYTHON_EVALUATOR).read_bytes()
-    files = _choose_engine(files, engines)
+    files = _choose_format(_choose_engine(files, engines), formats)
     if architecture is not None:
         files[ARCHITECTURE] = read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
         files[INITIAL] = build_random_parameters(files[ARCHITECTURE], seed=secrets.randbits(64))
@@ -88,16 +95,29 @@ def create_project(
 
 
 def create_from_data(
-    folder: Path, artefacts: Artefacts, rounds: int, *, drop_box: str = "", engines: Sequence[str] = LEGACY_ENGINES
+    folder: Path,
+    artefacts: Artefacts,
+    rounds: int,
+    *,
+    drop_box: str = "",
+    engines: Sequence[str] = LEGACY_ENGINES,
+    formats: Sequence[str] = (),
+    headroom: Micro = Micro(ONE),
+    block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> list[Path]:
-    """Write the files of a project with public test rows, and return them. Raises as `create_project`."""
+    """Write the files of a project with public test rows, and return them. Raises as `create_project`.
+
+    A gain of `headroom` earns the largest reward. `block_seconds` is the chain's block time.
+    """
     require_empty(folder)
     samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
-    blocks = count_attempt_blocks(artefacts.architecture, samples=samples, rounds=rounds)
+    blocks = count_attempt_blocks(artefacts.architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
+    rate = format_ether(Prize(Micro(max(headroom, MIN_FULL_GAIN))).rate)
     terms = (SCAFFOLD / TERMS).read_bytes()
-    for name, value in ((b"rounds", rounds), (b"attempt_blocks", blocks)):
-        terms = re.sub(rb"(?m)^%b = \d+" % name, b"%b = %d" % (name, value), terms)
-    return _write_project(folder, _choose_engine(_list_files(artefacts, terms), engines), drop_box)
+    for name, value in {"rounds": rounds, "attempt_blocks": blocks, "reward_rate": f'"{rate}"'}.items():
+        terms = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {value}".encode(), terms)
+    files = _choose_engine(_list_files(artefacts, terms), engines)
+    return _write_project(folder, _choose_format(files, formats), drop_box)
 
 
 def create_competition(
@@ -151,6 +171,12 @@ def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[s
     engine = engine or next((one for one in engines if one in ENGINES), CPU)
     terms = files[TERMS] if engine in EXACT_ENGINES else files[TERMS].replace(EXACT_TOLERANCE, b"")
     return {**files, ARCHITECTURE: _set_engine(files[ARCHITECTURE], engine), TERMS: terms}
+
+
+def _choose_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
+    """Return a project's files with a constant significance level, if the network has enabled that."""
+    name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
+    return {**files, name: add_level(files[name]) if EVALUATOR_3 in formats else files[name]}
 
 
 def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:

@@ -19,6 +19,7 @@ from zarathustra.formats.legacy import describe_small_columns, refuse_leak
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.client import Client
@@ -32,6 +33,7 @@ from zarathustra.sdk.owning.competition import (
     validate_competition,
 )
 from zarathustra.sdk.owning.gates import name_gate, validate_gate
+from zarathustra.sdk.owning.levels import validate_level
 from zarathustra.sdk.owning.offer import Artefacts, Terms
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment, validate_token
@@ -111,11 +113,14 @@ def warn_of_engine(artefacts: Artefacts) -> str:
 
 
 def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> None:
-    """Raise Invalid unless the network's operators have the project's engine, and the tolerance covers it."""
+    """Raise Invalid unless the network's operators have the project's engine and format, and the tolerance fits."""
     engine = parse_architecture(artefacts.architecture).engine
     if engine not in network.engines:
         why = f"no operator of this network has the architecture's engine: it lists {', '.join(network.engines)}"
         raise Invalid(Reason.BAD_TERMS, why, engine=engine)
+    if find_level(artefacts.evaluator) and EVALUATOR_3 not in network.formats:
+        why = f"this network's operators have not enabled {EVALUATOR_3}: remove the level, and use the earlier format"
+        raise Invalid(Reason.BAD_TERMS, why)
     if engine == CUDA and terms.tolerance < CUDA_TOLERANCE:
         raise Invalid(Reason.BAD_TERMS, f"tolerance: wanted at least {CUDA_TOLERANCE} for the engine {CUDA}")
 
@@ -131,6 +136,7 @@ async def publish_project(
     token, Invalid(BAD_SETTING) without an IPFS node, and Retry as `MarketContract`.
     """
     check_artefacts(artefacts, rounds=terms.rounds)
+    validate_level(artefacts.evaluator, terms)
     validate_engine(artefacts, terms, client.reader.network)
     await client.reader.market.validate_newest_market()
     await validate_token(client, terms.token)

@@ -4,6 +4,8 @@ from dataclasses import dataclass, fields, replace
 from pathlib import Path
 from typing import Final
 
+from zarathustra.chain.block_time import fetch_block_seconds
+from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
@@ -21,6 +23,7 @@ from zarathustra.sdk.owning.competition import (
     validate_competition_terms,
 )
 from zarathustra.sdk.owning.folder import load_artefacts, load_terms, locate_test_set
+from zarathustra.sdk.owning.levels import validate_level
 from zarathustra.sdk.owning.owner import Artefacts, Terms, check_artefacts, publish_project, validate_engine
 from zarathustra.sdk.owning.terms import MAX_COUNT, validate_terms
 from zarathustra.sdk.payment_folder import Payment, PaymentFolder
@@ -86,6 +89,7 @@ def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
     if is_competition(artefacts, terms):
         validate_competition_terms(artefacts, terms)
     check_artefacts(artefacts, rounds=terms.rounds)
+    validate_level(artefacts.evaluator, terms)
     if find_holdout(artefacts.evaluator):
         path = test_set or locate_test_set(folder)
         return LocalProject(folder, artefacts, terms, _load_test_set(artefacts, path), path)
@@ -109,8 +113,9 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
 
 
 async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
-    """Return the project with the network's default terms. Raises Invalid(BAD_TERMS) if the network refuses it."""
+    """Return the project with the network's default terms. Raises Invalid if it cannot run there."""
     validate_engine(project.artefacts, project.terms, reader.network)
+    await validate_chain(reader.rpc)
     limits = await reader.market.fetch_limits()
     terms = load_terms(project.folder, limits)
     validate_terms(terms, limits, await reader.market.fetch_min_fee(terms.token))
@@ -153,7 +158,8 @@ async def validate_unpaid(
     await validate_competition(reader, project.artefacts, project.terms)
     validate_funds(await quote_project(reader, account, project.terms))
     if project.test_set:
-        await try_competition(project.artefacts, project.terms, project.test_set)
+        block_seconds = await fetch_block_seconds(reader.rpc)
+        await try_competition(project.artefacts, project.terms, project.test_set, block_seconds=block_seconds)
         return None
     try:
         await try_drawings(project.artefacts, project.terms, open_scorer)

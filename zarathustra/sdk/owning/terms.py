@@ -81,6 +81,10 @@ def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]
         (terms.max_reward > 0, "max_reward: wanted more than 0"),
         (terms.pool >= terms.max_reward, f"pool: wanted at least max_reward, {terms.max_reward} wei"),
         (terms.reward_rule is RewardRule.FIXED or terms.reward_rate > 0, "reward_rate: wanted more than 0"),
+        (
+            terms.reward_rule is RewardRule.FIXED or terms.gate == ZERO_ADDRESS,
+            'gate: needs reward_rule = "fixed", because gains on different data have no common price',
+        ),
         (terms.min_gain > 0, "min_gain: wanted more than 0"),
         (terms.min_gain >= MIN_GAIN_TOLERANCES * terms.tolerance, "min_gain: wanted at least 10 × tolerance"),
         (terms.min_gain <= MAX_GAIN, "min_gain: too large"),

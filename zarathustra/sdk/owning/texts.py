@@ -14,6 +14,7 @@ from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Micro
 from zarathustra.exact.functions import LOG_2_E
 from zarathustra.formats.architecture import BATCH_ELEMENTS, FLOAT32, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
@@ -40,6 +41,7 @@ HEADS, BLOCKS, LENGTH = 4, 4, 256
 SHORTEST: Final = 16  # tokens in a sequence
 SAMPLES: Final = (16, 64)  # sequences of a round: at least, and as many as help
 DIFFERENCE: Final = 0.5  # nats, by which two models may differ on a sequence
+HEADROOM: Final = Micro(4_000_000)  # letter frequencies give some 5 bits per byte, and the best models about 1
 PASSAGE: Final = 64  # tokens; shorter passages repeat by chance
 SAMPLED_PASSAGES: Final = 50
 MANY_REPEATS: Final = 0.05
@@ -70,7 +72,7 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
         "careful": "the test text is public, so a large model can memorize it",
     }
     artefacts = Artefacts(architecture, parameters, evaluator, metadata, data.content, preprocessing=preprocessing)
-    return Start(artefacts, MIN_ROUNDS, notes)
+    return Start(artefacts, MIN_ROUNDS, notes, HEADROOM)
 
 
 def build_text_parts(corpus: Path, options: Options) -> Parts:

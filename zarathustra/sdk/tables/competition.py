@@ -117,9 +117,9 @@ def build_competition(data: Path, options: Options) -> Draft:
         raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
     options.progress(f"reading {data.name}")
     if options.tokenizer or (is_text_file(data) and options.target is None):
-        return build_draft(build_text_parts(data, options), options.deadline)
+        return build_draft(build_text_parts(data, options), options)
     table, keys = _load(data, options)
-    return build_draft(_build_parts(table, keys, options, title=name_project(table, data)), options.deadline)
+    return build_draft(_build_parts(table, keys, options, title=name_project(table, data)), options)
 
 
 def _load(data: Path, options: Options) -> tuple[Table, Array | None]:

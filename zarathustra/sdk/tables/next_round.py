@@ -32,8 +32,8 @@ from zarathustra.formats.preprocessing import (
 )
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
-from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.owning import folder as files
 from zarathustra.sdk.owning.bigrams import validate_counts
@@ -118,7 +118,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
         parts = _continue_text(last, fitted, data, options)
     else:
         parts = _continue_rows(last, fitted, data, options)
-    draft = build_draft(parts, options.deadline)
+    draft = build_draft(parts, options)
     files.create_competition(
         folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box
     )
@@ -205,7 +205,7 @@ def _validate(last: FinishedRound, references: Mapping[str, PseudoValues], optio
     name, old = "last winner" if last.has_winner else "last baseline", last.artefacts
     options.progress(f"validating: {name}")
     architecture = parse_architecture(old.architecture)
-    graph = Graph(architecture, parse_model(architecture, old.base, old.parameters))
+    graph = build_graph(architecture, parse_model(architecture, old.base, old.parameters))
     run = score_blocks(architecture, graph, prepare_evaluator(architecture, old.evaluator, last.test_set, BLOCKS))
     return Validation(last.evaluator["holdout"]["rows"], {**references, name: run.scores}, name, REMARK)
 

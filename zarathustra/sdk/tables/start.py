@@ -13,13 +13,14 @@ from safetensors.numpy import load, save
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Cid
+from zarathustra.core.types import Cid, Micro
 from zarathustra.formats.architecture import EXACT, FORMAT
 from zarathustra.formats.evaluators.evaluator import FORMAT as EVALUATOR_FORMAT
 from zarathustra.formats.evaluators.evaluator import MIN_DEALT_SAMPLES
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
 from zarathustra.formats.preprocessing import encode_preprocessing
+from zarathustra.kit.measures import ONE
 from zarathustra.sdk.arrays import encode_data_set
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import Artefacts
@@ -42,11 +43,15 @@ Layer = tuple[str, Mapping[str, int]]
 
 @dataclass(frozen=True)
 class Start:
-    """A project with public test rows, the rounds that its data suffices for, and notes for the owner."""
+    """A project with public test rows, the rounds that its data suffices for, and notes for the owner.
+
+    `headroom` is the gain of a perfect model over the initial one.
+    """
 
     artefacts: Artefacts
     rounds: int
     notes: Mapping[str, str]
+    headroom: Micro = Micro(ONE)
 
 
 def build_start(features: Features, title: str) -> Start:
@@ -71,9 +76,15 @@ def build_start(features: Features, title: str) -> Start:
         artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
         recall = measure_recall(artefacts, rounds=rounds)
         if recall is None or recall.gain <= MAX_GAIN:
-            return Start(artefacts, rounds, _describe_start(features, noise))
+            return Start(artefacts, rounds, _describe_start(features, noise), _compute_headroom(features))
     why = "each row stays recognizable despite noise, so models could memorize them all: hide a test set with --holdout"
     raise Invalid(Reason.BAD_DATA, why, rows=rows, inputs=features.inputs[0].size)
+
+
+def _compute_headroom(features: Features) -> Micro:
+    """Return the error rate of the most frequent class, or the MSE of the mean, which is 1 after standardizing."""
+    majority = np.bincount(features.targets).max() / len(features.targets) if features.classes else 0
+    return Micro(round(ONE * (1 - majority)))
 
 
 def _describe_start(features: Features, noise: float) -> Mapping[str, str]:

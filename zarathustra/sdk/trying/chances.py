@@ -6,6 +6,7 @@ task to come. The samples of a round stay together.
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from typing import Final, Self
 
 import numpy as np
@@ -21,12 +22,13 @@ Integers = NDArray[np.int64]
 
 @dataclass(frozen=True)
 class Rule:
-    """What a project asks of a challenger. `k`: how many were evaluated before."""
+    """What a project asks of a challenger. A constant `level` replaces `alpha_ppm` and the task's number `k`."""
 
     rounds: int
     min_gain: Micro
     alpha_ppm: Ppm
     k: int = 0
+    level: Decimal | None = None
 
 
 @dataclass(frozen=True, eq=False)
@@ -67,7 +69,8 @@ def estimate_chance(champion: Pool, challenger: Pool, rule: Rule) -> float:
     promoted = 0
     for _ in range(TASKS):
         rounds = random.integers(0, champion.scores.size, rule.rounds)
-        gain = compute_gain(champion.choose(rounds), challenger.choose(rounds), k=rule.k, alpha_ppm=rule.alpha_ppm)
+        runs = champion.choose(rounds), challenger.choose(rounds)
+        gain = compute_gain(*runs, k=rule.k, alpha_ppm=rule.alpha_ppm, level=rule.level)
         promoted += gain.lower_bound >= rule.min_gain
     return promoted / TASKS
 

@@ -19,9 +19,9 @@ from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.report import ZERO
 from zarathustra.formats.work import validate_work
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
 from zarathustra.scoring.legacy.exact.digest import name_engine
-from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.sdk.owning.offer import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
@@ -47,7 +47,7 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
     evaluator = _load(architecture, artefacts.evaluator, test_set)
 
     def score(parameters: bytes) -> tuple[Micro, ...]:
-        graph = Graph(architecture, parse_model(architecture, artefacts.base, parameters))
+        graph = build_graph(architecture, parse_model(architecture, artefacts.base, parameters))
         return score_blocks(architecture, graph, evaluator).scores
 
     def compare(parameters: bytes) -> Scores:

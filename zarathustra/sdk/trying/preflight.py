@@ -13,6 +13,7 @@ from contextlib import AbstractAsyncContextManager, asynccontextmanager
 from dataclasses import dataclass, replace
 from typing import Final
 
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun, mean_score
 from zarathustra.core.reasons import Reason
@@ -20,11 +21,13 @@ from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.versions import find_level
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.legacy.exact.digest import name_engine
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.pins import PLAIN
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.trying.advice import Advice, advise
@@ -37,10 +40,12 @@ MIN_DRAWINGS: Final = 4  # of the data of a whole task
 MAX_DRAWINGS: Final = 128
 DRAWING_SECONDS: Final = 5.0  # after which no further one begins
 SLOW_SECONDS: Final = 60.0  # a model that takes longer is scored once only
-BLOCK_SECONDS: Final = 12.0  # on most chains; a shorter one needs more blocks for an attempt
 OTHER_BLOCKS: Final = 6  # of an attempt: confirmations of the seed, messages, posting
 UNFINISHED: Final = frozenset({Reason.TIMEOUT, Reason.MEMORY, Reason.CRASH})
 CANNOT_SCORE: Final = (Reason.NO_TORCH, Reason.NO_SCIPY, Reason.NO_GPU, Reason.SANDBOX_UNAVAILABLE)  # on this machine
+# Operators pin an owner's code to the oldest x86-64 kernels. This lifts the pins of OpenBLAS, numpy and libm, and moves
+# all objects in memory. It stands in for an operator with another CPU or other library versions.
+OTHER_KERNELS: Final = {**PLAIN, "NPY_DISABLE_CPU_FEATURES": "", "PYTHONMALLOC": "malloc", "PYTHONHASHSEED": "0"}
 
 Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
@@ -84,7 +89,12 @@ async def try_drawings(artefacts: Artefacts, terms: Terms, open_scorer: OpenScor
 
 
 async def try_evaluator(
-    artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer, *, seed: Seed | None = None
+    artefacts: Artefacts,
+    terms: Terms,
+    open_scorer: OpenScorer,
+    *,
+    seed: Seed | None = None,
+    block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> Preflight:
     """Score the initial parameters on many drawings of data, and untrained ones beside them.
 
@@ -92,7 +102,8 @@ async def try_evaluator(
 
     Raises Invalid with the reason for which the initial parameters have no score, Invalid(BAD_EVALUATOR) if two
     processes find different results on equal data or if the score says nothing about a model, as
-    `validate_attempt_blocks`, and what `open_scorer` raises.
+    `validate_attempt_blocks`, and what `open_scorer` raises. A Python evaluator also runs with other kernels, always
+    in this machine's sandbox.
     """
     job = _build_job(artefacts, terms, seed)
     engine = parse_architecture(artefacts.architecture).engine
@@ -107,10 +118,12 @@ async def try_evaluator(
     if not is_slow:
         async with open_scorer() as score:
             _require_equal(first, await score(job))
+    if is_python(job.evaluator):
+        await validate_portability(job, first, terms.tolerance)
     _require_differences(first, found)
 
-    needed_blocks = validate_attempt_blocks(terms, seconds)
-    rule = Rule(terms.rounds, terms.min_gain, terms.alpha_ppm)
+    needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
+    rule = Rule(terms.rounds, terms.min_gain, terms.alpha_ppm, level=find_level(artefacts.evaluator))
     champion = Pool.of([first])
     means = [mean_score(run.scores) for run in runs]
     return Preflight(
@@ -127,7 +140,9 @@ async def try_evaluator(
     )
 
 
-async def try_competition(artefacts: Artefacts, terms: Terms, test_set: bytes) -> CompetitionPreflight:
+async def try_competition(
+    artefacts: Artefacts, terms: Terms, test_set: bytes, *, block_seconds: float = ETHEREUM_BLOCK_SECONDS
+) -> CompetitionPreflight:
     """Score the baseline as operators will: on the training rows after publishing, and later on the test set.
 
     No other model sees the test set, so an owner learns as little about it as possible. Raises as `score_test_set` and
@@ -136,7 +151,7 @@ async def try_competition(artefacts: Artefacts, terms: Terms, test_set: bytes) -
     started = time.monotonic()
     (scores,) = await score_test_set(artefacts, test_set)
     seconds = time.monotonic() - started
-    needed_blocks = validate_attempt_blocks(terms, seconds)
+    needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
     models = (artefacts.architecture, artefacts.evaluator, artefacts.parameters)
     job = ScoringJob(*models, terms.rounds, Seed(bytes(32)), data=artefacts.data, base=artefacts.base)
     try:
@@ -148,14 +163,15 @@ async def try_competition(artefacts: Artefacts, terms: Terms, test_set: bytes) -
     return CompetitionPreflight(mean_score(training.scores), scores.champion_score, seconds, needed_blocks)
 
 
-def validate_attempt_blocks(terms: Terms, seconds: float) -> int:
+def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) -> int:
     """Return the blocks that an attempt needs at `seconds` per model. Raises Invalid(BAD_TERMS) if it has fewer."""
-    needed = OTHER_BLOCKS + int(4 * seconds / BLOCK_SECONDS)  # the performer scores two models, then the attesters do
+    needed = OTHER_BLOCKS + int(4 * seconds / block_seconds)  # the performer scores two models, then the attesters do
     if needed > terms.attempt_blocks:
         raise Invalid(
             Reason.BAD_TERMS,
             f"attempt_blocks in terms.toml is {terms.attempt_blocks}, but scoring one model takes {seconds:.1f} s "
-            f"here: set it to at least {needed}, or to {2 * needed} to allow for slower operators",
+            f"here and a block {block_seconds:.3g} s: set it to at least {needed}, or to {2 * needed} to allow for "
+            "slower operators",
             needed_blocks=needed,
         )
     return needed
@@ -242,6 +258,26 @@ def _require_equal(first: ModelRun, second: ModelRun) -> None:
         )
 
 
+async def validate_portability(job: ScoringJob, first: ModelRun, tolerance: Micro) -> None:
+    """Raise Invalid(BAD_EVALUATOR) if a round differs from `first` by more than the tolerance with other kernels."""
+    try:
+        async with Scorer(code_environment=OTHER_KERNELS) as scorer:
+            other = await scorer.score(job)
+    except Invalid as error:
+        why = f"the evaluator fails with other CPU kernels, and so would on some operators' machines: {error.message}"
+        raise Invalid(Reason.BAD_EVALUATOR, why, **error.details, seed=job.seed.hex()) from error
+    differences = [abs(ours - theirs) for ours, theirs in zip(first.scores, other.scores, strict=True)]
+    if max(differences) > tolerance:
+        raise Invalid(
+            Reason.BAD_EVALUATOR,
+            f"with other CPU kernels and another memory layout, {sum(map(bool, differences))} of {job.rounds} rounds "
+            f"differ, by up to {max(differences) / 1e6:.6f}, so operators would disagree. Do not amplify rounding "
+            "errors (a chaotic simulation, the signs of svd or eig): use zarathustra.exact.elementwise, and round "
+            "the state to a GRID",
+            seed=job.seed.hex(),
+        )
+
+
 async def score_in_process(job: ScoringJob) -> ModelRun:
     """Score a job of an `evaluator/2`, which has no code and needs no sandbox. Raises Invalid as the worker does."""
 
@@ -249,7 +285,7 @@ async def score_in_process(job: ScoringJob) -> ModelRun:
         name_engine()  # the engine's self-test
         architecture = parse_architecture(job.architecture)
         evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
-        graph = Graph(architecture, parse_model(architecture, job.base, job.parameters))
+        graph = build_graph(architecture, parse_model(architecture, job.base, job.parameters))
         return score_blocks(architecture, graph, evaluator)
 
     return await asyncio.to_thread(score)

@@ -4,6 +4,7 @@ import secrets
 import time
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, replace
+from decimal import Decimal
 from enum import StrEnum
 from importlib.util import find_spec
 from typing import Final
@@ -19,6 +20,7 @@ from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.formats.parameters import parse_parameters
 from zarathustra.formats.report import compute_scores
+from zarathustra.formats.versions import find_level
 from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.scoring.evaluation import Score, evaluate
 from zarathustra.scoring.jobs import ScoringJob
@@ -108,7 +110,8 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     else:
         async with Scorer() as scorer:
             result, pairs = await draw_often(scorer.score, request, await scorer.start(request.architecture))
-        trial = build_trial(compute_scores(result), result.reason, project, pairs)
+        level = find_level(request.evaluator) if pairs else None
+        trial = build_trial(compute_scores(result), result.reason, project, pairs, level=level)
         trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
         return trial
@@ -202,10 +205,17 @@ def count_earlier_tasks(project: Project) -> int:
     return project.evaluated + project.submission_count - project.head
 
 
-def build_trial(scores: Scores, reason: Reason | LaterReason | None, project: Project, pairs: Pairs = ()) -> Trial:
+def build_trial(
+    scores: Scores,
+    reason: Reason | LaterReason | None,
+    project: Project,
+    pairs: Pairs = (),
+    *,
+    level: Decimal | None = None,
+) -> Trial:
     """Tell what the contract would conclude from these scores, and how often it would promote after such runs."""
     params = project.params
-    rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project))
+    rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level)
     return Trial(
         outcome=judge(scores, min_gain=params.min_gain, worse_tolerance=params.worse_tolerance),
         reason=reason,

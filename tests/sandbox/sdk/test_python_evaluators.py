@@ -1,0 +1,47 @@
+"""Python evaluators in the real sandbox: their level, and what `project check` finds with other kernels."""
+
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[import-not-found]
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.types import Micro, Seed
+from zarathustra.formats.versions import EVALUATOR_3
+from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.owning.folder import create_project, load_artefacts
+from zarathustra.sdk.trying.preflight import open_jailed, validate_portability
+
+CHAOTIC = b"""
+    state = rng.uniform(-1, 1, (SAMPLES, 16))
+    mixing = rng.normal(size=(16, 16))
+    for _ in range(60):
+        state = np.sin(state @ mixing)
+    x = state[:, :1]
+"""
+
+
+@pytest.fixture
+def job(tmp_path: Path) -> ScoringJob:
+    """The project of `project init --python`, as `evaluator/3`."""
+    create_project(tmp_path, has_code=True, formats=[EVALUATOR_3])
+    files = load_artefacts(tmp_path)
+    return ScoringJob(files.architecture, files.evaluator, files.parameters, MIN_ROUNDS, Seed(bytes(32)))
+
+
+async def validate(job: ScoringJob) -> None:
+    async with open_jailed() as score:
+        await validate_portability(job, await score(job), Micro(0))
+
+
+async def test_validate_portability__scaffold__accepted(job: ScoringJob) -> None:
+    await validate(job)
+
+
+@pytest.mark.skipif(not __cpu_features__.get("AVX2"), reason="this CPU has only the pinned kernels")
+async def test_validate_portability__chaotic_simulation__refused(job: ScoringJob) -> None:
+    chaotic = job.evaluator.replace(b"\n    x = rng.uniform(-2, 2, (SAMPLES, 1))\n", CHAOTIC)
+    with pytest.raises(Invalid, match=r"other CPU kernels .* 16 of 16 rounds differ"):
+        await validate(replace(job, evaluator=chaotic))

@@ -25,7 +25,10 @@ abstract contract OperatorActions is ContributorActions {
 
     function actIncreaseStake(uint256 seed) external counted("increase stake") {
         uint256 index = draw(seed, 1, 0, SEATS - 1);
-        uint96 amount = uint96(draw(seed, 2, 0, chance(seed, 3, 4) ? 1_000 ether : 5 ether)); // some buy a majority
+        increase(index, uint96(draw(seed, 2, 0, chance(seed, 3, 4) ? 1_000 ether : 5 ether))); // some buy a majority
+    }
+
+    function increase(uint256 index, uint96 amount) private {
         bytes memory call = abi.encodeCall(IAvsGovernance.increaseStake, (signerOf[index], amount));
         (bool succeeded,) = attempt(stranger, address(governance), amount, call);
         if (succeeded != isIn(index)) blame(5, "adding to a stake");
@@ -88,7 +91,9 @@ abstract contract OperatorActions is ContributorActions {
     function actUnjail(uint256 seed) external counted("unjail") {
         for (uint256 i = 0; i < SEATS; ++i) {
             uint256 index = (seed % SEATS + i) % SEATS;
-            if (seats[index].status == OperatorStatus.JAILED) return unjail(index);
+            if (seats[index].status != OperatorStatus.JAILED) continue;
+            if (chance(seed, 1, 2)) increase(index, MIN_STAKE); // it was jailed for having less
+            return unjail(index);
         }
     }
 

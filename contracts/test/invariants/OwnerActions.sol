@@ -43,6 +43,9 @@ abstract contract OwnerActions is FeeBooks {
 
     function actWithdrawEscrow(uint256 seed) external counted("withdraw escrow") {
         uint256 id = draw(seed, 1, 1, projectTotal());
+        for (uint256 other = 1; other <= projectTotal(); ++other) {
+            if (books[other].status == ProjectStatus.CLOSED) id = other;
+        }
         tryWithdrawEscrow(id, chance(seed, 2, 3) ? stranger : books[id].owner);
     }
 

@@ -6,7 +6,8 @@ whose owner is gone; `sealOperatorSet` lets operators join, change and leave, af
 stake that is held elsewhere; `competitions` finds the calls on Holdout. Every operator may run a keeper. They take
 turns, so that only one of them sends a transaction: the operator whose turn it is acts at once, the next one some
 blocks later, and so on. A simulation shows first whether anything is left to do. Transactions of several projects are
-in flight together.
+in flight together. A project's gate or token can pass the simulation and then waste the gas, so the sender caps it,
+and the keeper backs off from a call that achieved nothing.
 
 It asks its own node alone what happened, and not the bus: the bus splits the projects between an operator's replicas,
 and one of them keeps all projects.
@@ -18,6 +19,7 @@ from dataclasses import dataclass
 from functools import partial
 from typing import NamedTuple, Protocol, TypeVar
 
+from services.performer.backoff import Backoff
 from services.performer.competitions import CompetitionWatcher
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
@@ -26,6 +28,7 @@ from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.project import ProjectStatus
+from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, Task, next_look, turn_of
 from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SetVersion, TaskId
 from zarathustra.duty.blocks.head import BlockClock
@@ -42,8 +45,10 @@ MAX_AT_ONCE = 32  # calls in flight, each with up to one transaction: more would
 # All projects wait for a sweep, and a stranger can have thousands of baselines whose files come slowly or never.
 MAX_BASELINES = 32  # of which one sweep looks for the files
 FILES_SECONDS = 10.0  # for those of one; our node keeps what came, and is asked again later
+QUEUE_CALLS = ("advance", "skip", "settle")  # their backoff ends when the project's queue moves
 
 T = TypeVar("T")
+Send = Callable[[], Awaitable[Receipt | None]]
 
 
 class Sets(Protocol):
@@ -88,7 +93,7 @@ class _DueCall:
 
     name: str
     subject: dict[str, object]
-    send: Callable[[], Awaitable[Receipt | None]]
+    send: Send
     since: BlockNumber
 
 
@@ -110,6 +115,7 @@ class Keeper:
         self._deadlines: dict[TaskId, BlockNumber] = {}  # of open tasks
         self._baselines_left = MAX_BASELINES  # in this sweep
         self._outdated_since: BlockNumber | None = None  # when a sweep found that the sealed set is
+        self._backoff = Backoff()  # by function, and project or token
         self._log = get_logger(component="keeper")
         self._sent = metrics.counter("keeper_transactions", "Transactions sent as keeper", ["call"])
         self._failures = metrics.counter("keeper_failures", "Calls as keeper that failed", ["reason"])
@@ -149,6 +155,8 @@ class Keeper:
         for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_look + 1), head):
             self._looks.pop(project_id, None)
             self.poke(project_id)
+            for name in QUEUE_CALLS:
+                self._backoff.reset((name, project_id))
 
     async def _watch_competitions(self, head: BlockNumber) -> None:
         watcher = self._ports.competitions
@@ -158,7 +166,8 @@ class Keeper:
         for project_id in [one for one, phase in phases.items() if phase is Phase.VERIFICATION]:
             self.poke(project_id)  # only `advance` ends a claim that is entered and never revealed
         for call in await watcher.find_due(phases):
-            self._plan_call(call.function, partial(watcher.sender.send, call), market=call.market, args=call.arguments)
+            send = partial(self._send_or_wait, call.function, call.arguments[0], partial(watcher.sender.send, call))
+            self._plan_call(call.function, send, market=call.market, args=call.arguments)
             if call.function == "settle":  # it releases the reward, so a `release` in the same block would revert
                 self._due_calls = {
                     key: due for key, due in self._due_calls.items() if key[:2] != ("release", *call.arguments)
@@ -176,12 +185,28 @@ class Keeper:
             await self._attempt(self._renew_set())
 
     async def _keep(self, project_id: ProjectId) -> None:
-        receipt = await self._ports.sender.advance(project_id, MAX_STEPS)
+        advance = partial(self._ports.sender.advance, project_id, MAX_STEPS)
+        receipt = await self._send_or_wait("advance", project_id, advance)
         if receipt is None:
-            del self._due[project_id]
+            del self._due[project_id]  # after a backoff, a sweep finds it again
             return
         self._sent.labels(call="advance").inc()
         self._log.info("Project advanced", project_id=project_id, transaction_hash=receipt.transaction_hash)
+
+    async def _send_or_wait(self, name: str, subject: object, send: Send) -> Receipt | None:
+        """Make a call that may run untrusted code. Return None if there is nothing to do, or during its backoff."""
+        call, clock = (name, subject), self._ports.clock
+        if self._backoff.is_waiting(call, clock.head):
+            return None
+        try:
+            receipt = await send()
+        except Invalid as error:
+            if error.reason in (Reason.GAS_CAP, Reason.NO_EFFECT):
+                self._backoff.note_failure(call, clock.head)
+            raise
+        if receipt is not None:
+            self._backoff.reset(call)
+        return receipt
 
     async def _make_call(self, key: tuple[object, ...]) -> None:
         call = self._due_calls.pop(key)  # if it fails, the next sweep finds it again
@@ -189,7 +214,7 @@ class Keeper:
             self._sent.labels(call=call.name).inc()
             self._log.info("Keeper call sent", call=call.name, **call.subject)
 
-    def _plan_call(self, name: str, send: Callable[[], Awaitable[Receipt | None]], **subject: object) -> None:
+    def _plan_call(self, name: str, send: Send, **subject: object) -> None:
         """Make a call as soon as the operators before us had the time for it."""
         call = _DueCall(name, subject, send, self._ports.clock.head)
         self._due_calls.setdefault((name, *subject.values()), call)

@@ -18,12 +18,14 @@ class Transaction:
     """A transaction to send; `to` None creates a contract.
 
     `least_gas`: for a call that does more when the chain's state moves between its estimate and its block.
+    `max_gas`: for a call that runs untrusted code. If the estimate is higher, sending raises Invalid(GAS_CAP).
     """
 
     to: Address | None
     data: bytes
     value: Wei = NO_VALUE
     least_gas: int = 0
+    max_gas: int | None = None
 
 
 @dataclass(frozen=True)

@@ -10,7 +10,7 @@ from zarathustra.chain.contracts import SendingContract, SignedVote
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
 from zarathustra.chain.sending.shared import SharedSender
-from zarathustra.chain.sending.transactions import Sender
+from zarathustra.chain.sending.transactions import Mined, Sender, Transaction
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.messages import CastVote, CertificateIssued, ConflictFound
 from zarathustra.core.outcomes import Code
@@ -32,6 +32,9 @@ from zarathustra.core.types import (
 TASK_DEFINITION_ID: Final = 0  # a kind of task, as AVS contracts number them; this network has one
 EVALUATION_TYPE: Final = "(bytes32,uint8,address,bytes32,uint8,int64,int64,int64,bytes32)"
 MAX_TOGETHER: Final = 8  # certificates of one transaction: 16 cost as much each as 4 do
+# For a keeper's calls that run a project's gate or token. Opening a task takes about half of it. Posting a certificate
+# and the keeper's other calls run only the protocol's own code.
+MAX_KEEPER_GAS: Final = 320_000
 
 
 class Curve(Protocol):
@@ -89,23 +92,28 @@ class HoldoutCall(NamedTuple):
 
 
 class HoldoutSender:
-    """A keeper's calls on Holdout. None of them runs an entrant's code, so entrants cannot raise their gas."""
+    """A keeper's calls on Holdout. None of them runs an entrant's code, but all except `skip` may call a token."""
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
-        self._holdouts = {number: SendingContract(sender, one) for number, one in deployment.holdouts.items()}
+        self._sender = sender
+        self._holdouts = deployment.holdouts
 
     async def is_due(self, call: HoldoutCall) -> bool:
         """Return whether the call would do something now. `sweep` returns 0 if not, and the others revert."""
+        holdout = SendingContract(self._sender, self._holdouts[call.market])
         try:
-            return await self._holdouts[call.market].simulate(call.function, *call.arguments) != (0,)
+            return await holdout.simulate(call.function, *call.arguments) != (0,)
         except Invalid:
             return False
 
     async def send(self, call: HoldoutCall) -> Receipt | None:
-        """Make the call; return None if it is no longer due, because another account made it."""
+        """Make the call; return None if it is no longer due, because another account made it.
+
+        Raises Invalid(GAS_CAP) if it needs more than MAX_KEEPER_GAS, and Invalid(NO_EFFECT) if it reverts.
+        """
         if not await self.is_due(call):
             return None
-        return (await self._holdouts[call.market].send(call.function, *call.arguments)).receipt
+        return (await _send_capped(self._sender, self._holdouts[call.market], call.function, *call.arguments)).receipt
 
 
 class ChainTaskSender:
@@ -136,16 +144,28 @@ class ChainTaskSender:
         return await _send_unless(self._center, "NothingToSlash", "proveConflict", *votes, header.encoded)
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
-        """See `port.TaskSender`."""
+        """See `port.TaskSender`. Takes fewer steps if all of them need more than MAX_KEEPER_GAS.
+
+        Raises Invalid(GAS_CAP) if even one does, and Invalid(NO_EFFECT) if the transaction achieved nothing.
+        """
         market = self._market_of(project_id)
         try:
             (steps,) = await market.simulate("advance", project_id, max_steps)
-        except (Invalid, Refused):  # a gate that burns its gas leaves enough for one step
+        except (Invalid, Refused):  # on contracts of 0.2.0, a gate that burns its gas leaves enough for one step
             max_steps = 1
             (steps,) = await market.simulate("advance", project_id, max_steps)
         if steps == 0:
             return None
-        return (await market.send("advance", project_id, max_steps)).receipt
+        contract = self._deployment.get_market(project_id)
+        try:
+            mined = await _send_capped(self._sender, contract, "advance", project_id, max_steps)
+        except Invalid as error:
+            if error.reason is not Reason.GAS_CAP or max_steps == 1:
+                raise
+            return await self.advance(project_id, max(1, steps // 2))
+        if not mined.logs:  # every step emits an event
+            raise Invalid(Reason.NO_EFFECT, "advance took no step", block=mined.receipt.block_number)
+        return mined.receipt
 
     async def expire_task(self, task_id: TaskId) -> Receipt | None:
         """See `port.TaskSender`. Raises Invalid(REVERTED, error=DeadlineNotPassed) when it is too early."""
@@ -204,6 +224,21 @@ class ChainTaskSender:
             performer_signature=certificate.proposal.performer_signature,
             header=header.encoded,
         )
+
+
+async def _send_capped(sender: Sender, contract: abi.Contract, function: str, *arguments: object) -> Mined:
+    """Send a call that worked in a simulation. Untrusted code can tell one from a transaction, and behave differently.
+
+    It gets all of MAX_KEEPER_GAS, in case it needs more than its estimate. Raises Invalid(GAS_CAP) if the estimate is
+    higher, and Invalid(NO_EFFECT) if it reverts.
+    """
+    data = abi.encode_call(contract.abi, function, *arguments)
+    try:
+        return await sender.send(Transaction(contract.address, data, least_gas=MAX_KEEPER_GAS, max_gas=MAX_KEEPER_GAS))
+    except Invalid as error:
+        if error.reason is not Reason.REVERTED:
+            raise
+        raise Invalid(Reason.NO_EFFECT, f"{function} reverted", **error.details) from error
 
 
 async def _send_unless(contract: SendingContract, done: str, function: str, *arguments: object) -> Receipt | None:

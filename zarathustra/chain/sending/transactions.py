@@ -442,4 +442,9 @@ class Sender:
             )
         except CallReverted as error:
             raise explain_revert(error, "estimate gas") from error
-        return max(transaction.least_gas, gas * (100 + GAS_MARGIN_PERCENT) // 100)
+        limit = max(transaction.least_gas, gas * (100 + GAS_MARGIN_PERCENT) // 100)
+        if transaction.max_gas is None:
+            return limit
+        if gas > transaction.max_gas:
+            raise Invalid(Reason.GAS_CAP, "estimate gas", needed=gas, cap=transaction.max_gas)
+        return min(limit, transaction.max_gas)

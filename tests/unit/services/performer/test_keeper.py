@@ -4,10 +4,12 @@ import asyncio
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
 from dataclasses import dataclass, replace
+from itertools import pairwise
 from typing import Any
 
 import pytest
 
+from services.performer.backoff import FIRST_DELAY_BLOCKS
 from services.performer.keeper import FILES_SECONDS, MAX_BASELINES, MAX_STEPS, RANK_BLOCKS, Keeper, KeeperPorts
 from tests.kit.chain.fake import (
     ESCROW_GRACE_BLOCKS,
@@ -25,7 +27,9 @@ from tests.kit.simulated_time import simulate
 from tests.kit.waiting import let_others_run, until, within
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.stored import StoredProject, WithheldPlace
+from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectStatus
+from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, Task, turn_of
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.store.memory import MemoryStore
@@ -213,6 +217,27 @@ async def test_keep__too_much_for_one_transaction__continues_until_nothing_is_le
     site.keeper.poke(PROJECT)
     await scene.driver.mine(6)
     assert site.sender.advanced == [PROJECT] * 3
+
+
+@pytest.mark.parametrize("reason", [Reason.NO_EFFECT, Reason.GAS_CAP])
+async def test_keep__transactions_achieve_nothing__delay_doubles_until_the_queue_moves(
+    scene: Scene, reason: Reason
+) -> None:
+    blocks = list[int]()
+
+    async def waste() -> None:
+        blocks.append(scene.chain.head)
+        raise Invalid(reason, "advance")
+
+    scene.put_project(replace(build_stored_project(), head=SubmissionIndex(1), submission_count=2))
+    scene.chain.pending_steps[PROJECT] = 1
+    site = await scene.start(STRANGER, sweep_blocks=2)
+    site.sender.mined = waste
+    await scene.driver.mine(4 * FIRST_DELAY_BLOCKS)
+    assert [(later - earlier) // FIRST_DELAY_BLOCKS for earlier, later in pairwise(blocks)] == [1, 2]
+    scene.chain.moves |= {(scene.chain.head + number, PROJECT) for number in (1, 2)}
+    await scene.driver.mine(3)
+    assert len(blocks) > 3
 
 
 async def test_keep__poked_again__wait_counts_from_the_first_poke(scene: Scene) -> None:

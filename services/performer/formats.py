@@ -3,12 +3,13 @@
 from collections.abc import Collection
 from contextlib import suppress
 
+from services.performer.first_release import needs_second_release
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Seed
 from zarathustra.duty.assessment import Assess, Assessment
-from zarathustra.formats.architecture import EXACT, SUCCESSORS, parse_architecture
+from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.store.port import ArtefactReader
@@ -29,7 +30,8 @@ def require_enabled(
             evaluator = await artefacts.fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
             architecture = await artefacts.fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
             needed += list_opt_ins(architecture, evaluator)
-            if may_lack_exact and task.submission_index == 0 and parse_architecture(architecture).engine in SUCCESSORS:
+            is_guarded = may_lack_exact and task.submission_index == 0 and EXACT not in enabled
+            if is_guarded and await needs_second_release(architecture, evaluator, artefacts):
                 needed.append(EXACT)
         if missing := [name for name in needed if name not in enabled]:
             raise Invalid(Reason.NOT_ENABLED, f"FORMATS does not list {', '.join(missing)}")

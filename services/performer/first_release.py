@@ -1,0 +1,47 @@
+"""Finds projects that attesters of release 0.1.0 cannot read. They reject every score for such a project."""
+
+from typing import Final
+
+from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.architecture import SUCCESSORS, parse_architecture
+from zarathustra.formats.evaluators.data_set import DTYPES
+from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.strict_json import parse_object
+from zarathustra.formats.tensor_file import find_shapes, read_tensors
+from zarathustra.store.port import ArtefactReader
+
+FIRST_DTYPES: Final = {name: DTYPES[name] for name in ("F32", "F16", "U8", "I64")}
+LATER_KEYS: Final = frozenset({"difference_range", "bytes_per_token"})
+
+
+async def needs_second_release(architecture: bytes, evaluator: bytes, artefacts: ArtefactReader) -> bool:
+    """Return whether a project uses the engine `exact`, or something that 0.2.0 added to `cpu` and `cuda`.
+
+    Raises Invalid for an artefact that every release refuses, and Retry if the data set cannot be fetched.
+    """
+    parsed = parse_architecture(architecture)
+    if parsed.is_exact:
+        return parsed.engine in SUCCESSORS  # later engines have a name of their own in FORMATS
+    if any(node.owner != node.id for node in parsed.nodes) or _has_later_keys(evaluator):
+        return True
+    cid = find_named_cid(evaluator)
+    return cid is not None and not _has_first_dtypes(await artefacts.fetch(cid, max_bytes=MAX_DATA_BYTES))
+
+
+def _has_later_keys(evaluator: bytes) -> bool:
+    if is_python(evaluator):
+        return False
+    document = parse_object(evaluator, max_bytes=MAX_EVALUATOR_BYTES)
+    data = document.get("data")
+    return not LATER_KEYS.isdisjoint(document) or (isinstance(data, dict) and "stream" in data)
+
+
+def _has_first_dtypes(data: bytes) -> bool:
+    try:
+        read_tensors(data, find_shapes(data), FIRST_DTYPES)
+    except Invalid:
+        return False
+    return True

@@ -26,6 +26,7 @@ from zarathustra.formats.evaluators.elementwise import Function
 from zarathustra.formats.evaluators.expression import sum_columns
 from zarathustra.formats.evaluators.goals import MAX_LOSS, NEXT_TOKEN, RMSE, Goal
 from zarathustra.scoring.next_token import compute_sequence_losses
+from zarathustra.scoring.provenance import compute_checksum
 
 Columns = NDArray[np.float64]
 Outputs = Mapping[str, Columns]  # by the ids of the architecture's outputs
@@ -39,10 +40,11 @@ MAX_SHIFT = 1  # micro, mean over the rounds: half of the usual tolerance
 
 @dataclass(frozen=True)
 class Round:
-    """A model's score in one round, and one loss a sample, 10⁻⁹, if the metric has them."""
+    """A model's score in one round, with one loss a sample, 10⁻⁹, or, without losses, a checksum of the outputs."""
 
     score: Micro
     losses: Labels | None
+    checksum: int = 0
 
 
 def score_rounds(
@@ -107,7 +109,7 @@ def score_losses(losses: Columns, loss_range: float, *, rounds: int = 1) -> list
 def _score_whole(metric: str, outputs: Columns, targets: Columns, rounds: int) -> list[Round]:
     validate_shapes(metric, outputs, targets)
     parts = zip(np.split(outputs, rounds), np.split(targets, rounds), strict=True)
-    return [Round(to_micro(Fraction(WHOLE_ROUND[metric](*part))), None) for part in parts]
+    return [Round(to_micro(Fraction(WHOLE_ROUND[metric](*part))), None, compute_checksum(part[0])) for part in parts]
 
 
 def _score_losses(metric: str, lost: Columns, targets: Columns, loss_range: float, rounds: int) -> list[Round]:
@@ -148,7 +150,8 @@ def join_rounds(
         return ModelRun(
             scores, np.concatenate(losses), largest_loss=largest_loss, largest_difference=largest_difference
         )
-    return ModelRun(scores, None, quantum=Micro(MICRO // samples))
+    checksum = sum(one.checksum for one in rounds) % 2**64  # a sum, so that any split of the rounds gives the same
+    return ModelRun(scores, None, quantum=Micro(MICRO // samples), checksum=checksum)
 
 
 def validate_stability(shift: int, rounds: int) -> None:

@@ -4,7 +4,6 @@ import hashlib
 import platform
 from collections.abc import Iterable
 from functools import cache
-from importlib.metadata import version
 from importlib.util import find_spec
 
 import numpy as np
@@ -18,6 +17,8 @@ MAX_PLATFORM_LENGTH = 120  # a report has 4 KiB for everything
 @cache
 def describe_platform() -> str:
     """Return the machine and library versions for a report's `engine`. Workers use the same Python as their parent."""
+    from importlib.metadata import version  # here: sandboxed processes import this module, and do not need it
+
     machine = " ".join(filter(None, (platform.system(), platform.machine(), *platform.libc_ver())))
     libraries = ", ".join(f"{name} {version(name)}" for name in ("numpy", "scipy") if find_spec(name))
     return f"{machine}, Python {platform.python_version()}, {libraries}"[:MAX_PLATFORM_LENGTH]

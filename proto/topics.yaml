@@ -31,7 +31,7 @@ topics:
     key: task id
     facts: AttestationSigned, Abstained
     producer: validator
-    consumers: [aggregator, portal]
+    consumers: [validator, aggregator, portal]
     cleanup: delete
     retention_days: 14
     max_record_bytes: 262144

@@ -1,7 +1,8 @@
 """The performer's handler: follows an open task; in its operator's attempts it evaluates and proposes.
 
     TaskOpened ─▶ does it pay enough? ─▶ a place for its owner? ─▶ wait for the seed ─▶ is the attempt ours?
-    ─▶ evaluate ─▶ keep inputs ─▶ add the report ─▶ publish EvaluationProposed ─▶ … until the task is final
+      yes ─▶ evaluate ─▶ keep inputs ─▶ add the report ─▶ publish EvaluationProposed ─▶ … until the task is final
+      no ──▶ evaluate early, so that our validator finds the result in the evaluator's cache when the proposal comes
 
 One call to `perform` follows a task to its end, because after a rejected or silent attempt a later one may be ours. In
 between it waits, and reads the task only when that may have changed. It keeps no state that matters: after a restart it
@@ -15,6 +16,7 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import Final, Protocol
 
+from services.performer.evaluations import Evaluations
 from services.performer.pins import compute_pin_end
 from services.performer.places import MAX_NEW_TASKS, MAX_REMEMBERED_TASKS, Origin, Places
 from zarathustra.bus.records import Delivery, Record
@@ -39,13 +41,15 @@ from zarathustra.core.task import (
     next_look,
     performer_of,
 )
-from zarathustra.core.types import Attempt, Cid, Evaluation, ProjectId, Seed, TaskId, Topic
+from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, ProjectId, Seed, TaskId, Topic
 from zarathustra.duty.assessment import MAX_HELD_BYTES, Assess, Assessment, ChallengerAbsent, give_up
 from zarathustra.duty.blocks.head import BlockClock
 from zarathustra.duty.blocks.moves import TaskMoves
 from zarathustra.duty.blocks.seeds import SeedDeriver
 from zarathustra.duty.blocks.tasks import fetch_announced_task
 from zarathustra.duty.blocks.view import ChainView
+from zarathustra.duty.cancellation import run_while_open
+from zarathustra.duty.priority import Deprioritized
 from zarathustra.runtime.records import GetTimeMs, build_record, read_chain_event
 from zarathustra.runtime.stopping import pause
 from zarathustra.signing.signer import RecordSigner
@@ -54,9 +58,11 @@ from zarathustra.store.port import ArtefactWriter
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer
+from zarathustra.wire.evaluator import Priority
 
 # Never filled with pins: strangers' projects are cheap, and would leave no room for anybody's task and report.
 MIN_ROOM_BYTES: Final = 2 * MAX_HELD_BYTES
+MAX_EARLY: Final = 32  # early evaluations that fetch or wait; thousands with slow files would hold all connections
 
 Send = Callable[[Sequence[Record]], Awaitable[None]]
 
@@ -109,6 +115,8 @@ class Performer:
         self._places = Places() if places is None else places
         self._origins = Newest[TaskId, Origin](MAX_REMEMBERED_TASKS)
         self._running: set[asyncio.Task[None]] = set()  # what follows tasks in the background
+        self._deprioritized = Deprioritized(metrics)
+        self._early_slots = asyncio.Semaphore(MAX_EARLY)
         self._log = get_logger(component="performer")
         self._proposals = metrics.counter("evaluations", "Evaluations proposed", ["code", "reason"])
         self._failures = metrics.counter("failures", "Attempts and tasks that failed here", ["reason"])
@@ -153,7 +161,8 @@ class Performer:
         origin = await self._fetch_origin(task_id)
         if self._is_wanted(task_id, origin):
             with self._places.hold(task_id, origin, _get_cancel()):
-                await self._follow(task_id)
+                async with Evaluations(self._ports.assess) as evaluations:
+                    await self._follow(task_id, evaluations)
 
     async def execute(self, task_id: TaskId) -> Evaluated:
         """Evaluate a task now, for the HTTP interface, if its running attempt is ours. Proposes nothing.
@@ -170,7 +179,8 @@ class Performer:
         attempt = effective_attempt(task, ports.clock.head)
         if attempt is None or not await self._is_ours(task, seed, attempt):
             raise Invalid(Reason.WRONG_PERFORMER, "another operator performs now", attempt=attempt)
-        return await self._build_evaluation(task, seed, attempt)
+        async with Evaluations(ports.assess) as evaluations:
+            return await self._build_evaluation(task, seed, attempt, evaluations)
 
     def _is_wanted(self, task_id: TaskId, origin: Origin) -> bool:
         """Return whether to follow a task that is open."""
@@ -188,15 +198,15 @@ class Performer:
         project = await ports.market.fetch_stored_project(project_id)
         since = head if known is None else known.since
         pays_enough = ports.floors.accept(project.token, project.fee)
-        was_withheld = known is not None and known.price == 0
-        price = 0.0 if was_withheld else ports.floors.weigh(project.token, project.fee) / compute_length(task)
+        is_unpaid = project_id in self._deprioritized or (known is not None and known.price == 0)
+        price = 0.0 if is_unpaid else ports.floors.weigh(project.token, project.fee) / compute_length(task)
         origin = Origin(project_id, project.owner, pays_enough, price, since, next_look(since, head))
         if not pays_enough and task_id not in self._origins and ports.owns(project_id):
             self._note_failure(task_id, Reason.LOW_FEE)
         self._origins[task_id] = origin
         return origin
 
-    async def _follow(self, task_id: TaskId) -> None:
+    async def _follow(self, task_id: TaskId, evaluations: Evaluations) -> None:
         ports = self._ports
         handled: set[tuple[Attempt, bytes]] = set()  # proposed
         while True:
@@ -204,6 +214,7 @@ class Performer:
             task = await ports.view.fetch_task(task_id)
             attempt = effective_attempt(task, head)
             if task.status is not TaskStatus.OPEN or head >= task.deadline:
+                self._update_priority(task, evaluations)
                 return
             if not ports.owns(task.project_id):  # the partition moved to another replica
                 return
@@ -215,21 +226,38 @@ class Performer:
             # By input and not by seed: on another branch the same task may have another champion.
             key = (attempt, input_hash(task.input_root, seed))
             if key not in handled and await self._is_ours(task, seed, attempt):
-                if await self._try_to_propose(task, seed, attempt):
+                if await self._try_to_propose(task, seed, attempt, evaluations):
                     handled.add(key)
                 continue
+            if task.project_id not in self._deprioritized and await self._may_attest(task):
+                evaluations.start_early(task, seed, self._early_slots)
             await ports.moves.wait(task_id, after=head, until=attempt_end(task, attempt) + 1)
+
+    def _update_priority(self, task: Task, evaluations: Evaluations) -> None:
+        """Deprioritize a project whose task expired after a result that is not bit-exact, until one is settled."""
+        if task.status is TaskStatus.SETTLED:
+            self._deprioritized.discard(task.project_id)
+        elif evaluations.is_inexact:
+            self._deprioritized.add(task.project_id)
+
+    async def _may_attest(self, task: Task) -> bool:
+        operators = await self._ports.view.fetch_operators(task.set_version)
+        return operators.find(self._ports.signer.operator_id) is not None
 
     async def _is_ours(self, task: Task, seed: Seed, attempt: Attempt) -> bool:
         operators = await self._ports.view.fetch_operators(task.set_version)
         chosen = performer_of(operators.operators, seed, attempt)
         return chosen.operator_id == self._ports.signer.operator_id
 
-    async def _try_to_propose(self, task: Task, seed: Seed, attempt: Attempt) -> bool:
+    async def _try_to_propose(self, task: Task, seed: Seed, attempt: Attempt, evaluations: Evaluations) -> bool:
         """Evaluate and publish. Return False if this cannot be done now; the caller tries it again."""
         with self._ports.tracer.open_span("propose", task.task_id):
             try:
-                evaluated = await self._build_evaluation(task, seed, attempt)
+                evaluated = await self._build_evaluation(task, seed, attempt, evaluations)
+            except Invalid as error:
+                if error.reason is not Reason.TASK_CLOSED:
+                    raise
+                return False
             except Retry as error:
                 self._note_failure(task.task_id, error.reason)
                 if error.reason is Reason.UNAVAILABLE:
@@ -246,12 +274,12 @@ class Performer:
             self._origins[task_id] = replace(origin, price=0)
         self._places.lower(task_id)
 
-    async def _build_evaluation(self, task: Task, seed: Seed, attempt: Attempt) -> Evaluated:
+    async def _build_evaluation(self, task: Task, seed: Seed, attempt: Attempt, evaluations: Evaluations) -> Evaluated:
         """Evaluate, and keep what attesters need on our own store. Raises Retry if this cannot be done now."""
         ports = self._ports
         end = compute_pin_end(ports.chain_id, await ports.market.fetch_stored_project(task.project_id), task)
         with self._seconds.time():
-            work = ports.assess(task, seed, gives_up_on_challenger=False)
+            work = self._assess_while_open(task, seed, evaluations)
             try:
                 assessment = await ports.clock.run_until(attempt_end(task, attempt) + 1, work)
             except Retry as error:
@@ -272,6 +300,17 @@ class Performer:
             report_hash=report_hash(report_cid),
         )
         return Evaluated(evaluation, report_cid, assessment.reason.code if assessment.reason else "")
+
+    async def _assess_while_open(self, task: Task, seed: Seed, evaluations: Evaluations) -> Assessment:
+        """Assess for a proposal. Raises Invalid(TASK_CLOSED) if an earlier attempt's certificate comes first."""
+        ports = self._ports
+
+        async def wait(head: BlockNumber) -> BlockNumber:
+            await ports.moves.wait(task.task_id, after=head, until=task.deadline)
+            return ports.clock.head
+
+        work = evaluations.assess(task, seed, self._deprioritized.choose_priority(task.project_id, Priority.PROPOSAL))
+        return await run_while_open(work, task.task_id, view=ports.view, head=ports.clock.head, wait=wait)
 
     def _may_give_up(self, task: Task, attempt: Attempt, error: Retry) -> bool:
         """Return whether it is late enough to say what went wrong. A slow search may end only now that it is."""

@@ -31,7 +31,7 @@ class Origin:
     project_id: ProjectId
     owner: Address
     pays_enough: bool
-    price: float  # what its fee is worth, for each block that it may need a place; 0 once its files were withheld
+    price: float  # what its fee is worth, for each block that it may need a place; 0 if it is unlikely to be paid
     since: BlockNumber
     next_look: BlockNumber
 

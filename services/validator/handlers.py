@@ -8,14 +8,18 @@
 
 A proposal that must not be voted on (wrong attempt, wrong input, …) becomes a dead letter and gets no vote. One that is
 early here, because our node is behind, is put back: it waits outside the places of records in flight. So does one whose
-performer has no place left.
+performer has no place left. An evaluation is cancelled when its task becomes final.
+
+The validator also reads the other operators' attestations, to check their evaluation proofs.
 """
 
 from collections.abc import Sequence
+from contextlib import suppress
 from dataclasses import dataclass
 from functools import cached_property
 
 from services.validator.admission import Decisions
+from services.validator.proofs import ProofChecker
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.decision import APPROVAL, Answer, Decision, check_duty, check_proposal, decide
 from zarathustra.core.digests import Domain, evaluation_digest, evaluation_hash, report_hash
@@ -32,6 +36,8 @@ from zarathustra.duty.block_shares import BlockShares
 from zarathustra.duty.blocks.head import BlockClock
 from zarathustra.duty.blocks.seeds import SeedDeriver
 from zarathustra.duty.blocks.view import ChainView
+from zarathustra.duty.cancellation import run_while_open
+from zarathustra.duty.priority import Deprioritized, use_priority
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report, has_known_bound
 from zarathustra.runtime.records import GetTimeMs, build_record, read_message
@@ -40,6 +46,7 @@ from zarathustra.signing.signer import Signer
 from zarathustra.store.port import ArtefactReader
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
+from zarathustra.wire.evaluator import Priority
 
 
 @dataclass(frozen=True)
@@ -89,6 +96,8 @@ class Validator:
         self._unsettled = BlockShares()
         self._unknown = BlockShares()  # tasks, of which each costs our node a read
         self._decisions = Decisions()
+        self._deprioritized = Deprioritized(metrics)
+        self._proofs = ProofChecker(metrics)
         self._log = get_logger(component="validator")
         self._votes = metrics.counter("votes", "Votes signed", ["answer", "reason"])
         self._abstentions = metrics.counter("abstentions", "Proposals abstained on", ["reason"])
@@ -112,9 +121,22 @@ class Validator:
             return known
         self._decisions.check_place(evaluation, self._ports.clock.head)
         with self._decisions.deciding(evaluation) as answer:
-            decision = await self._find_vote(case) or await self._decide_in_time(case)
+            decision = await self._find_vote(case) or await self._decide_while_open(case)
+            self._update_priority(case, decision)
             say = self._abstain if decision.answer is Answer.ABSTAIN else self._vote
             return [answer.give(await say(case, decision))]
+
+    async def on_attestation(self, delivery: Delivery) -> Sequence[Record]:
+        """Handle a record of `attestations.v1`: check its evaluation proof.
+
+        Never a dead letter or a retry: the aggregator reports invalid records, and a lost check costs nothing.
+        """
+        with suppress(Invalid, Retry):
+            await self._check_claimed_sender(delivery)
+            sender, message = read_message(delivery, self._ports.domain)
+            if isinstance(message, AttestationSigned) and message.operator == sender != self._ports.signer.operator_id:
+                self._proofs.add_attestation(message)
+        return ()
 
     async def judge(self, evaluation: Evaluation, proof_of_task: Cid) -> Decision:
         """Return how we would vote on an evaluation now, for the HTTP interface. Signs nothing.
@@ -193,6 +215,20 @@ class Validator:
             raise Invalid(Reason.ALREADY_VOTED, "we voted on another proposal of this attempt")
         return APPROVAL if vote.approved else None
 
+    async def _decide_while_open(self, case: Case) -> Decision:
+        """Decide. Raises Invalid(TASK_CLOSED) if the task becomes final first, as for a proposal that comes late."""
+        task, view, clock = case.task, self._ports.view, self._ports.clock
+        with use_priority(self._deprioritized.choose_priority(task.project_id, Priority.VOTE)):
+            deciding = self._decide_in_time(case)
+            return await run_while_open(deciding, task.task_id, view=view, head=clock.head, wait=clock.wait_for_next)
+
+    def _update_priority(self, case: Case, decision: Decision) -> None:
+        """Deprioritize a project after a mismatch that proves nothing, until we agree with another operator on it."""
+        if decision == Decision(Answer.ABSTAIN, Reason.SCORE_MISMATCH):
+            self._deprioritized.add(case.task.project_id)
+        elif decision == APPROVAL and case.evaluation.performer != self._ports.signer.operator_id:
+            self._deprioritized.discard(case.task.project_id)  # our own performer has the same cached result
+
     async def _decide_in_time(self, case: Case) -> Decision:
         """Decide. On Retry try again at each block, and abstain when the attempt ends."""
         clock = self._ports.clock
@@ -227,7 +263,10 @@ class Validator:
                     raise
                 ours = give_up(task, case.seed, error.reason)
         is_exact = ours.is_exact and has_known_bound(report)
-        return decide(Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance, is_exact=is_exact)
+        decision = decide(Scores.of(evaluation), ours.scores, tolerance=task.input.tolerance, is_exact=is_exact)
+        if decision.answer is not Answer.ABSTAIN:  # otherwise honest attesters of another release may have no result
+            self._proofs.add_result(case.evaluation_hash, ours)
+        return decision
 
     async def _vote(self, case: Case, decision: Decision) -> Record:
         evaluation, signer = case.evaluation, self._ports.signer
@@ -241,6 +280,7 @@ class Validator:
             operator=signer.operator_id,
             signature=await signer.sign_vote(vote, evaluation.input_hash),
             reason=reason,
+            evaluation_proof=self._proofs.get_proof(signer.operator_id, vote.evaluation_hash),
         )
         self._votes.labels(answer=answer.value, reason=reason).inc()
         self._log.info("Vote signed", task_id=vote.task_id, attempt=vote.attempt, answer=answer.value, reason=reason)

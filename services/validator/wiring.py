@@ -87,7 +87,10 @@ def build_jobs_with(
         ),
         runtime.metrics,
     )
-    routes: Routes = {Topic.EVALUATIONS: Route(validator.on_evaluation, no_lane, has_foreign_writers=True)}
+    routes: Routes = {
+        Topic.EVALUATIONS: Route(validator.on_evaluation, no_lane, has_foreign_writers=True),
+        Topic.ATTESTATIONS: Route(validator.on_attestation, no_lane, has_foreign_writers=True),
+    }
     run_loop = build_duty_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
     jobs = build_duty_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop) if hold is None else hold(run_loop)
@@ -110,4 +113,4 @@ def build_signer_probe(signer: RemoteSigner, reader: TaskReader, log: Logger) ->
     return Probe(ask, Reason.SIGNER_UNREACHABLE)
 
 
-ROLE = Role("validator", (Topic.EVALUATIONS,), open_signer, build_jobs)
+ROLE = Role("validator", (Topic.EVALUATIONS, Topic.ATTESTATIONS), open_signer, build_jobs)

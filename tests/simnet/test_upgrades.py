@@ -67,7 +67,7 @@ async def test_simnet__all_upgraded_and_one_has_enabled_the_format__baseline_is_
 
 
 async def test_simnet__format_that_nobody_knows__ends_the_project(net: Simnet) -> None:
-    found = await settle_baseline(net, holdout_evaluator(format="evaluator/3"))
+    found = await settle_baseline(net, holdout_evaluator(format="evaluator/9"))
     assert found == (Outcome.EVALUATOR_FAILED, {Code.EVALUATOR_FAILED})
 
 

@@ -5,11 +5,14 @@ from enum import StrEnum
 
 from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import Invalid
+from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores, scores_agree
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import OperatorSet, Task, TaskStatus, effective_attempt, performer_of
-from zarathustra.core.types import BlockNumber, Evaluation, Seed
+from zarathustra.core.types import BlockNumber, Evaluation, OperatorId, Seed
+
+PROOF_TAG = b"zarathustra/evaluation-proof/1"
 
 
 class Answer(StrEnum):
@@ -82,3 +85,8 @@ def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = Tru
         return APPROVAL
     is_false = is_exact and Code.EVALUATOR_FAILED not in (theirs.code, ours.code)
     return Decision(Answer.REJECT if is_false else Answer.ABSTAIN, Reason.SCORE_MISMATCH)
+
+
+def compute_proof(operator: OperatorId, evaluation_hash: bytes, losses_digest: bytes) -> bytes:
+    """Return an attester's evaluation proof: only an evaluation yields the digest, and another's proof does not fit."""
+    return keccak(PROOF_TAG + operator + evaluation_hash + losses_digest)

@@ -6,8 +6,9 @@ invalid artefact leads to a code (EVALUATOR_FAILED or INVALID). An artefact that
 
 import asyncio
 import random
-from collections.abc import Awaitable, Callable, Coroutine, Mapping
-from dataclasses import dataclass
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from dataclasses import dataclass, field
 from typing import Any, Final, TypeVar
 
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
@@ -18,19 +19,21 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import MACHINE_REASONS, LaterReason, Reason
 from zarathustra.core.task import Task
-from zarathustra.core.types import Cid, Seed
+from zarathustra.core.types import Cid, ProjectId, Seed
 from zarathustra.duty.named_files import NamedFiles
+from zarathustra.duty.priority import get_priority
 from zarathustra.duty.room import SharedRoom
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
-from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_bytes
+from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_parameters_bytes
 from zarathustra.formats.report import conclude, unavailable_result
 from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
 from zarathustra.store.cid import choose_data
 from zarathustra.store.port import ArtefactSource
-from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
 
 # One task with the largest files at one time; of smaller ones, the next are fetched while one is scored.
 MAX_HELD_BYTES: Final = 2 * MAX_PARAMETERS_BYTES + 2 * MAX_DATA_BYTES
@@ -48,6 +51,8 @@ class Assessment:
 
     `named_cids` are the base and the data set that were evaluated: the task does not name them itself. `is_exact`
     says that every honest machine finds this result: the evaluator is JSON, and the engine is bit-exact.
+    `losses_digest` is the secret behind evaluation proofs; it is empty unless the result is exact and VALID.
+    `is_opt_in` says that the task has a format or engine that releases before 0.3.0 cannot evaluate.
     """
 
     scores: Scores
@@ -55,6 +60,8 @@ class Assessment:
     report: bytes
     named_cids: tuple[Cid, ...] = ()
     is_exact: bool = False
+    losses_digest: bytes = field(default=b"", repr=False)
+    is_opt_in: bool = False
 
 
 # `Assessor.assess`, or a function that falsifies its result in the development network
@@ -85,7 +92,8 @@ class Assessor:
         busy_seconds: float = BUSY_SECONDS,
         draw: Callable[[], float] = random.random,
     ) -> None:
-        """`count_workers` says how many models the evaluator scores at one time. It is asked for no more evaluations.
+        """`count_workers` says how many models the evaluator scores at one time. It is asked for no more evaluations
+        of one priority, and for only one of the lowest.
 
         `busy_seconds` is the pause before a busy evaluator is asked again, if it does not say how long.
 
@@ -98,7 +106,7 @@ class Assessor:
         self._draw = draw
         self._room = SharedRoom(MAX_HELD_BYTES)
         self._count_workers = count_workers
-        self._turns = SharedRoom(1)
+        self._turns = {priority: SharedRoom(1) for priority in Priority}  # none waits for a slot of a lower one
         self._unfinished = Newest[bytes, Reason](MAX_UNFINISHED)
 
     async def assess(self, task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
@@ -113,10 +121,11 @@ class Assessor:
         if key in self._unfinished:
             raise Retry(self._unfinished[key], "this machine did not finish the evaluation before")
         named_cids: tuple[Cid, ...] = ()
-        is_exact = False
+        is_exact = is_opt_in = False
         try:
             files = await self._measure(task)
-            named_cids, is_exact = tuple(filter(None, (files.base_cid, files.data_cid))), files.is_exact
+            named_cids = tuple(filter(None, (files.base_cid, files.data_cid)))
+            is_exact, is_opt_in = files.is_exact, files.is_opt_in
             result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
         except _Concluded as end:
             result = end.result
@@ -126,7 +135,8 @@ class Assessor:
             raise
         conclusion = conclude(result, task_id=task.task_id, input_hash=key)
         is_exact = is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed answer is CRASH
-        return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact)
+        digest = result.losses_digest if is_exact else b""
+        return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact, digest, is_opt_in)
 
     async def _measure(self, task: Task) -> "_Files":
         """Return what the task's files are, once our node has all of them. Keeps none: many tasks may wait for room."""
@@ -142,7 +152,8 @@ class Assessor:
                     raise absence
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
         is_exact = has_exact_engine and find_format(evaluator) in JSON_FORMATS
-        return _Files(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact)
+        is_opt_in = bool(list_opt_ins(architecture, evaluator))
+        return _Files(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact, is_opt_in)
 
     async def _fetch_small(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
@@ -163,7 +174,7 @@ class Assessor:
         named = filter(None, (files.base_cid, files.data_cid))
         sizes = [files.sizes[cid] for cid in (*cids, *named)]  # one file may come in several places, each time anew
         held_bytes = sum(size for size in sizes if isinstance(size, int))
-        async with self._room.take(held_bytes, task.project_id):
+        async with self._reserve(held_bytes, task.project_id) as turn:
             architecture, evaluator = await self._fetch_small(task)
             request = EvaluateRequest(
                 input_hash=input_hash(task.input_root, seed),
@@ -179,9 +190,25 @@ class Assessor:
                 alpha_ppm=task.input.alpha_ppm,
                 formats=OPT_IN_FORMATS,
             )
-            self._turns.size = self._count_workers()
-            async with self._turns.take(1, task.project_id):
+            async with turn:
                 return await self._ask(request)
+
+    @asynccontextmanager
+    async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
+        """Hold memory for a request, and yield what waits for its turn at the evaluator.
+
+        Urgent work fetches its files while it waits. Other work waits first, or its files would fill the memory.
+        """
+        priority = get_priority()
+        turns = self._turns[priority]
+        turns.size = 1 if priority is Priority.LOW else self._count_workers()
+        turn, memory = turns.take(1, project_id), self._room.take(size, project_id)
+        if priority < Priority.EARLY:
+            async with memory:
+                yield turn
+        else:
+            async with turn, memory:
+                yield nullcontext()
 
     async def _prepare(self, cid: Cid, max_bytes: int) -> int | Retry:
         """Return the size of a file once our node has all of it: one that comes slowly, or never, must hold no room.
@@ -222,6 +249,7 @@ class _Files:
     max_bytes: int  # of parameters
     max_base_bytes: int
     is_exact: bool
+    is_opt_in: bool
 
 
 def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
@@ -237,7 +265,7 @@ def _inspect(architecture: bytes) -> tuple[int, int, bool]:
         parsed = parse_architecture(architecture)
     except Invalid:  # the evaluator finds out why
         return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
-    return compute_max_bytes(parsed.tensors), compute_max_base_bytes(parsed), parsed.is_exact
+    return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_exact
 
 
 class _Concluded(Exception):  # noqa: N818  (an early result, no error)

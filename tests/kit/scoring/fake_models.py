@@ -6,16 +6,18 @@ from dataclasses import dataclass, field, fields
 
 from tests.kit.scoring.artefacts import SQUARE, evaluator
 from zarathustra.core.errors import Retry
+from zarathustra.core.keccak import keccak
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Cid, Micro
+from zarathustra.duty.priority import get_priority
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.store.unixfs import Walk
-from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
 
 
 def make_model(quality: int) -> bytes:
@@ -31,13 +33,15 @@ class ModelEvaluator:
     """Evaluates `make_model` files. Each round adds to both scores the same number, drawn from the seed.
 
     `drift` is added to every score of this machine; `busy` is how many requests it still refuses; `on_evaluated` is
-    called before each answer.
+    called before each answer. While `gate` is closed, requests wait: `waiting` has their priorities.
     """
 
     drift: int = 0
     busy: int = 0
     on_evaluated: Callable[[], None] = lambda: None
     requests: list[EvaluateRequest] = field(default_factory=list)
+    gate: asyncio.Event | None = None
+    waiting: list[Priority] = field(default_factory=list)
 
     async def evaluate(self, request: EvaluateRequest) -> EvaluateResult:
         """The `Evaluate` port."""
@@ -45,6 +49,12 @@ class ModelEvaluator:
             self.busy -= 1
             raise Retry(Reason.EVALUATOR_BUSY, "queue is full")
         self.requests.append(request)
+        if self.gate is not None:
+            self.waiting.append(get_priority())
+            try:
+                await self.gate.wait()
+            finally:
+                self.waiting.remove(get_priority())
         self.on_evaluated()
         champion = self._score(request.champion, request)
         if champion is None:
@@ -54,7 +64,7 @@ class ModelEvaluator:
             return EvaluateResult(Code.INVALID, Reason.BAD_HEADER, champion, ())
         champion_run, challenger_run = ModelRun(champion, None), ModelRun(challenger, None)
         gain = compute_gain(champion_run, challenger_run, k=request.k, alpha_ppm=request.alpha_ppm)
-        return EvaluateResult(Code.VALID, None, champion, challenger, gain)
+        return EvaluateResult(Code.VALID, None, champion, challenger, gain, losses_digest=keccak(request.seed))
 
     def _score(self, model: bytes, request: EvaluateRequest) -> tuple[Micro, ...] | None:
         if not model.startswith(b"model of quality "):

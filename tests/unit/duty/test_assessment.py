@@ -21,12 +21,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Cid, ProjectId, Seed
 from zarathustra.duty.assessment import Assessment, Assessor
+from zarathustra.duty.priority import use_priority
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.parameters import compute_max_bytes
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.memory import MemoryStore
-from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
 
 SEED = Seed(b"\x05" * 32)
 OPERATORS = seal_operators(make_keys(0))
@@ -255,6 +256,19 @@ async def test_assess__project_has_many_long_tasks__anothers_comes_next() -> Non
     is_over.set()
     await asyncio.gather(*assessing)
     assert order == [make_model(number) for number in (0, 4, 1, 2, 3)]
+
+
+async def test_assess__much_background_work__holds_few_slots_and_none_of_a_proposal(scene: Scene) -> None:
+    scene.assessor = Assessor(scene.artefacts, scene.evaluator.evaluate, count_workers=lambda: 2)
+    gate = scene.evaluator.gate = asyncio.Event()
+    task, assessing = await scene.open(), []
+    for priority in [*[Priority.LOW, Priority.EARLY] * 3, Priority.PROPOSAL]:
+        with use_priority(priority):
+            assessing.append(asyncio.create_task(scene.assess(task)))
+    await let_others_run()
+    assert sorted(scene.evaluator.waiting) == [Priority.PROPOSAL, Priority.EARLY, Priority.EARLY, Priority.LOW]
+    gate.set()
+    await asyncio.gather(*assessing)
 
 
 async def test_assess__champion_and_challenger_are_one_file__room_is_taken_for_both(scene: Scene) -> None:

@@ -7,6 +7,8 @@ from types import TracebackType
 from typing import Any, Final, Self
 
 from aiokafka import AIOKafkaConsumer, AIOKafkaProducer, TopicPartition
+from aiokafka.coordinator.assignors.range import RangePartitionAssignor
+from aiokafka.coordinator.assignors.roundrobin import RoundRobinPartitionAssignor
 
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics
@@ -133,6 +135,8 @@ class KafkaConsumer:
             client_id=self._group or "reader",
             enable_auto_commit=False,
             auto_offset_reset="earliest",
+            # By range, a task's proposals and votes reach one replica. Earlier releases offer round-robin only.
+            partition_assignment_strategy=(RangePartitionAssignor, RoundRobinPartitionAssignor),
             # Not read_committed: a stranger's transaction that never ends would block this consumer permanently.
             isolation_level="read_uncommitted",
             session_timeout_ms=self._session_timeout_ms,

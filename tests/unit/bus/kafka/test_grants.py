@@ -50,7 +50,7 @@ def test_plan_service_grants__validator__has_these_and_no_more() -> None:
     grants = plan_service_grants(load_catalogue(), "validator", ["v"])
     assert {(grant.resource.name, grant.pattern.name, grant.name, grant.operation.name) for grant in grants} == {
         ("TOPIC", "LITERAL", Topic.EVALUATIONS, "READ"),
-        ("TOPIC", "LITERAL", Topic.ATTESTATIONS, "WRITE"),
+        *(("TOPIC", "LITERAL", Topic.ATTESTATIONS, operation) for operation in ("READ", "WRITE")),
         *(("TOPIC", "PREFIXED", "v", operation) for operation in ("READ", "WRITE", "CREATE")),
         *(("GROUP", "LITERAL", name, "READ") for name in ("v", "v.lease")),
         *(("TRANSACTIONAL_ID", "LITERAL", name, "WRITE") for name in ("v", "v.lease")),

@@ -18,7 +18,7 @@ from tests.kit.chain.tasks import change_input
 from tests.kit.clock import FakeClock
 from tests.kit.metrics import count
 from tests.kit.scoring.adapters import freeze
-from tests.kit.scoring.artefacts import SQUARE, data_evaluator
+from tests.kit.scoring.artefacts import PYTHON_EVALUATOR, SQUARE, data_evaluator
 from tests.kit.scoring.fake_models import BROKEN_MODEL, Artefacts, ArtefactStore, ModelEvaluator, make_model
 from tests.kit.signing.operators import OperatorKeys, make_keys, seal_operators
 from tests.kit.waiting import DEADLINE_S, let_others_run, until, within
@@ -59,6 +59,7 @@ from zarathustra.store.pin_names import name_end
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.codec import encode
+from zarathustra.wire.evaluator import Priority
 
 KEYS = tuple(make_keys(number) for number in range(3))
 CONFIRMATIONS = 2
@@ -453,6 +454,72 @@ async def test_perform__task_comes_twice__is_followed_once(scene: Scene) -> None
     await within(site.performer.perform(task.task_id))  # returns at once
     await scene.driver.mine()
     assert len(site.producer.records) == 1
+
+
+# ---- what it evaluates early, last, or no longer
+
+
+async def follow_slowly(scene: Scene, site: Site, task: Task) -> list[Priority]:
+    """Follow a task with an evaluator that does not answer; return the priorities of the requests that wait there."""
+    scene.evaluator.gate = asyncio.Event()
+    scene.start(site.performer.perform(task.task_id))
+    await let_others_run()
+    return scene.evaluator.waiting
+
+
+@pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
+@pytest.mark.parametrize(("attempt", "priority"), [(0, Priority.PROPOSAL), (1, Priority.EARLY)])
+async def test_perform__seed_is_known__evaluates_at_once_until_the_task_is_final(
+    scene: Scene, attempt: int, priority: Priority, status: TaskStatus
+) -> None:
+    task, site = await scene.open_attempt(attempt=attempt)
+    waiting = await follow_slowly(scene, site, task)
+    await scene.driver.mine()
+    assert waiting == [priority]
+    scene.chain.close_task(task.task_id, status)
+    await scene.driver.mine()
+    await within(scene.running[-1])
+    assert (waiting, site.producer.records) == ([], [])
+
+
+async def test_perform__own_attempt_ends_first__evaluation_goes_on_for_our_validator(scene: Scene) -> None:
+    task, site = await scene.open_attempt()
+    waiting = await follow_slowly(scene, site, task)
+    await scene.driver.mine_to(attempt_end(task, Attempt(0)) + 3)
+    assert (waiting, len(scene.evaluator.requests)) == ([Priority.PROPOSAL], 1)
+
+
+async def test_perform__task_pays_too_little_or_we_cannot_attest__evaluates_nothing(scene: Scene) -> None:
+    scene.pay(COIN, FEE)
+    task, site = await scene.open_attempt(attempt=1, floors=FeeFloors({COIN: Wei(FEE + 1)}))
+    assert await follow_slowly(scene, site, task) == []
+    assert await follow_slowly(scene, scene.open_site(make_keys(9)), task) == []
+
+
+@pytest.mark.parametrize(
+    ("artefacts", "statuses", "expected"),
+    [
+        (Artefacts(evaluator=PYTHON_EVALUATOR), [TaskStatus.EXPIRED], Priority.LOW),
+        (Artefacts(evaluator=PYTHON_EVALUATOR), [TaskStatus.EXPIRED, TaskStatus.SETTLED], Priority.PROPOSAL),
+        (Artefacts(), [TaskStatus.EXPIRED], Priority.PROPOSAL),
+    ],
+    ids=["python", "settled since", "bit-exact"],
+)
+async def test_perform__earlier_task_expired__inexact_project_comes_last_and_is_not_evaluated_early(
+    scene: Scene, artefacts: Artefacts, statuses: list[TaskStatus], expected: Priority
+) -> None:
+    site = scene.open_site(KEYS[0])
+    for number, status in enumerate(statuses):
+        task = await scene.open_task(artefacts, number=number)
+        following = scene.start(site.performer.perform(task.task_id))
+        await scene.mine_to_seed(task)
+        scene.chain.close_task(task.task_id, status)
+        await scene.driver.mine()
+        await within(following)
+    task = await scene.open_task(artefacts, number=9)
+    waiting = await follow_slowly(scene, site, task)
+    await scene.driver.mine_to(task.deadline - 1)  # one of the three attempts was ours
+    assert min(waiting) is expected
 
 
 # ---- what pays too little

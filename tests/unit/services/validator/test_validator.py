@@ -33,7 +33,7 @@ from zarathustra.duty.block_shares import MAX_IN_BLOCK
 from zarathustra.formats.report import conclude
 from zarathustra.runtime.records import build_record
 from zarathustra.signing.signer import EcdsaSigner
-from zarathustra.wire.evaluator import EvaluateResult
+from zarathustra.wire.evaluator import EvaluateResult, Priority
 
 
 @pytest.fixture
@@ -123,7 +123,7 @@ async def test_vote__correct_evaluation_of_a_wrong_model__is_approved(scene: Sce
         Artefacts(evaluator=PYTHON_EVALUATOR),
         Artefacts(architecture=PINNED_SQUARE),
         Artefacts(architecture=SQUARE.replace(b'"exact"', b'"exact-2"')),
-        Artefacts(evaluator=b'{"format": "evaluator/3"}'),
+        Artefacts(evaluator=b'{"format": "evaluator/9"}'),
     ],
     ids=["python", "cpu", "later engine", "later format"],
 )
@@ -142,6 +142,37 @@ async def test_vote__scores_differ_in_a_later_releases_report__abstains(
     evaluation, cid = await scene.evaluate(task, drift=100_000)
     report = await scene.files.add((await scene.files.fetch(cid, max_bytes=4096)).replace(known, later))
     assert await abstain(scene, site, seal(replace(evaluation, report_hash=report_hash(report)), report)) == reason
+
+
+async def test_vote__mismatch__project_comes_last_until_we_agree_with_another_operator(scene: Scene) -> None:
+    site, gate, priorities = scene.open_site(), asyncio.Event(), list[Priority]()
+    site.evaluator.gate, numbers = gate, iter(range(99))
+    for drift, is_ours in ((100_000, False), (0, True), (0, False), (0, False)):
+        while True:
+            task = await scene.open_task(Artefacts(evaluator=PYTHON_EVALUATOR), number=next(numbers))
+            if (scene.chain.get_performer(task).operator_id == site.keys.operator_id) == is_ours:
+                break
+        gate.clear()
+        voting = scene.start(site, await scene.propose(task, drift=drift))
+        await until(lambda: site.evaluator.waiting != [])
+        priorities += site.evaluator.waiting
+        gate.set()
+        await voting
+    assert priorities == [Priority.VOTE, Priority.LOW, Priority.LOW, Priority.VOTE]
+
+
+@pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
+async def test_vote__task_becomes_final_meanwhile__evaluation_is_cancelled(
+    scene: Scene, task: Task, site: Site, status: TaskStatus
+) -> None:
+    site.evaluator.gate = asyncio.Event()
+    voting = scene.start(site, await scene.propose(task))
+    await until(lambda: site.evaluator.waiting != [])
+    scene.chain.close_task(task.task_id, status)
+    await scene.driver.mine()
+    with pytest.raises(Invalid, match="task_closed"):
+        await voting
+    assert site.evaluator.waiting == []
 
 
 async def abstain(scene: Scene, site: Site, proposal: Record) -> str:
@@ -564,14 +595,14 @@ async def test_vote__performer_proposes_twice__only_the_first_gets_a_vote(scene:
     assert count_recorded(scene) == 1
 
 
-async def test_vote__restart_after_an_approval__gives_the_same_bytes_without_an_evaluation(scene: Scene) -> None:
+async def test_vote__restart_after_an_approval__gives_the_same_vote_without_an_evaluation(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task)
-    first = await within(scene.handle(site, record))
+    first = await scene.vote(site, record)
     again = scene.restart(site)
     again.evaluator.drift = 1_000  # an evaluation would end in a rejection
     evaluated = len(again.evaluator.requests)
-    assert await within(scene.handle(again, record)) == first
+    assert await scene.vote(again, record) == replace(first, evaluation_proof=b"")
     assert len(again.evaluator.requests) == evaluated
 
 

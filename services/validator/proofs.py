@@ -1,0 +1,73 @@
+"""Detects lazy attesters: checks other operators' evaluation proofs against our own evaluation.
+
+A proof is checked once we have both it and our own result, in whichever order they come. Only a metric and the log show
+the outcome: votes and certificates do not depend on it.
+"""
+
+from typing import Final, NamedTuple
+
+from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.decision import compute_proof
+from zarathustra.core.facts.messages import AttestationSigned
+from zarathustra.core.types import MAX_OPERATORS, OperatorId
+from zarathustra.duty.assessment import Assessment
+from zarathustra.duty.blocks.view import LISTED_SETS
+from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.metrics import Metrics
+
+MAX_REMEMBERED: Final = 512  # of our results, and of each operator's attestations: its flood displaces only its own
+PROOF_BYTES: Final = 32
+
+
+class _Claim(NamedTuple):
+    proof: bytes
+    approved: bool
+
+
+class ProofChecker:
+    """Counts each operator's first attestation of a proposal: its proof is `valid`, `wrong`, `missing` or `optional`.
+
+    Earlier releases send no proofs. So one is `missing` only in an approval of a format that they cannot evaluate.
+    """
+
+    def __init__(self, metrics: Metrics) -> None:
+        self._results = Newest[bytes, Assessment](MAX_REMEMBERED)  # by evaluation hash, as the claims are
+        self._claims = Newest[OperatorId, Newest[bytes, _Claim]](LISTED_SETS * MAX_OPERATORS)
+        self._log = get_logger(component="proofs")
+        self._checked = metrics.counter(
+            "evaluation_proofs",
+            "Other operators' attestations by their proof: `valid`, `wrong`, or absent (`missing`, `optional`)",
+            ["operator", "result"],
+        )
+
+    def add_result(self, evaluation_hash: bytes, ours: Assessment) -> None:
+        """Remember our own result for a proposal, and check the attestations that came before it."""
+        if ours.losses_digest and evaluation_hash not in self._results:
+            self._results[evaluation_hash] = ours
+            for operator, claims in self._claims.items():
+                if evaluation_hash in claims:
+                    self._check(operator, evaluation_hash, claims[evaluation_hash])
+
+    def add_attestation(self, attestation: AttestationSigned) -> None:
+        """Check an attestation, now or later. The caller has verified that its operator sent it."""
+        operator, evaluation_hash = attestation.operator, attestation.evaluation_hash
+        claims = self._claims.setdefault(operator, Newest(MAX_REMEMBERED))
+        if evaluation_hash not in claims:
+            proof = attestation.evaluation_proof[: PROOF_BYTES + 1]  # a longer one stays wrong
+            claims[evaluation_hash] = _Claim(proof, attestation.approved)
+            if evaluation_hash in self._results:
+                self._check(operator, evaluation_hash, claims[evaluation_hash])
+
+    def get_proof(self, operator: OperatorId, evaluation_hash: bytes) -> bytes:
+        """Return the proof that the operator's attestation must carry; empty if we have no bit-exact result."""
+        ours = self._results.get(evaluation_hash)
+        return b"" if ours is None else compute_proof(operator, evaluation_hash, ours.losses_digest)
+
+    def _check(self, operator: OperatorId, evaluation_hash: bytes, claim: _Claim) -> None:
+        if claim.proof:
+            result = "valid" if claim.proof == self.get_proof(operator, evaluation_hash) else "wrong"
+        else:
+            result = "missing" if claim.approved and self._results[evaluation_hash].is_opt_in else "optional"
+        self._checked.labels(operator=operator.hex(), result=result).inc()
+        if result in ("wrong", "missing"):
+            self._log.warning("Evaluation not proven", operator=operator, evaluation_hash=evaluation_hash, proof=result)

@@ -182,6 +182,19 @@ EVALUATION = Dashboard(
                 "s",
             ),
         ],
+        "Do operators agree, and do they evaluate?": [
+            hourly(
+                "Evaluation proofs",
+                "zarathustra_validator_evaluation_proofs_total",
+                "operator, result",
+                "Other operators' attestations. `wrong` and `missing` point to an attester that does not evaluate.",
+            ),
+            Panel(
+                "Deprioritized projects",
+                "Operators could not agree on their results, so they are evaluated after all others.",
+                {"{{instance}}": any_service("deprioritized_projects")},
+            ),
+        ],
     },
 )
 

@@ -21,6 +21,8 @@ EVALUATION = 'zarathustra_evaluator_evaluation_seconds_bucket{instance="a", le='
 LETTERS = "zarathustra_performer_dead_letters_total"
 HANDLED = 'zarathustra_validator_records_handled_total{instance="a", topic="evaluations.v1"}'
 VOTES = "zarathustra_validator_votes_total"
+PROOFS = 'zarathustra_validator_evaluation_proofs_total{instance="a", operator="01", result='
+KEEPER = 'zarathustra_performer_keeper_failures_total{instance="a", reason='
 TIP = 'zarathustra_indexer_tip_block{instance="'
 
 
@@ -73,11 +75,19 @@ HISTORIES: Mapping[str, History] = {
         {f'{VOTES}{{instance="a", answer="reject"}}': "0+3x90", f'{VOTES}{{instance="a", answer="approve"}}': "0+1x90"},
         {f'{VOTES}{{instance="a", answer="reject"}}': "0+1x90", f'{VOTES}{{instance="a", answer="approve"}}': "0+3x90"},
     ),
+    "AttesterProofWrong": History(
+        {f'{PROOFS}"wrong"}}': "_x79 1x10", f'{PROOFS}"valid"}}': "0+9x90"},
+        {f'{PROOFS}"optional"}}': "0+9x90", f'{PROOFS}"valid"}}': "0+9x90"},
+    ),
+    "AttesterProofsMissing": History(
+        {f'{PROOFS}"missing"}}': "0+1x90", f'{PROOFS}"optional"}}': "0+99x90"},
+        {f'{PROOFS}"missing"}}': "9x90", f'{PROOFS}"valid"}}': "0+9x90", f'{PROOFS}"optional"}}': "0+9x90"},
+    ),
     "PerformerFails": History(
         {'zarathustra_performer_failures_total{instance="a", reason="unavailable"}': "0+1x90"},
         {'zarathustra_performer_failures_total{instance="a", reason="low_fee"}': "0+9x90"},
     ),
-    "KeeperFails": count("zarathustra_performer_keeper_failures_total"),
+    "KeeperFails": History({f'{KEEPER}"no_funds"}}': "0+1x90"}, {f'{KEEPER}"no_effect"}}': "0+1x90"}),
     "PostsFail": History(
         {'zarathustra_aggregator_posts_total{instance="a", ending="no_funds"}': "0x80 1x10"},
         {'zarathustra_aggregator_posts_total{instance="a", ending="posted"}': "0+1x90"},

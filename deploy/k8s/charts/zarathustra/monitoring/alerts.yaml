@@ -187,6 +187,30 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} rejects {{ $value | humanizePercentage }} of the proposals"
           runbook: docs/guides/runbooks.md#validatorrejects
+      - alert: AttesterProofWrong
+        expr: >-
+          sum by (instance, operator) ((zarathustra_validator_evaluation_proofs_total{result="wrong"}
+          unless zarathustra_validator_evaluation_proofs_total offset 6h)
+          or increase(zarathustra_validator_evaluation_proofs_total{result="wrong"}[6h])) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "the operator {{ $labels.operator }} attests with proofs that do not fit our evaluation"
+          runbook: docs/guides/runbooks.md#attesterproofwrong
+      - alert: AttesterProofsMissing
+        # A validator that restarts repeats a few votes without their proofs.
+        expr: >-
+          sum by (instance, operator) ((zarathustra_validator_evaluation_proofs_total{result="missing"}
+          unless zarathustra_validator_evaluation_proofs_total offset 6h)
+          or increase(zarathustra_validator_evaluation_proofs_total{result="missing"}[6h]))
+          > 2 + 0.1 * sum by (instance, operator) ((zarathustra_validator_evaluation_proofs_total{result!="optional"}
+          unless zarathustra_validator_evaluation_proofs_total offset 6h)
+          or increase(zarathustra_validator_evaluation_proofs_total{result!="optional"}[6h]))
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "the operator {{ $labels.operator }} approves without proof that it evaluated"
+          runbook: docs/guides/runbooks.md#attesterproofsmissing
       - alert: PerformerFails
         expr: >-
           sum by (instance, reason) ((zarathustra_performer_failures_total{reason!="low_fee"}
@@ -199,9 +223,9 @@ groups:
           runbook: docs/guides/runbooks.md#performerfails
       - alert: KeeperFails
         expr: >-
-          sum by (instance, reason) ((zarathustra_performer_keeper_failures_total
+          sum by (instance, reason) ((zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}
           unless zarathustra_performer_keeper_failures_total offset 1h)
-          or increase(zarathustra_performer_keeper_failures_total[1h])) > 5
+          or increase(zarathustra_performer_keeper_failures_total{reason!~"gas_cap|no_effect"}[1h])) > 5
         for: 1m
         labels: {severity: warning}
         annotations:

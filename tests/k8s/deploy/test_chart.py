@@ -171,6 +171,18 @@ def test_network__the_evaluator__may_connect_nowhere(rendered: dict[str, list[Ob
     assert "egress" not in find(rendered["operator"], "NetworkPolicy", "net-default")["spec"]
 
 
+def test_evaluator__scaled_by_queue__finds_and_reaches_only_its_replicas(rendered: dict[str, list[Object]]) -> None:
+    objects = rendered["scale-by-queue"]
+    service, policy = (find(objects, kind, "net-evaluator-peers")["spec"] for kind in ("Service", "NetworkPolicy"))
+    (metric,) = find(objects, "HorizontalPodAutoscaler", "net-evaluator")["spec"]["metrics"]
+    environment = dict(list_pods(objects))["net-evaluator"]["containers"][0]["env"]
+    assert {"name": "PEERS", "value": "net-evaluator-peers:9100"} in environment
+    assert (service["clusterIP"], service["selector"]["app.kubernetes.io/component"]) == ("None", "evaluator")
+    assert policy["egress"][0]["to"] == [{"podSelector": {"matchLabels": service["selector"]}}]
+    assert metric["external"]["metric"]["name"] == "zarathustra_evaluator_queued_rounds"
+    assert not [one for one in rendered["operator"] if one["metadata"]["name"].endswith("-peers")]
+
+
 def test_public_services__behind_an_ingress__tell_readers_apart(rendered: dict[str, list[Object]]) -> None:
     pods = dict(list_pods(rendered["every-service"]))
     for name in ("net-portal", "net-dropbox"):
@@ -215,6 +227,7 @@ services:
         ("settings: {CONFIRMATIONS: 2}", "/settings/CONFIRMATIONS"),
         ("replicas: 3", "'replicas' not allowed"),
         ("services: {performer: {autoscaling: {by: lag, max: 4}}}", "autoscaling"),
+        ("services: {performer: {autoscaling: {by: queue, target: 1, max: 4}}}", "only the evaluator"),
     ],
 )
 def test_values__against_the_schema__are_refused(values: str, expected: str, tmp_path: Path) -> None:

@@ -19,5 +19,5 @@ services:
   portal: {enabled: true}
   dropbox: {enabled: true}
   store: {enabled: true, disk: {size: 4Gi}}
-  performer: {settings: {FORMATS: evaluator/2, SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}}
+  performer: {settings: {FORMATS: "evaluator/2,evaluator/3,float32", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}}
   aggregator: {settings: {COLLECT_BLOCKS: "0", TAKEOVER_BLOCKS: "3"}}

@@ -51,6 +51,7 @@ serviceDefaults:
   # {by: cpu, target: 80, max: 4} makes a HorizontalPodAutoscaler, percent of the request.
   # {by: lag, target: 20, max: 4} makes one too, unfinished records for each pod: monitoring/prometheus-adapter.yaml has
   # what it reads. With `prometheus: http://…` KEDA reads the same there, by a ScaledObject.
+  # {by: queue, target: 16, max: 4} does the same for the evaluator, in waiting rounds for each pod.
   # Performers share their work. Validators do with a signer; without one, one of them votes and the others stand by.
   autoscaling: {}
   egress: true # false: it may open no connection
@@ -77,9 +78,10 @@ services:
     enabled: false
     disk: {setting: DATA_DIR, size: 40Gi}
     egress: false
-  evaluator:
+  evaluator: # replicas share each long evaluation; the chart sets PEERS and lets them reach each other and DNS
     image: evaluator
     egress: false
+    # For one worker. Each further one needs a core and 2Gi more; with LARGE, 3Gi, and 1Gi more for the first.
     resources: {requests: {cpu: "1", memory: 1Gi}, limits: {memory: 4Gi}}
   performer:
     perOperator: true

@@ -1,5 +1,5 @@
 # Values for the chart of prometheus-adapter, which tells Kubernetes' own autoscaler what Prometheus knows. With them
-# `autoscaling: {by: lag, …}` works without KEDA. docs/guides/operator.md has the command.
+# `autoscaling` by `lag` or `queue` works without KEDA. docs/guides/operator.md has the command.
 rules:
   external:
     - seriesQuery: '{__name__=~"zarathustra_.+_lag_records",namespace!="",service!=""}'
@@ -7,3 +7,6 @@ rules:
       name: {matches: "^.*$", as: zarathustra_unfinished_records}
       # Fetched or not: a service takes up to 256 records at once, most of which wait for blocks.
       metricsQuery: 'sum({__name__=~"zarathustra_.+_(lag_records|records_in_flight)",<<.LabelMatchers>>})'
+    - seriesQuery: 'zarathustra_evaluator_queued_rounds{namespace!="",service!=""}'
+      resources: {overrides: {namespace: {resource: namespace}}}
+      metricsQuery: 'sum(<<.Series>>{<<.LabelMatchers>>})'

@@ -63,6 +63,9 @@
   {{- if and .settings.KAFKA_INSTANCE_ID $runsMore }}
     - {{ .name }} has replicas, which would take the partitions from each other: remove KAFKA_INSTANCE_ID
   {{- end }}
+  {{- if and (eq (.spec.autoscaling.by | default "") "queue") (ne .service "evaluator") }}
+    - {{ .name }} has no queue of rounds: only the evaluator scales by queue
+  {{- end }}
   {{- if gt (len (include "zarathustra.name" (dict "root" $ "name" .name))) 52 }}
     - {{ .name }}: with the release's name it has more than 52 letters
   {{- end }}

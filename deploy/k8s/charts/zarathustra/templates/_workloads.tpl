@@ -19,8 +19,12 @@ From values to workloads:
   {{- if $spec.enabled -}}
     {{- $operators := ternary $root.Values.operators (dict "" dict) $spec.perOperator -}}
     {{- range $operator, $keys := $operators -}}
+      {{- $name := ternary (printf "%s-%s" $service $operator) $service (ne $operator "") -}}
       {{- $builtIn := dict "HTTP_LISTEN" (printf "%s:9100" $host) "NODE_API_LISTEN" (printf "%s:9110" $host) -}}
       {{- $_ := set $builtIn "SIGNER_LISTEN" (printf "tcp:%s:9600" $host) -}}
+      {{- if and (eq $service "evaluator") (or (gt (int $spec.replicas) 1) $spec.autoscaling) -}}
+        {{- $_ := set $builtIn "PEERS" (printf "%s-peers:9100" (include "zarathustra.name" (dict "root" $root "name" $name))) -}}
+      {{- end -}}
       {{- if $spec.disk.setting -}}
         {{- $place := clean (printf "/var/lib/zarathustra/%s" ($spec.disk.file | default "")) -}}
         {{- $_ := set $builtIn $spec.disk.setting $place -}}
@@ -43,7 +47,6 @@ From values to workloads:
       {{- if and (eq $service "validator") ($root.Values.services.signer | default dict).enabled -}}
         {{- include "zarathustra.askSigner" (dict "root" $root "operator" $operator "spec" $spec "settings" $settings) -}}
       {{- end -}}
-      {{- $name := ternary (printf "%s-%s" $service $operator) $service (ne $operator "") -}}
       {{- $workload := dict "name" $name "service" $service "operator" $operator "spec" $spec "settings" $settings -}}
       {{- $list = append $list $workload -}}
     {{- end -}}

@@ -57,4 +57,25 @@ spec:
     {{- with .Values.networkPolicy.egress }}
     {{- toYaml . | nindent 4 }}
     {{- end }}
+{{- range (include "zarathustra.workloads" . | fromJson).list }}
+{{- if .settings.PEERS }}
+{{- $part := dict "root" $root "name" .name }}
+---
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "zarathustra.name" $part }}-peers
+  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels: {{- include "zarathustra.selector" $part | nindent 6 }}
+  policyTypes: [Egress]
+  egress: # its own replicas, and DNS to find them
+    - to:
+        - podSelector:
+            matchLabels: {{- include "zarathustra.selector" $part | nindent 14 }}
+      ports: [{port: 9100}]
+    - ports: [{port: 53, protocol: UDP}, {port: 53, protocol: TCP}, {port: 5353, protocol: UDP}, {port: 5353, protocol: TCP}]
+{{- end }}
+{{- end }}
 {{- end }}

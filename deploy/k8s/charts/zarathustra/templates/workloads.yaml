@@ -46,6 +46,18 @@ spec:
     {{- if hasKey .settings "SIGNER_LISTEN" }}
     - {name: signer, port: 9600, targetPort: signer}
     {{- end }}
+{{- if .settings.PEERS }}
+---
+apiVersion: v1
+kind: Service
+metadata:
+  name: {{ include "zarathustra.name" $part }}-peers
+  labels: {{- include "zarathustra.labels" $part | nindent 4 }}
+spec:
+  clusterIP: None # its name resolves to all ready replicas
+  selector: {{- $selector | nindent 4 }}
+  ports: [{name: peers, port: 9100, targetPort: http}] # not named http, or Prometheus would scrape each pod twice
+{{- end }}
 {{- if $root.Values.podDisruptionBudget.enabled }}
 ---
 apiVersion: policy/v1
@@ -78,7 +90,7 @@ spec:
     - type: External
       external:
         metric:
-          name: zarathustra_unfinished_records
+          name: {{ eq .by "queue" | ternary "zarathustra_evaluator_queued_rounds" "zarathustra_unfinished_records" }}
           selector: {matchLabels: {service: {{ include "zarathustra.name" $part }}}}
         target: {type: AverageValue, averageValue: {{ .target | quote }}}
     {{- end }}
@@ -97,7 +109,7 @@ spec:
       metadata:
         serverAddress: {{ .prometheus }}
         query: >-
-          sum({__name__=~"zarathustra_.+_(lag_records|records_in_flight)",
+          sum({__name__=~"zarathustra_{{ eq .by "queue" | ternary "evaluator_queued_rounds" ".+_(lag_records|records_in_flight)" }}",
           namespace="{{ $root.Release.Namespace }}",service="{{ include "zarathustra.name" $part }}"})
         threshold: {{ .target | quote }}
 {{- end }}

@@ -1,0 +1,1 @@
+services: {evaluator: {autoscaling: {by: queue, target: 16, max: 4}}}

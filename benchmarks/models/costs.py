@@ -1,8 +1,9 @@
 """Measures how well the closed forms in `zarathustra/formats` bound the real time of each op.
 
     python -m benchmarks.models.costs                 every op at the corners of its arguments, for each engine
-    python -m benchmarks.models.costs exact           for one engine, `exact` or `cpu`
-    python -m benchmarks.models.costs exact Conv2d    one op
+    python -m benchmarks.models.costs float32         for one engine: `float32`, `exact` or `cpu`
+    python -m benchmarks.models.costs float32 Conv2d  one op
+    python -m benchmarks.models.costs float32 5000    so many random graphs of a few ops, with extreme shapes
 
 A figure is measured time divided by what the closed form says: 1.00 is exact, and less means that the op is faster. The
 worst are first. More than 2 is a fault of the closed form: a task within the work budget might not end in time.
@@ -15,22 +16,24 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
+from itertools import chain
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
-from benchmarks.models.corners import Case, build_corners
-from zarathustra.formats.architecture import CPU, EXACT, Architecture
+from benchmarks.models.corners import build_corners
+from benchmarks.models.hostile import draw_graphs
+from zarathustra.formats.architecture import CPU, EXACT, FLOAT32, Architecture
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.pins import PINS, PLAIN
 
 REFERENCE_SIZE = 512
 REPEATS = 3
 RUN_WORK = 40_000_000  # of one run: a few ms
-MAX_SAMPLES = 1024
-ENVIRONMENTS: Mapping[str, Mapping[str, str]] = {EXACT: PLAIN, CPU: PINS}
+MAX_SAMPLES = 16_384
+ENVIRONMENTS: Mapping[str, Mapping[str, str]] = {FLOAT32: PLAIN, EXACT: PLAIN, CPU: PINS}
 
 Inputs = dict[str, NDArray[Any]]
 Act = Callable[[], object]
@@ -49,36 +52,37 @@ def main(arguments: Sequence[str]) -> None:
         subprocess.run(command, env=os.environ | ENVIRONMENTS[engine], check=True)  # noqa: S603
 
 
-def measure_corners(engine: str, ops: Sequence[str]) -> Iterator[tuple[float, Case]]:
+def measure_corners(engine: str, ops: Sequence[str]) -> Iterator[tuple[float, object]]:
     """Yield each case that is not refused, with its measured time relative to the closed form."""
-    prepare = prepare_exact if engine == EXACT else prepare_torch
+    prepare = prepare_torch if engine == CPU else prepare_exact
     flop_seconds = measure_flop(engine)
-    for case, architecture in build_corners(engine):
-        if not ops or case.op in ops:
-            samples = min(architecture.batch_size, MAX_SAMPLES, max(1, RUN_WORK // architecture.work))
-            act = prepare(architecture, build_tensors(architecture), draw_inputs(architecture, samples))
-            expected = flop_seconds * (samples * architecture.work + architecture.batch_work)
-            ratio = measure(act) / expected
-            if ratio > 1:  # possibly not the op's fault: a busy machine empties its caches
-                ratio = min(ratio, measure(act) / expected, measure(act) / expected)
-            yield ratio, case
+    count = sum(int(name) for name in ops if name.isdecimal())
+    corners = (pair for pair in build_corners(engine) if not ops or pair[0].op in ops)
+    for case, architecture in chain(corners, draw_graphs(engine, count)):
+        samples = min(architecture.batch_size, MAX_SAMPLES, max(1, RUN_WORK // architecture.work))
+        act = prepare(architecture, build_tensors(architecture), draw_inputs(architecture, samples))
+        expected = flop_seconds * (samples * architecture.work + architecture.batch_work)
+        ratio = measure(act, repeats=1) / expected
+        if ratio > 1:  # possibly not the op's fault: a busy machine empties its caches
+            ratio = min(ratio, measure(act) / expected, measure(act) / expected)
+        yield ratio, case
 
 
 def measure_flop(engine: str) -> float:
     """Return the seconds that one FLOP of a large float64 matrix product takes."""
     matrix: Any = np.ones((REFERENCE_SIZE, REFERENCE_SIZE))
-    if engine != EXACT:
+    if engine == CPU:
         import torch
 
         matrix = torch.from_numpy(matrix)
     return min(measure(lambda: matrix @ matrix) for _ in range(REPEATS)) / (2 * REFERENCE_SIZE**3)
 
 
-def measure(act: Act) -> float:
+def measure(act: Act, *, repeats: int = REPEATS) -> float:
     """Return the least CPU time of some runs: all else that happens on the machine can only add to it."""
     act()
     times = []
-    for _ in range(REPEATS):
+    for _ in range(repeats):
         started = time.thread_time()
         act()
         times.append(time.thread_time() - started)
@@ -86,7 +90,7 @@ def measure(act: Act) -> float:
 
 
 def prepare_exact(architecture: Architecture, tensors: Tensors, inputs: Inputs) -> Act:
-    graph = Graph(architecture, tensors)
+    graph = build_graph(architecture, tensors)
     return lambda: graph.run(inputs)
 
 

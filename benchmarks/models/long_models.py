@@ -22,10 +22,10 @@ import numpy as np
 from safetensors.numpy import save
 
 from zarathustra.core.types import Seed
-from zarathustra.formats.architecture import LARGE, parse_architecture
+from zarathustra.formats.architecture import FLOAT32_LARGE, parse_architecture
 from zarathustra.formats.parameters import parse_parameters
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.owning.initial import build_random_parameters
@@ -50,7 +50,7 @@ def main(chosen: str) -> None:
 def measure_language() -> None:
     raw = build_language()
     architecture = parse_architecture(raw)
-    graph = Graph(architecture, parse_parameters(build_random_parameters(raw, seed=1), architecture.tensors))
+    graph = build_graph(architecture, parse_parameters(build_random_parameters(raw, seed=1), architecture.tensors))
     text = np.random.default_rng(1).integers(0, VOCABULARY, (SEQUENCES + 1, LENGTH + 1))
     graph.run({"text": text[:1, :-1]})  # the process owns its memory after it
     started = time.process_time()
@@ -85,7 +85,13 @@ def build_language() -> bytes:
         x = add(block, "Add", x, down)
     connect("logits", add("norm", "RMSNorm", x, normalized_shape=WIDTH), WIDTH, VOCABULARY)
     inputs = [{"id": "text", "shape": [LENGTH], "dtype": "int64"}]
-    document = {"format": "architecture/1", "engine": LARGE, "inputs": inputs, "nodes": nodes, "outputs": ["logits"]}
+    document = {
+        "format": "architecture/1",
+        "engine": FLOAT32_LARGE,
+        "inputs": inputs,
+        "nodes": nodes,
+        "outputs": ["logits"],
+    }
     return json.dumps(document).encode()
 
 

@@ -35,7 +35,7 @@ WORK = """\
 *Work* is time on a core: 1 is one FLOP of a large float64 matrix product there. *Elements* are those of inputs,
 output and workspace, which is held only while the op runs; *stored* ones are those of tensors. *Steps* are the places
 of a kernel, or the positions of a sequence. Where an op does not say more, it has no FLOPs, no workspace, one call
-and no sample calls.
+and no sample calls. These are the prices of the legacy engines; [Prices](evaluation/prices.md) has those of `float32`.
 """
 ENGINES = ("engine", "work of a sample", "and of a batch")
 RULES = ("takes", "gives", "stores", "flops", "workspace", "calls", "sample_calls")
@@ -116,7 +116,7 @@ def _describe_op(name: str, operation: Operation, shared: Mapping[str, ArgumentK
     computes = operation.meaning if is_alone else f"{quote(name)}: {operation.meaning}"
     # An op of two or three inputs says itself which they are.
     inputs = [f"2 to {operation.max_inputs} inputs"] if operation.max_inputs > 3 else []
-    engine = ["exact engines only"] if operation.is_exact else []
+    engine = ["bit-exact engines only"] if operation.is_exact else []
     return "; ".join([computes, *inputs, *_list_arguments("with ", own), *engine])
 
 

@@ -30,6 +30,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.ops.costs import Arguments, ArgumentValue, Cost, Shape, TensorSpec, get_integer
+from zarathustra.formats.ops.float32_prices import Layout, estimate_usage
 from zarathustra.formats.ops.operations import (
     MAX_DIMENSION,
     MAX_RANK,
@@ -91,6 +92,8 @@ class Node:
     work: int  # for each sample, see `costs` and `prices`
     batch_work: int
     owner: str  # the node whose tensors it uses: its own id, unless the two share them
+    resident: int = 0  # elements that the float32 engine keeps for this node, such as packed weights
+    layout: Layout = Layout.PLAIN  # of its output, with that engine
 
 
 @dataclass(frozen=True)
@@ -164,7 +167,7 @@ def parse_architecture(raw: bytes) -> Architecture:
     outputs = _parse_node_ids(document["outputs"], "outputs", nodes, high=MAX_OUTPUTS)
     _refuse_dead_nodes(inputs, nodes, outputs)
     ends_in_logits = len(outputs) == 1 and nodes[-1].op == "Linear" and len(nodes[-1].cost.shape) == 2
-    is_late = engine in LARGE_ENGINES and ends_in_logits
+    is_late = engine in {LARGE, *FLOAT32_ENGINES} and ends_in_logits
     held = (nodes[:-1], nodes[-1].sources) if is_late and len(nodes) > 1 else (nodes, outputs)
     live_elements = _compute_live_elements(inputs, *held)
 
@@ -209,17 +212,21 @@ def _parse_input(value: object) -> Input:
 def _parse_nodes(value: object, inputs: tuple[Input, ...], engine: str) -> tuple[Node, ...]:
     price = PRICES[engine]
     shapes: dict[str, Shape] = {item.id: item.shape for item in inputs}
+    layouts = dict.fromkeys(shapes, Layout.PLAIN)
     integers = frozenset(item.id for item in inputs if item.is_integer)
     nodes: list[Node] = []
-    parameters = flops = activations = 0
+    parameters = flops = activations = resident = 0
 
     for item in expect_list(value, "nodes", low=1, high=price.max_nodes):
         node = _parse_node(item, shapes, integers, engine)
         node = replace(node, owner=_find_owner(node, expect_object(item, "a node"), nodes))
-        shapes[node.id] = node.cost.shape
+        if engine in FLOAT32_ENGINES:
+            node = _price_for_float32(node, shapes, layouts)
+        shapes[node.id], layouts[node.id] = node.cost.shape, node.layout
         nodes.append(node)
         # Checked after every node, so that the numbers stay small even for a long list.
         parameters = _bound("parameters", parameters + _count_parameters(node), price.max_parameters)
+        resident = _bound("weights, counted for each use", resident + node.resident, price.max_resident_elements)
         flops = _bound("FLOPs", flops + node.cost.flops, price.max_sample_flops)
         held = activations + _count_activations(node.cost)
         activations = _bound("activations", held, price.max_sample_activations)
@@ -246,10 +253,19 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
     taken = [shapes[source] for source in sources]
     cost = operation.measure(taken, arguments)
     work, batch_work = cost.compute_work(taken), cost.batch_work
-    if engine in EXACT_ENGINES:
+    if engine in (EXACT, LARGE):
         work = operation.price.compute_work(cost, taken)
         batch_work = operation.price.compute_batch_work(cost, arguments)
     return Node(identifier, op, sources, arguments, cost, work, batch_work, owner=identifier)
+
+
+def _price_for_float32(node: Node, shapes: Mapping[str, Shape], layouts: Mapping[str, Layout]) -> Node:
+    inputs, given = [shapes[name] for name in node.sources], [layouts[name] for name in node.sources]
+    usage, layout = estimate_usage(node.op, node.arguments, node.cost, inputs=inputs, layouts=given)
+    cost = replace(node.cost, workspace=usage.workspace)
+    return replace(
+        node, cost=cost, work=usage.work, batch_work=usage.batch_work, resident=usage.resident, layout=layout
+    )
 
 
 def _find_owner(node: Node, fields: dict[str, object], nodes: list[Node]) -> str:

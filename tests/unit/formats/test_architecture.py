@@ -377,7 +377,7 @@ def message_of(raw: bytes) -> str:
     return caught.value.message
 
 
-@pytest.mark.parametrize(("engine", "is_taken"), [(EXACT, False), (LARGE, True)])
+@pytest.mark.parametrize(("engine", "is_taken"), [(EXACT, False), (LARGE, True), ("float32", True)])
 def test_parse__logits_of_a_large_vocabulary__are_held_for_a_few_positions_only(engine: str, is_taken: bool) -> None:
     size, vocabulary, length = 64, 50_257, 1_024
     nodes = [
@@ -391,4 +391,4 @@ def test_parse__logits_of_a_large_vocabulary__are_held_for_a_few_positions_only(
             parse_architecture(raw.encode())
         return
     parsed = parse_architecture(raw.encode())
-    assert (parsed.is_late, parsed.live_elements) == (True, length * (1 + size))
+    assert (parsed.is_late, parsed.live_elements) == (True, length * (1 + size * (2 if engine == "float32" else 1)))

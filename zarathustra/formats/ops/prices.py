@@ -1,4 +1,4 @@
-"""What a score costs with the engine `exact`: numpy's fast kernels, in batches that stay in the processor's cache.
+"""The limits of the bit-exact engines, and the prices of ops on the legacy engine `exact`.
 
 Work is counted as in `costs`, whose closed forms of FLOPs, elements and tensors hold here, too. An op's price adds
 
@@ -69,6 +69,7 @@ class ScorePrice:
     max_base_bytes: int = MAX_DATA_BYTES
     max_live_elements: int = 2**22  # of a sample, held at one time
     max_nodes: int = 512
+    max_resident_elements: int = 0  # only the float32 engine counts them
 
 
 # Five minutes on a core that multiplies matrices at 40 GFLOP/s.
@@ -95,7 +96,21 @@ LARGE_PRICE = replace(
     max_live_elements=2**25,
 )
 
-FLOAT32_PRICE = replace(EXACT_PRICE, max_base_bytes=STANDARD_MODEL_BYTES)
+# The same minutes for the float32 engine, whose ops are priced in `float32_prices`.
+FLOAT32_PRICE = replace(
+    EXACT_PRICE,
+    read=32,
+    max_sample_flops=100_000_000_000,
+    max_sample_activations=128_000_000,
+    max_base_bytes=STANDARD_MODEL_BYTES,
+    max_live_elements=2**23,
+    max_resident_elements=100_000_000,
+)
 FLOAT32_LARGE_PRICE = replace(
-    LARGE_PRICE, max_parameters=150_000_000, max_base_bytes=MAX_ARTEFACT_BYTES, max_nodes=1024
+    LARGE_PRICE,
+    read=FLOAT32_PRICE.read,
+    max_parameters=150_000_000,
+    max_base_bytes=MAX_ARTEFACT_BYTES,
+    max_nodes=1024,
+    max_resident_elements=200_000_000,
 )

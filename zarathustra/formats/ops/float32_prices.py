@@ -1,0 +1,229 @@
+"""What each op costs on the float32 engine, in time and in memory. The unit of work is that of `costs`.
+
+The prices must hold for a graph that was built to be slow, so they count what the kernels really do: whole vectors,
+padded copies, short rows, and reading every weight for each batch. They decide which models are accepted, so they
+cannot change once projects use them. `benchmarks/models/costs.py` compares them with measured times.
+"""
+
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import astuple, dataclass
+from enum import Enum
+from itertools import compress
+from math import prod
+from typing import Final
+
+from zarathustra.formats.ops.costs import Arguments, Cost, Shape, get_integer
+
+LANES: Final = 16  # floats in a vector: a partial one takes as long as a full one
+TILE_ROWS: Final = 6  # rows of a product that are computed together
+
+# A multiply-add of a large product costs 1.
+ELEMENT: Final = 48  # to read or write an element
+REORDERED: Final = 320  # in addition, for an element of a large value that is copied into another layout
+CACHED_ELEMENTS: Final = 2**16  # a value up to this size is reordered within the cache
+FUNCTION: Final = 32  # an exponential or the like
+ROW: Final = 384  # to start an inner loop
+WEIGHT: Final = 24  # to fetch a weight from memory
+CALL: Final = 600_000  # to call a kernel or numpy from Python
+
+IMAGE_OPS: Final = ("Conv", "MaxPool", "AvgPool", "BatchNorm")  # prefixes
+ELEMENTWISE_OPS: Final = ("ReLU", "LeakyReLU", "GELU", "FastGELU", "SiLU", "Tanh", "Sigmoid", "Add", "Sub", "Mul")
+DENSE_OPS: Final = ("Linear", "MatMul", "Attention", "SelfAttention", "LayerNorm", "RMSNorm", "Rotary", "LSTM", "GRU")
+
+
+class Layout(Enum):
+    """The order of a value's axes in memory."""
+
+    PLAIN = 1
+    CHANNELS_LAST = 2
+    UNKNOWN = 3
+
+
+@dataclass(frozen=True)
+class Usage:
+    """The resources of one node. `workspace` and `resident` count elements: per sample, and for the model's life."""
+
+    work: int = 0
+    batch_work: int = 0
+    workspace: int = 0
+    resident: int = 0
+
+    def __add__(self, other: "Usage") -> "Usage":
+        return Usage(*(one + two for one, two in zip(astuple(self), astuple(other), strict=True)))
+
+
+@dataclass(frozen=True)
+class _Op:
+    arguments: Arguments
+    inputs: Sequence[Shape]
+    output: Shape
+
+    def __getitem__(self, name: str) -> int:
+        return get_integer(self.arguments, name)
+
+
+def estimate_usage(
+    op: str, arguments: Arguments, cost: Cost, *, inputs: Sequence[Shape], layouts: Sequence[Layout]
+) -> tuple[Usage, Layout]:
+    """Return what a node needs, and the layout of its output. A node holds its own copy even of shared tensors."""
+    wanted = _find_wanted_layout(op, arguments, layouts[0], rank=len(inputs[0]))
+    is_reordered = [one is not wanted or one is Layout.UNKNOWN for one in layouts]
+    reordered = sum(size for size in compress(map(prod, inputs), is_reordered) if size > CACHED_ELEMENTS)
+    moved = sum(map(_price_pass, (*inputs, cost.shape))) + REORDERED * reordered * (2 if op == "GroupNorm" else 1)
+    usage = Usage(moved, CALL * len(inputs), resident=sum(prod(spec.shape) for spec in cost.tensors))
+    if op in _ARITHMETIC:
+        usage += _ARITHMETIC[op](_Op(arguments, inputs, cost.shape))
+    is_known = op in DENSE_OPS or op.startswith(IMAGE_OPS) or not any(is_reordered)
+    return usage, wanted if is_known else Layout.UNKNOWN
+
+
+def _find_wanted_layout(op: str, arguments: Arguments, first: Layout, *, rank: int) -> Layout:
+    """Return the layout in which an op reads its inputs. `first` is that of its first input."""
+    if op.startswith(IMAGE_OPS):
+        return Layout.CHANNELS_LAST
+    if op in (*ELEMENTWISE_OPS, "Slice", "Concat"):
+        return first
+    is_across = op in ("Transpose", "GroupNorm") or (op.endswith("Softmax") and arguments["dim"] not in (-1, rank))
+    return Layout.UNKNOWN if is_across else Layout.PLAIN
+
+
+def _round_up(count: int, multiple: int = LANES) -> int:
+    return -(-count // multiple) * multiple
+
+
+def _price_pass(shape: Shape) -> int:
+    """Return the work of copying a value whose shortest axis may be the innermost one."""
+    shortest = min((size for size in shape if size > 1), default=1)
+    return ELEMENT * prod(shape) + ROW * prod(shape) // shortest
+
+
+def _copy(shape: Shape) -> Usage:
+    return Usage(_price_pass(shape), CALL, workspace=prod(shape))
+
+
+def _product(rows: int, terms: int, outputs: int, *, groups: int = 1, runs: int = 1) -> Usage:
+    """Price rows × terms · terms × outputs for each group. A row's terms lie in `runs` separate pieces."""
+    padded = groups * _round_up(outputs)
+    work = rows * (padded * (terms + 2 * runs + 8) + ROW * groups)
+    return Usage(work, CALL + (WEIGHT + TILE_ROWS) * padded * terms + 16 * ROW * groups)
+
+
+def _linear(op: _Op) -> Usage:
+    return _product(prod(op.output[:-1]), op["in_features"], op["out_features"])
+
+
+def _slide(op: _Op) -> Usage:
+    """Price the padded copy of an image, and cutting it into windows."""
+    channels, *space = op.inputs[0]
+    return _copy((channels, *(size + 2 * op["padding"] for size in space))) + Usage(batch_work=3 * CALL)
+
+
+def _depthwise(rows: int, terms: int, channels: int) -> Usage:
+    return Usage(rows * (terms + 2) * (6 * _round_up(channels) + 96), 2 * CALL + WEIGHT * terms * channels)
+
+
+def _convolution(op: _Op) -> Usage:
+    groups, rows, places = op["groups"], prod(op.output[1:]), op["kernel_size"] ** (len(op.output) - 1)
+    channels, outputs = op["in_channels"] // groups, op["out_channels"] // groups
+    if groups == 1 or outputs > 1:
+        return _slide(op) + _product(rows, channels * places, outputs, groups=groups, runs=places)
+    windows = _copy((rows, places, channels, groups)) if channels > 1 else Usage()
+    return _slide(op) + windows + windows + _depthwise(rows, channels * places, groups)
+
+
+def _transposed_convolution(op: _Op) -> Usage:
+    (channels, *space), groups, places = op.inputs[0], op["groups"], op["kernel_size"] ** (len(op.output) - 1)
+    outputs = op["out_channels"]
+    product = _product(prod(space), channels // groups, outputs // groups * places, groups=groups)
+    sums = Usage(3 * places * _price_pass((outputs, *space)), (6 + places) * CALL, places * outputs * prod(space))
+    return product + sums + _copy((outputs, *(size + 2 * op["padding"] for size in op.output[1:])))
+
+
+def _pool(op: _Op) -> Usage:
+    channels, terms = op.output[0], op["kernel_size"] ** 2
+    weights = Usage(batch_work=2 * CALL + 4 * ELEMENT * channels * terms, workspace=channels * terms)
+    return _slide(op) + weights + _depthwise(prod(op.output[1:]), terms, channels)
+
+
+def _mean(op: _Op) -> Usage:
+    return _copy(op.inputs[0]) + Usage(batch_work=CALL * op.inputs[0][op["dim"] - 1].bit_length())
+
+
+def _adaptive_pool(op: _Op) -> Usage:
+    (channels, *space), count = op.inputs[0], op["output_size"]
+    calls = count * sum((size // count + 2).bit_length() for size in space)
+    halfway = _copy((channels, count, min(space)))
+    return _copy(op.inputs[0]) + halfway + halfway + _copy(op.output) + Usage(batch_work=CALL * (4 + calls // 2))
+
+
+def _matrix_product(op: _Op) -> Usage:
+    (*counts, rows, terms), columns = op.inputs[0], op.output[-1]
+    packing = 8 * terms * _round_up(columns) + 8 * ROW
+    work = prod(counts) * (_product(_round_up(rows, TILE_ROWS), terms, columns).work + packing)
+    return Usage(work, CALL, workspace=sum(map(prod, op.inputs)))
+
+
+def _attend(length: int, keys: int, heads: int, size: int, *, is_causal: int) -> Usage:
+    visible = _round_up(keys // 2 + 24 if is_causal and keys > 48 else keys)
+    query = visible * (size + 3 * _round_up(size) // 2 + FUNCTION) + 6 * ROW + 16 * _round_up(size)
+    packing = 8 * (_round_up(keys) * size + keys * _round_up(size))
+    return Usage(heads * (_round_up(length, TILE_ROWS) * query + packing), CALL, 2 * keys * size + 24 * keys)
+
+
+def _attention(op: _Op) -> Usage:
+    (length, width), (keys, _), _ = op.inputs
+    copies = Usage(workspace=sum(map(prod, op.inputs)))
+    return copies + _attend(length, keys, width // op["size"], op["size"], is_causal=op["causal"])
+
+
+def _self_attention(op: _Op) -> Usage:
+    (length, width), heads = op.output, op["num_heads"]
+    layer = _product(length, width, width) + _copy(op.output)
+    return sum([layer] * 4, _attend(length, length, heads, width // heads, is_causal=op["causal"]))
+
+
+def _recurrence(op: _Op) -> Usage:
+    """Price an LSTM; a GRU needs less. Every position is a product of its own, which reads all recurrent weights."""
+    length, size = op.output
+    step = _product(1, size, 4 * size) + Usage(6 * _price_pass((4, size)), 12 * CALL)
+    steps = Usage(length * step.work, length * step.batch_work, workspace=(5 * length + 16) * size)
+    return _product(length, op["input_size"], 4 * size) + steps
+
+
+def _rows(shape: Shape, width: int) -> Usage:
+    """Price a softmax or a normalization over rows of `width` elements."""
+    return Usage(prod(shape) // width * (FUNCTION * _round_up(width) + 3 * ROW), CALL, workspace=prod(shape))
+
+
+def _softmax(op: _Op) -> Usage:
+    return _rows(op.output, op.output[-1 if op["dim"] == -1 else op["dim"] - 1])
+
+
+def _affine(op: _Op) -> Usage:
+    return _depthwise(prod(op.output[1:]), 1, op.output[0]) + Usage(workspace=prod(op.output))
+
+
+def _rotary(op: _Op) -> Usage:
+    table = op.output[0] * op["size"]
+    return _rows(op.output, op["size"]) + Usage(batch_work=WEIGHT * table, resident=table)
+
+
+_ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops only pass over their values once
+    "Linear": _linear,
+    **dict.fromkeys(("Conv1d", "Conv2d"), _convolution),
+    **dict.fromkeys(("ConvTranspose1d", "ConvTranspose2d"), _transposed_convolution),
+    **dict.fromkeys(("MaxPool2d", "AvgPool2d"), _pool),
+    "AdaptiveAvgPool2d": _adaptive_pool,
+    "MeanPool": _mean,
+    "MatMul": _matrix_product,
+    "Attention": _attention,
+    "SelfAttention": _self_attention,
+    **dict.fromkeys(("LSTM", "GRU"), _recurrence),
+    "Rotary": _rotary,
+    "Softmax": _softmax,
+    "LogSoftmax": lambda op: _softmax(op) + _softmax(op) + Usage(batch_work=6 * CALL),
+    **dict.fromkeys(("LayerNorm", "RMSNorm"), lambda op: _rows(op.output, op.output[-1])),
+    "GroupNorm": lambda op: _rows(op.output, prod(op.output) // op["num_groups"]) + _affine(op) + _copy(op.output),
+    **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _affine),
+    **dict.fromkeys(("Embedding", "PosEmbedding", "LeakyReLU"), lambda op: _copy(op.output)),
+}

@@ -27,7 +27,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import Array, TablePreprocessing, parse_preprocessing
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.owning.drafts import BASELINES, Draft, Options, PseudoValues, score_outputs
 from zarathustra.sdk.tables.competition import Encoded, build_competition, encode_rows
 from zarathustra.sdk.tables.sources import load_fitted_rows
@@ -161,7 +161,7 @@ def judge(draft: Draft, models: Mapping[str, bytes], unseen: Encoded) -> Result:
 
 def score_unseen(draft: Draft, model: bytes, unseen: Encoded) -> PseudoValues:
     architecture = parse_architecture(draft.artefacts.architecture)
-    graph = Graph(architecture, parse_model(architecture, b"", model))
+    graph = build_graph(architecture, parse_model(architecture, b"", model))
     (outputs,) = graph.run({INPUT: unseen.inputs.astype(np.float64)}).values()
     return score_outputs(draft.measure.metric, outputs, unseen.targets, "rows")
 

@@ -95,16 +95,17 @@ def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec], *, limit: i
 
 
 def _validate_values(name: str, values: NDArray[np.float32], spec: TensorSpec) -> None:
-    if not np.isfinite(values).all():
+    low, high = values.min(), values.max()  # no temporary arrays; both are NaN if any value is
+    if not (np.isfinite(low) and np.isfinite(high)):
         raise Invalid(Reason.NOT_FINITE, "tensor holds NaN or infinity", name=name)
-    if np.abs(values).max() > MAX_MAGNITUDE:
+    if max(-low, high) > MAX_MAGNITUDE:
         raise Invalid(Reason.OUT_OF_RANGE, "tensor holds a value beyond ±1000", name=name)
-    if spec.name == "running_var" and (values < 0).any():
+    if spec.name == "running_var" and low < 0:
         raise Invalid(Reason.OUT_OF_RANGE, "variance is negative", name=name)
 
 
 def _cast_up(values: NDArray[Any]) -> NDArray[np.float32]:
     """Return the values as float32. Every float16 and every bfloat16 is one, so nothing is rounded."""
     if values.dtype == DTYPES["BF16"]:  # the upper half of a float32
-        return (values.astype("<u4") << 16).view(np.float32)
+        return np.left_shift(values, 16, dtype=np.uint32).view(np.float32)
     return values.astype(np.float32, copy=False)

@@ -17,10 +17,10 @@ from zarathustra.formats.architecture import Architecture, Node, parse_architect
 from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_python
 from zarathustra.formats.parameters import Tensors, parse_model
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.evaluation import evaluate as attribute_faults
 from zarathustra.scoring.holdout import score_blocks
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.exact.graph import Graph
 from zarathustra.scoring.metrics import Round, join_rounds, score_rounds
 from zarathustra.scoring.owner_code.program import run as run_owner_code
 from zarathustra.scoring.owner_code.runner import build_round_job
@@ -48,7 +48,7 @@ def _score_once(job: ScoringJob) -> ModelRun:
     evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
     tensors = parse_model(architecture, job.base, job.parameters)
     if evaluator.holdout is not None:  # entrants claim the exact bound, so this needs the production's arithmetic
-        return score_blocks(architecture, Graph(architecture, tensors), evaluator)
+        return score_blocks(architecture, build_graph(architecture, tensors), evaluator)
     results: list[Round] = []
     for number in range(job.rounds):
         samples = evaluator.draw(architecture.inputs, sub_seed(job.seed, number))

@@ -19,7 +19,7 @@ from zarathustra.core.texts.amounts import parse_amount
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import list_features, parse_preprocessing
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.owning.folder import UNFINISHED, create_competition, load_artefacts, locate_test_set
 from zarathustra.sdk.owning.owner import check_artefacts
 from zarathustra.sdk.tables.competition import Draft, Options, build_competition
@@ -185,7 +185,7 @@ def test_build_competition__text__hides_its_end_and_starts_from_bigrams(tmp_path
     assert "100% of the hidden text" in build_competition(tmp_path / "twice.txt", Options(deadline=1)).warnings[0]
     architecture = parse_architecture(draft.artefacts.architecture)
     tokens = np.array([list(b"ywy".ljust(architecture.inputs[0].shape[0]))])
-    graph = Graph(architecture, parse_model(architecture, b"", draft.artefacts.parameters))
+    graph = build_graph(architecture, parse_model(architecture, b"", draft.artefacts.parameters))
     assert bytes(graph.run({"text": tokens})["logits"].reshape(-1, 256)[:2].argmax(axis=1).tolist()) == b" e"
 
     last = FinishedRound(draft.artefacts, draft.test_set, has_winner=False)

@@ -28,7 +28,7 @@ from zarathustra.formats.preprocessing import (
     decode_target,
     list_features,
 )
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.tables.images import load_images
 from zarathustra.sdk.tables.sources import load_fitted_rows, load_rows
 
@@ -129,7 +129,7 @@ class Predictor:
     def _run(self, inputs: NDArray[Any]) -> NDArray[np.float64]:
         if not len(inputs):
             raise Invalid(Reason.BAD_DATA, "the data has no rows")
-        graph = Graph(self.architecture, self.tensors)
+        graph = build_graph(self.architecture, self.tensors)
         (outputs,) = graph.run({self.architecture.inputs[0].id: inputs.astype(np.float64)}).values()
         return outputs
 

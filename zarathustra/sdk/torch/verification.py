@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.engines import build_graph
 
 SAMPLES: Final = 3  # in a batch: more than one, so that a module which mixes samples is found
 BATCHES: Final = 4  # for a cheap model; others get one
@@ -34,7 +34,7 @@ def verify(architecture: Architecture, tensors: Tensors, module: nn.Module, exam
     }
     expected = [torch.cat([one.reshape(SAMPLES, -1) for one in parts]).numpy() for parts in zip(*batches, strict=True)]
     limits = [TOLERANCE * np.ptp(one, axis=0).max() / 2 + ROUNDING * np.abs(one).max() for one in expected]
-    for rows, outputs in Graph(architecture, tensors).iter_batches(samples):
+    for rows, outputs in build_graph(architecture, tensors).iter_batches(samples):
         for ours, theirs, limit in zip(outputs.values(), expected, limits, strict=True):
             difference = float(np.abs(ours - theirs[rows]).max())
             if not difference <= limit:

@@ -41,7 +41,7 @@ from services.validator.settings import Settings as ValidatorSettings
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
 from zarathustra.core.types import Address, Wei
-from zarathustra.formats.architecture import LARGE
+from zarathustra.formats.architecture import FLOAT32_LARGE, LARGE
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.settings import PREFIX, list_variables
 from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, NetworkFile, save_network
@@ -190,7 +190,7 @@ def _build_network_file(rpc_url: str, ipfs_url: str, record: DeploymentRecord) -
         (rpc_url,),
         ipfs_url,
         record,
-        engines=(*PROCESSOR_ENGINES, LARGE),
+        engines=(*PROCESSOR_ENGINES, FLOAT32_LARGE, LARGE),
         formats=OPT_IN_FORMATS,
         upload_url=f"http://127.0.0.1:{find_free_port()}",
     )

@@ -29,7 +29,7 @@ EXAMPLES = {
     **dict.fromkeys(("tabular", "transformer", "heating"), ARCHITECTURE),
     **dict.fromkeys(("adapter", "digits", "language"), "."),
 }
-FROM_HUB = {"distilgpt2": "."}
+FROM_HUB = {"smollm2": "."}
 PLAY_SECONDS = 900.0
 ATTEMPT_BLOCKS = 200  # of a second: all operators share this machine
 

@@ -5,7 +5,6 @@
 
 import os
 import re
-import shutil
 from collections.abc import Callable
 from pathlib import Path
 
@@ -16,18 +15,13 @@ from torch import Tensor
 from torch.nn import functional
 
 from tests.kit.paths import ROOT
-from tests.kit.scoring.artefacts import SEED
 from zarathustra.core.errors import Invalid
-from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import Ppm
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import Effort, validate_budget
 from zarathustra.sdk.models import encode_model, fit_parameters
 from zarathustra.sdk.owning.folder import create_project, load_artefacts
 from zarathustra.sdk.torch import from_torch, to_torch
-from zarathustra.sdk.trying.trials import evaluate_jailed
-from zarathustra.wire.evaluator import EvaluateRequest
 
 VARIABLE = "PUBLIC_MODELS"
 pytestmark = pytest.mark.skipif(
@@ -91,31 +85,3 @@ def test_from_torch__published_model_is_too_large__is_refused_by_its_largest_par
         from_torch(model, torch.zeros(1, 8, dtype=torch.int64))
     assert caught.value.reason is Reason.TOO_EXPENSIVE
     assert caught.value.details["module"] in {"transformer.wte", "lm_head"}  # they share their weights
-
-
-async def test_from_adapted__distilgpt2__operators_find_what_a_trained_adapter_gains(tmp_path: Path) -> None:
-    from examples.distilgpt2.train import train
-    from examples.distilgpt2.write_project import write_project
-
-    folder = Path(shutil.copytree(ROOT / "examples" / "distilgpt2", tmp_path / "project"))
-    write_project(folder)
-    artefacts = load_artefacts(folder)
-    assert len(artefacts.parameters) < len(artefacts.base) / 200
-    trained, _ = train(folder, steps=25)
-    request = EvaluateRequest(
-        input_hash=bytes(32),
-        architecture=artefacts.architecture,
-        evaluator=artefacts.evaluator,
-        champion=artefacts.parameters,
-        challenger=trained,
-        seed=SEED,
-        rounds=16,
-        k=0,
-        alpha_ppm=Ppm(10_000),
-        data=artefacts.data,
-        base=artefacts.base,
-    )
-    result = await evaluate_jailed(request)
-    assert result.code is Code.VALID, result.reason
-    assert result.gain is not None
-    assert result.gain.lower_bound > 0

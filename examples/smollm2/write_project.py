@@ -1,6 +1,6 @@
-"""Makes this project of distilgpt2: the model is frozen, and contributors train adapters (LoRA) on it.
+"""Writes a project for SmolLM2-135M-Instruct: the model is frozen, and contributors train LoRA adapters for it.
 
-python examples/distilgpt2/write_project.py examples/distilgpt2
+python examples/smollm2/write_project.py examples/smollm2
 
 Needs torch and transformers, and fetches the model from huggingface.co. The text is generated, such as "47 + 8 = 55".
 """
@@ -19,7 +19,7 @@ from transformers import AutoModelForCausalLM, AutoTokenizer
 from zarathustra.sdk.torch import from_adapted
 from zarathustra.store.unixfs import compute_cid
 
-MODEL = "distilbert/distilgpt2"
+MODEL = "HuggingFaceTB/SmolLM2-135M-Instruct"
 ROWS, LENGTH = 4096, 24
 RANK = 8
 EVALUATOR = {
@@ -36,10 +36,11 @@ EVALUATOR = {
 class Adapted(nn.Module):
     """A layer, and an adapter that adds nothing at first."""
 
-    def __init__(self, layer: nn.Module, width: int, outputs: int) -> None:
+    def __init__(self, layer: nn.Linear) -> None:
         super().__init__()
         self.full = layer
-        self.down, self.up = nn.Linear(width, RANK, bias=False), nn.Linear(RANK, outputs, bias=False)
+        self.down = nn.Linear(layer.in_features, RANK, bias=False)
+        self.up = nn.Linear(RANK, layer.out_features, bias=False)
         nn.init.zeros_(self.up.weight)
 
     def forward(self, x: Tensor) -> Tensor:
@@ -47,7 +48,7 @@ class Adapted(nn.Module):
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Write the project of distilgpt2.")
+    parser = argparse.ArgumentParser(description="Write the project's files.")
     parser.add_argument("folder", type=Path, help="the project's folder")
     write_project(parser.parse_args().folder)
 
@@ -70,17 +71,18 @@ def write_project(folder: Path) -> None:
 def build_model() -> tuple[bytes, bytes, bytes]:
     """Return the architecture, untrained adapters, and the frozen model."""
     torch.manual_seed(1)
-    model = AutoModelForCausalLM.from_pretrained(MODEL).requires_grad_(requires_grad=False)
-    for block in model.transformer.h:
-        block.attn.c_attn = Adapted(block.attn.c_attn, 768, 3 * 768)
-    return from_adapted(model, torch.zeros(1, LENGTH, dtype=torch.int64), engine="exact-large")
+    model = AutoModelForCausalLM.from_pretrained(MODEL, dtype=torch.float32).requires_grad_(requires_grad=False)
+    for layer in model.model.layers:
+        attention = layer.self_attn
+        attention.q_proj, attention.v_proj = Adapted(attention.q_proj), Adapted(attention.v_proj)
+    return from_adapted(model, torch.zeros(1, LENGTH, dtype=torch.int64), engine="float32-large")
 
 
 def write_sums(length: int, *, seed: int) -> NDArray[np.uint16]:
-    """Return so many tokens of text: six for each sum."""
+    """Return `length` tokens of sums. Each sum has at least six."""
     pairs = np.random.Generator(np.random.Philox(seed)).integers(50, size=(length // 6 + 1, 2)).tolist()
     text = "".join(f"{one} + {other} = {one + other}\n" for one, other in pairs)
-    tokens: list[int] = AutoTokenizer.from_pretrained(MODEL)(text)["input_ids"]
+    tokens: list[int] = AutoTokenizer.from_pretrained(MODEL)(text, verbose=False)["input_ids"]
     return np.array(tokens[:length], np.uint16)
 
 

@@ -1,6 +1,6 @@
 """How a contributor trains adapters: on more text of the same kind, while the model that they belong to stays frozen.
 
-python examples/distilgpt2/train.py PROJECT_FOLDER PARAMETERS_FILE --steps 40
+python examples/smollm2/train.py PROJECT_FOLDER PARAMETERS_FILE --steps 20
 """
 
 import argparse
@@ -18,10 +18,10 @@ LEARNING_RATE = 3e-3
 
 
 def main() -> None:
-    parser = argparse.ArgumentParser(description="Train adapters of distilgpt2 on sums.")
+    parser = argparse.ArgumentParser(description="Train adapters of SmolLM2 on sums.")
     parser.add_argument("folder", type=Path, help="what write_project.py has written, and that script")
     parser.add_argument("parameters", type=Path, help="where to write the safetensors file")
-    parser.add_argument("--steps", type=int, default=40)
+    parser.add_argument("--steps", type=int, default=20)
     arguments = parser.parse_args()
     parameters, loss = train(arguments.folder, steps=arguments.steps)
     arguments.parameters.write_bytes(parameters)

@@ -33,7 +33,7 @@ from zarathustra.scoring.metrics import (
     compute_variances,
     validate_shapes,
 )
-from zarathustra.scoring.next_token import compute_sequence_losses, read_sequence_losses
+from zarathustra.scoring.next_token import compute_sequence_losses, iter_sequence_losses
 from zarathustra.scoring.provenance import compute_checksum
 
 # The pseudo-values of a model if any of them leaves the range of scores. Clipping only that one would hide the worst
@@ -92,9 +92,9 @@ def _measure_batches(
     architecture: Architecture, graph: Graph, evaluator: Evaluator, *, samples: Samples, targets: Columns
 ) -> Iterator[Columns]:
     (goal,) = evaluator.goals
-    if goal.metric == NEXT_TOKEN and architecture.is_late:
-        for batch, read in graph.iter_late(samples):
-            yield goal.unit * read_sequence_losses(read, architecture.output_shapes[0][1], targets[batch], clips=False)
+    if goal.metric == NEXT_TOKEN:
+        for losses in iter_sequence_losses(architecture, graph, samples, targets, clips=False):
+            yield goal.unit * losses
     else:
         for batch, outputs in graph.iter_batches(samples):
             yield _measure_rows(goal.metric, outputs[architecture.outputs[0]], targets[batch], goal.unit)

@@ -30,7 +30,7 @@ from zarathustra.scoring.metrics import (
     score_lost,
     score_rounds,
 )
-from zarathustra.scoring.next_token import read_sequence_losses
+from zarathustra.scoring.next_token import iter_sequence_losses
 from zarathustra.scoring.owner_code.answers import Compute
 
 JOINED_SAMPLES = 4096  # small rounds are computed together
@@ -97,11 +97,8 @@ def _score_part(architecture: Architecture, graph: Graph, goals: Sequence[Goal],
     """Score some rounds. Where samples lose by themselves, the outputs of a batch are dropped before the next one."""
     if not has_losses(goals):
         return score_rounds(goals, graph.run(part.samples), part.targets, rounds=len(part.drawn), losses=EXACT_LOSSES)
-    if goals[0].metric == NEXT_TOKEN and architecture.is_late:
-        lost = [
-            goals[0].unit * read_sequence_losses(read, architecture.output_shapes[0][1], part.targets[0][batch])
-            for batch, read in graph.iter_late(part.samples)
-        ]
+    if len(goals) == 1 and goals[0].metric == NEXT_TOKEN:
+        lost = [goals[0].unit * x for x in iter_sequence_losses(architecture, graph, part.samples, part.targets[0])]
     else:
         lost = [
             compute_lost(goals, outputs, [target[batch] for target in part.targets], EXACT_LOSSES)

@@ -1,9 +1,10 @@
 """The jailed worker: a separate process that scores one model after another, with numpy alone.
 
-`scorer` starts it as `python -m zarathustra.scoring.worker <socket fd> <parent pid>`. Its environment is `pins.PLAIN`
-and nothing else. It computes the architectures whose engine is exact. For others the parent starts one of `pinned`.
+`scorer` starts it as `python -m zarathustra.scoring.worker <socket fd> <parent pid>`. Its environment is `pins.PLAIN`,
+with `pins.LARGE_MODELS` if it serves those. It computes the bit-exact engines; `legacy.pinned` has the other workers.
 """
 
+import os
 import sys
 
 from safetensors.numpy import save
@@ -33,8 +34,9 @@ REHEARSAL = ScoringJob(
     seed=Seed(bytes(32)),
 )
 
-# Beyond what is loaded: a file with 50 million parameters, its tensors in float64, and activations.
-LIMITS = jail.Limits(memory_bytes=1536 * 1024 * 1024)
+# Beyond what is loaded: a file with 50 million parameters, its tensors in float64, and activations. A large
+# model has 150 million: its file, its tensors in float32, and their packed copy.
+LIMITS = jail.Limits(memory_bytes=(2560 if os.environ.get("LARGE_MODELS") else 1536) * 2**20)
 
 
 def main(descriptor: int, parent: int) -> None:

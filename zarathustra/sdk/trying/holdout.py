@@ -20,6 +20,7 @@ from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.report import ZERO
 from zarathustra.formats.work import validate_work
 from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
 from zarathustra.scoring.legacy.exact.digest import name_engine
 from zarathustra.sdk.owning.offer import Artefacts
@@ -42,7 +43,8 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
-    name_engine()  # a bond depends on the last digit
+    name_engine()  # self-tests: a bond depends on the last digit
+    float32_digest.name_engine()
     architecture = parse_architecture(artefacts.architecture)
     evaluator = _load(architecture, artefacts.evaluator, test_set)
 

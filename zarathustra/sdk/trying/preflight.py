@@ -24,6 +24,7 @@ from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.versions import find_level
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.legacy.exact.digest import name_engine
@@ -282,7 +283,8 @@ async def score_in_process(job: ScoringJob) -> ModelRun:
     """Score a job of an `evaluator/2`, which has no code and needs no sandbox. Raises Invalid as the worker does."""
 
     def score() -> ModelRun:
-        name_engine()  # the engine's self-test
+        name_engine()  # the engines' self-tests
+        float32_digest.name_engine()
         architecture = parse_architecture(job.architecture)
         evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
         graph = build_graph(architecture, parse_model(architecture, job.base, job.parameters))

@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from safetensors.numpy import save
 
 from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_parameters
+from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
 from zarathustra.sdk.owning.initial import build_random_parameters
 
 NEIGHBOUR: Final = "neighbour"  # hardly another model than the first champion
@@ -44,7 +44,7 @@ def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, byte
 
 
 def _read(architecture: bytes, parameters: bytes) -> Tensors:
-    return parse_parameters(parameters, parse_architecture(architecture).tensors)
+    return parse_trained(parse_architecture(architecture), parameters)
 
 
 def _save(weights: Mapping[str, NDArray[Any]]) -> bytes:

@@ -17,8 +17,7 @@ from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
-from zarathustra.formats.parameters import parse_parameters
+from zarathustra.formats.parameters import compute_parameters_limit, parse_trained
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.versions import find_level
 from zarathustra.kit.measures import Measure, describe_evaluator
@@ -103,7 +102,7 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     require_torch(files[ARCHITECTURE])
     architecture = parse_architecture(files[ARCHITECTURE])
     parameters = fit_parameters(parameters, architecture)
-    parse_parameters(parameters, architecture.tensors)
+    parse_trained(architecture, parameters)
     request = _build_request(project, files, parameters)
     if find_holdout(request.evaluator):
         trial = await _try_in_competition(reader, project_id, project, request)
@@ -124,7 +123,8 @@ async def _try_in_competition(
     """Score a model against the baseline, even if there is a winner: on the test set if it is released."""
     is_released = (await reader.holdout.fetch_competition(project_id)).is_released
     if project.champion_index:
-        baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
+        limit = compute_parameters_limit(parse_architecture(request.architecture))
+        baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=limit)
         request = replace(request, champion=baseline)
     if is_released:
         request = replace(request, data=await fetch_test_set(reader, project_id))

@@ -10,7 +10,7 @@ from typing import Any, Final
 from zarathustra.chain.deployments import deployment
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code, Outcome
-from zarathustra.core.promotion import MIN_ROUNDS
+from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO
 from zarathustra.formats import architecture, metadata, receipt, report
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
@@ -26,6 +26,7 @@ from zarathustra.formats.ops.operations import (
     Number,
     Operation,
 )
+from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.sdk import network
 from zarathustra.sdk.contributing import tickets
 
@@ -136,7 +137,14 @@ def build_evaluator() -> Schema:
         "evaluator/1",
         "What a score is, as data. An owner who needs more writes a Python evaluator.",
         {
-            "format": {"const": evaluator.FORMAT},
+            "format": {"enum": [evaluator.FORMAT, EVALUATOR_3], "description": "the second adds `level`"},
+            "level": {
+                "type": "number",
+                "minimum": float(MIN_LEVEL),
+                "maximum": float(LEVEL),
+                "default": float(LEVEL),
+                "description": f"only in `{EVALUATOR_3}`: the constant significance level of each entry",
+            },
             "inputs": {
                 "type": "object",
                 "additionalProperties": {"anyOf": generators},

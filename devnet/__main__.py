@@ -29,6 +29,7 @@ from devnet.parts.monitoring import PROGRAM, start_prometheus
 from devnet.places import RUNS
 from devnet.running.memory import sample_memory
 from devnet.running.progress import Progress
+from devnet.separate import separate_evaluators
 from devnet.stay import stay_up
 from zarathustra.telemetry.log import configure_logging
 
@@ -47,6 +48,7 @@ def main() -> int:
     parser.add_argument("--directory", type=Path, help=f"folder of the run (default: a new one below {RUNS})")
     parser.add_argument("--monitoring", action="store_true", help="also start Prometheus, which must be installed")
     parser.add_argument("--chain", choices=CHAINS, default=DEFAULT_CHAIN, help=f"default: {DEFAULT_CHAIN}")
+    parser.add_argument("--separate-evaluators", action="store_true", help="up: one evaluator for each operator")
     chaos_options = parser.add_argument_group("chaos")
     chaos_options.add_argument("--operators", type=int, default=3, help="the first one has replicas")
     chaos_options.add_argument("--contributors", type=int, default=8, help="each has one submission at a time")
@@ -57,6 +59,8 @@ def main() -> int:
         parser.error(f"--monitoring needs {PROGRAM}, which is not installed")
     if (arguments.address is None) == (arguments.command == "fund"):
         parser.error("`fund` needs an address, and nothing else takes one")
+    if arguments.separate_evaluators and arguments.command != "up":
+        parser.error("only `up` takes --separate-evaluators")
     console = Console()
     if arguments.command == "fund":
         return give_coins(arguments.address, arguments.directory, console)
@@ -87,7 +91,7 @@ def build_command(arguments: argparse.Namespace, directory: Path, console: Conso
     if arguments.command == "chaos":
         load = Load(arguments.contributors, arguments.rate, arguments.seconds)
         return chaos(directory, console, load, chain_name=arguments.chain, operators=arguments.operators)
-    run = demo if arguments.command == "demo" else up
+    run = demo if arguments.command == "demo" else partial(up, is_separate=arguments.separate_evaluators)
     return run(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
 
 
@@ -110,10 +114,12 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
     return 0 if outcomes.is_success else 1
 
 
-async def up(directory: Path, console: Console, *, chain_name: str, monitoring: bool) -> int:
+async def up(directory: Path, console: Console, *, chain_name: str, monitoring: bool, is_separate: bool = False) -> int:
     """Keep a network running until stopped."""
     progress = Progress(console)
     specs = partial(build_specs, collect_blocks=JOINING_BLOCKS)
+    if is_separate:
+        specs = partial(separate_evaluators, specs)
     async with run_devnet(directory, progress, chain_name=chain_name, choose_specs=specs) as devnet:
         if monitoring:
             progress.say(f"Prometheus: {await start_prometheus(devnet)}")

@@ -1,15 +1,29 @@
 """All services as users run them: as processes, on real parts, some killed during the run."""
 
+import asyncio
 import json
 import signal
+from dataclasses import replace
 from pathlib import Path
 
+from devnet.demo import TERMS
+from devnet.example import load_artefacts
 from devnet.parts.geth import BINARY_VARIABLE
+from devnet.running.ledger import fetch_events
+from devnet.stay import PASSWORD
 from tests.kit.chain.geth import skip_without_geth
 from tests.kit.demo import DemoProcess, start_demo, wait_until_gone
+from tests.kit.scoring.artefacts import PYTHON_EVALUATOR
+from zarathustra.core.facts.events import OperatorJailed, OperatorSlashed, TaskRejected
+from zarathustra.sdk.client import open_client
+from zarathustra.sdk.network import load_network
+from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.signing.keystore import load_ecdsa_keystore
 
 START_SECONDS = 600.0  # three gates side by side on two cores need 250
 RUN_SECONDS = 450.0
+# The losses depend on where the process has loaded numpy.
+NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 
 
 async def test_demo__services_killed_in_the_middle__every_outcome_is_still_read_back(tmp_path: Path) -> None:
@@ -60,12 +74,13 @@ async def test_demo__geth_is_not_installed__says_how_to_get_it(tmp_path: Path) -
         assert "go install" in demo.lines[-2]
 
 
-async def test_devnet__two_side_by_side__pick_other_ports_and_leave_no_process_behind(tmp_path: Path) -> None:
-    async with start_demo("up", tmp_path / "one") as first:
+async def test_devnet__two_side_by_side__use_other_ports_slash_nobody_and_leave_no_process(tmp_path: Path) -> None:
+    async with start_demo("up", tmp_path / "one", "--separate-evaluators") as first:
         await first.read_until("✔ Chain", timeout_s=START_SECONDS)
         async with start_demo("up", tmp_path / "two") as second:
+            await first.read_until("The network runs", timeout_s=START_SECONDS)  # the evaluators agreed on project 1
+            await survive_nondeterminism(first.directory)
             await second.read_until("✔ Services", timeout_s=START_SECONDS)
-            await first.read_until("✔ Services", timeout_s=START_SECONDS)
             deployments, files = (
                 [json.loads((demo.directory / name).read_text()) for demo in (first, second)]
                 for name in ("deployment.json", "network.json")
@@ -75,6 +90,23 @@ async def test_devnet__two_side_by_side__pick_other_ports_and_leave_no_process_b
             assert files[0]["ipfs_api_url"] != files[1]["ipfs_api_url"]
             await end(first, signal.SIGINT, status=130)
             await end(second, signal.SIGKILL, status=-signal.SIGKILL)
+
+
+async def survive_nondeterminism(directory: Path) -> None:
+    """Publish a project on whose scores no two evaluator processes agree: attesters abstain, and nobody is punished."""
+    network = load_network(directory / "network.json")
+    logs = [directory / "logs" / f"validator-{number}.log" for number in (1, 2, 3)]
+    async with open_client(network, load_ecdsa_keystore(directory / "development-owner.json", PASSWORD)) as owner:
+        artefacts = replace(load_artefacts(), evaluator=NONDETERMINISTIC)
+        await publish_project(owner, artefacts, replace(TERMS, attempt_blocks=50, rounds=16))
+        async with asyncio.timeout(RUN_SECONDS):
+            while sum("score_mismatch" in log.read_text() for log in logs) < 2:
+                await asyncio.sleep(0.2)
+        events = await fetch_events(owner.reader.rpc, network.deployment)
+    lines = [line for log in logs for line in log.read_text().splitlines()]
+    assert all("Abstained" in line for line in lines if "score_mismatch" in line)
+    assert not any("Evaluation not proven" in line for line in lines)
+    assert not any(isinstance(event.fact, TaskRejected | OperatorSlashed | OperatorJailed) for event in events)
 
 
 async def end(demo: DemoProcess, sent: signal.Signals, *, status: int) -> None:

@@ -10,6 +10,7 @@ from collections.abc import Sequence
 from datetime import UTC, datetime
 
 from tools.contracts.solidity import BIN, CONTRACTS, PACKAGES, environment, find_forge
+from tools.kernels import LANGUAGE, SOURCES
 from tools.pymutants.scope import KAFKA_TESTS
 from tools.real_parts import install_parts
 from tools.schedule import Check, Result, run_checks
@@ -27,6 +28,7 @@ QUICK = {"FOUNDRY_PROFILE": "quick"}
 FUZZ_RUNS = 10_000  # of each fuzz test in the nightly run; 256 in the gate
 NIGHTLY_DEADLINE_S = 3 * 3600.0
 FAULTS = 100_000  # one history for each 200 of them
+NETWORKS = {"FLOAT32_NETWORKS": "10000"}  # random networks; 100 in the gate
 
 # Where a guard without a test costs an operator money; and the tests that watch it.
 GUARDED = (
@@ -83,10 +85,13 @@ def build_checks() -> list[Check]:
     python = sys.executable
     forge = find_forge()
     every_core = os.cpu_count() or 1
+    c_files, headers = ([str(path) for path in sorted(SOURCES.glob(pattern))] for pattern in ("*.c", "*.h"))
     return [
         Check("format", LINT, (str(BIN / "ruff"), "format", "--check", ".")),
         Check("lint", LINT, (str(BIN / "ruff"), "check", ".")),
         Check("layers", LINT, (str(BIN / "lint-imports"), "--no-cache")),
+        Check("C format", LINT, (str(BIN / "clang-format"), "--dry-run", "--Werror", *c_files, *headers)),
+        Check("C lint", LINT, (str(BIN / "clang-tidy"), "--quiet", *c_files, "--", *LANGUAGE)),
         Check("protobuf lint", LINT, (str(NODE_BIN / "buf"), "lint", "proto")),
         Check("ABI is of these sources", LINT, (python, "tools/export_abi.py", "--sealed"), CONTRACTS),
         Check("generated code is current", LINT, (python, "-m", "tools.generated")),
@@ -128,8 +133,13 @@ def build_nightly_checks() -> list[Check]:
             deadline_s=NIGHTLY_DEADLINE_S,
         ),
         _pytest_whole("every crash point", "tests/simnet/test_crashes.py", {"SIMNET_CRASH_POINTS": "all"}),
+        _pytest_whole("sixteen contributors and outages", "tests/simnet/test_contributors.py", {"CONTRIBUTORS": "16"}),
         _pytest_whole(
             "a thousand histories of the portal", "tests/property/services/portal", {"PORTAL_EXAMPLES": "1000"}
+        ),
+        *(
+            _pytest_whole(f"float32 kernels: {name}", f"tests/property/scoring/test_float32_{name}.py", NETWORKS)
+            for name in ("bits", "isolation", "sanitizers")
         ),
         _pytest_whole("guides with torch", "tests/chain/docs/test_guides.py", {"GUIDES": "all"}),
         _pytest_whole("examples on a whole network", "tests/e2e/devnet/test_examples.py", {"EXAMPLES": "all"}),

@@ -17,6 +17,7 @@ FOLDER = ROOT / ".cache/arm"
 EMULATOR, SYSTEM = FOLDER / "emulator/bin/qemu-execve-aarch64", FOLDER / "system"
 PYTHON = SYSTEM / "bin/python3"
 LIBRARIES = SYSTEM / "aarch64-conda-linux-gnu/sysroot"
+COMMAND = (str(EMULATOR), "-L", str(LIBRARIES), str(PYTHON))
 PROGRAM = """
 import json, platform
 from zarathustra.scoring.legacy.exact.digest import compute_digests
@@ -48,7 +49,7 @@ def _create(folder: Path, *packages: str) -> None:
 
 def compare() -> list[str]:
     """Return the names of the digests that differ there."""
-    command = [str(EMULATOR), "-L", str(LIBRARIES), str(PYTHON), "-c", PROGRAM]
+    command = [*COMMAND, "-c", PROGRAM]
     environment = {"PYTHONPATH": str(ROOT), "PYTHONDONTWRITEBYTECODE": "1", "PATH": os.environ["PATH"]}
     run = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)  # noqa: S603
     machine, found = json.loads(run.stdout)

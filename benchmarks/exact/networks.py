@@ -57,7 +57,7 @@ def build_network(seed: int, samples: int, family: Family) -> tuple[Architecture
     """Build a network with one output, its tensors, and inputs."""
     random = np.random.Generator(np.random.Philox(seed))
     architecture = _Builder(random, family).build()
-    tensors, inputs = draw(architecture, VALUES[random.integers(len(VALUES))], random, samples)
+    tensors, inputs = draw(architecture, VALUES[int(random.integers(len(VALUES)))], random, samples)
     # Weights are scaled by their fan-in. Otherwise activations saturate, which hides rounding differences.
     scaled = {name: values / np.float32(isqrt(values[0].size)) for name, values in tensors.items()}
     return architecture, scaled, inputs

@@ -1,0 +1,99 @@
+"""The float32 engine returns the bits of its numpy twin on every instruction set, for any batch size and worker count.
+
+FLOAT32_NETWORKS=10000 runs the nightly count, and the tests on emulated ARM.
+"""
+
+import json
+
+import numpy as np
+import pytest
+
+from benchmarks.exact import arm
+from benchmarks.exact.networks import build_network
+from tests.kit.scoring.float32 import (
+    FAMILIES,
+    IS_NIGHTLY,
+    NETWORKS,
+    SAMPLES,
+    WIDE_TILES,
+    digest_in_subprocess,
+    digest_network,
+)
+from tools.kernels import FLAGS, LIBRARIES, TARGETS, compile_kernels
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import Seed
+from zarathustra.formats.architecture import FLOAT32
+from zarathustra.formats.evaluators.evaluator import MIN_SAMPLES, parse_evaluator
+from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
+from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.rounds import LoadedModel
+
+ROUNDS = 3
+
+
+@pytest.fixture(scope="module")
+def builds(tmp_path_factory: pytest.TempPathFactory) -> list[Kernels]:
+    """The libraries that run here. Without AVX-512, its tile sizes compiled for AVX2 stand in for that library."""
+    libraries = find_libraries()
+    assert libraries, "no compiled kernels: run `make prepare`"
+    if LIBRARIES / "kernels-avx512.so" not in libraries:
+        libraries.append(tmp_path_factory.mktemp("kernels") / "kernels-wide-tiles.so")
+        compile_kernels((*TARGETS["avx2"], *FLAGS, WIDE_TILES), libraries[-1])
+    return [NativeKernels(library) for library in libraries]
+
+
+def test_networks__the_sample__has_every_op() -> None:
+    architectures = [build_network(seed, 1, FAMILIES["small"])[0] for seed in range(100)]
+
+    assert {node.op for architecture in architectures for node in architecture.nodes} == OPERATIONS.keys()
+
+
+@pytest.mark.parametrize(("family", "count"), [("small", NETWORKS), ("large", NETWORKS // 10)])
+def test_graph__any_build_and_batch_size__same_bits(builds: list[Kernels], family: str, count: int) -> None:
+    reference = Kernels() if family == "small" else load_kernels()
+
+    for seed in range(count):
+        expected = digest_network(seed, family, reference)
+        for number, kernels in enumerate(builds):
+            batch = 1 + (seed + number) % SAMPLES
+            assert digest_network(seed, family, kernels, batch) == expected, f"{kernels.name} in batches of {batch}"
+
+
+def test_loaded_model__any_number_of_workers__same_scores_and_losses() -> None:
+    results = [score_network(seed, workers=1) for seed in range(NETWORKS // 5)]
+
+    assert [score_network(seed, workers=2 + seed % 2) for seed in range(len(results))] == results
+    assert len(set(results)) > len(results) / 3  # the others are refused, or always lose the maximum
+
+
+def score_network(seed: int, *, workers: int) -> object:
+    """Return the joined scores and losses of all workers, or the reason why the network has none."""
+    architecture, tensors, _ = build_network(seed, 1, FAMILIES["small"])
+    inputs = {
+        item.id: {"generator": "integers", "low": 0, "high": architecture.count_rows(item.id) - 1}
+        if item.is_integer
+        else {"generator": "uniform", "low": -2, "high": 2}
+        for item in architecture.inputs
+    }
+    goal = {"target": "0", "metric": "cross_entropy", "loss_range": 32, "samples": MIN_SAMPLES}
+    evaluator = parse_evaluator(json.dumps({"format": "evaluator/1", "inputs": inputs, **goal}).encode(), FLOAT32)
+    slices = [range(ROUNDS * n // workers, ROUNDS * (n + 1) // workers) for n in range(workers)]
+    models = [LoadedModel(architecture, evaluator, tensors, seed=Seed(bytes(32)), rounds=ROUNDS) for _ in slices]
+    try:
+        runs = [model.score(rounds) for model, rounds in zip(models, slices, strict=True)]
+    except Invalid as error:
+        return error.reason
+    return sum((run.scores for run in runs), ()), np.concatenate([run.losses for run in runs]).tobytes()
+
+
+@pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it installs an emulator with micromamba")
+@pytest.mark.parametrize(("family", "count"), [("small", NETWORKS // 20), ("large", NETWORKS // 500)])
+def test_graph__on_emulated_arm__same_bits(family: str, count: int) -> None:
+    if not arm.is_installed():
+        arm.install()
+
+    run = digest_in_subprocess(arm.COMMAND, LIBRARIES / "kernels-neon.so", family, range(count), {})
+
+    assert run.returncode == 0, run.stderr
+    assert run.stdout.splitlines() == [digest_network(seed, family, load_kernels()) for seed in range(count)]

@@ -1,0 +1,58 @@
+"""The C kernels under AddressSanitizer and UBSan, fuzzed with random networks through the production wrappers.
+
+Zig instruments the code, but has no AddressSanitizer runtime: GCC's runtimes are preloaded into Python instead.
+"""
+
+import shutil
+import subprocess
+import sys
+from ctypes.util import find_library
+from pathlib import Path
+
+import pytest
+
+from tests.kit.scoring.float32 import IS_NIGHTLY, NETWORKS, WIDE_TILES, digest_in_subprocess, digest_network
+from tools.kernels import LANGUAGE, SOURCES, TARGETS, compile_kernels
+from zarathustra.scoring.float32.native import load_kernels
+
+pytestmark = pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it needs GCC's libasan and libubsan")
+
+SANITIZERS = ("-fsanitize=address", "-fsanitize=undefined", "-fno-sanitize-recover=all")  # zig drops a joined list
+FLAGS = (*TARGETS["avx2"], *LANGUAGE, *SANITIZERS, "-O1", "-g", "-fPIC", "-shared", "-nostdlib", "-Wno-psabi")
+
+
+def fuzz(library: Path, family: str, count: int) -> subprocess.CompletedProcess[str]:
+    runtimes = [find_library(name) for name in ("asan", "ubsan")]
+    assert all(runtimes), "install GCC, or Debian's libasan8 and libubsan1"
+    environment = {"LD_PRELOAD": " ".join(runtimes), "ASAN_OPTIONS": "detect_leaks=0"}  # Python itself leaks at exit
+    return digest_in_subprocess([sys.executable], library, family, range(count), environment)
+
+
+@pytest.mark.parametrize("tiles", [(), (WIDE_TILES,)], ids=["narrow tiles", "wide tiles"])
+def test_kernels__random_sizes__no_report_and_the_same_bits(tmp_path: Path, tiles: tuple[str, ...]) -> None:
+    """The sanitizer fills new memory with its own pattern, so the digests also reveal uninitialized reads."""
+    compile_kernels((*FLAGS, *tiles), tmp_path / "sanitized.so")
+
+    for family, count in (("small", NETWORKS // 4), ("large", NETWORKS // 20)):
+        run = fuzz(tmp_path / "sanitized.so", family, count)
+
+        assert run.returncode == 0, f"{family} network {len(run.stdout.splitlines())}:\n{run.stderr}"
+        assert run.stdout.splitlines() == [digest_network(seed, family, load_kernels()) for seed in range(count)]
+
+
+@pytest.mark.parametrize(
+    ("file", "right", "wrong"),
+    [
+        ("vector.h", "if (lane >= count) break;", "if (lane > count) break;"),
+        ("attention.c", "QUERIES * shape->keys + LANES;", "QUERIES * shape->keys - 1;"),
+    ],
+    ids=["one float past a row", "one float past a padded workspace"],
+)
+def test_fuzzer__injected_off_by_one__is_reported(tmp_path: Path, file: str, right: str, wrong: str) -> None:
+    sources = shutil.copytree(SOURCES, tmp_path / "kernels")
+    source = (sources / file).read_text()
+    assert right in source, "the kernel changed: inject the bug in another way"
+    (sources / file).write_text(source.replace(right, wrong, 1))
+    compile_kernels(FLAGS, tmp_path / "faulty.so", sources)
+
+    assert "ERROR: AddressSanitizer" in fuzz(tmp_path / "faulty.so", "small", 1000).stderr

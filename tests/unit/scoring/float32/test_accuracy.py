@@ -1,0 +1,59 @@
+"""Each op of the float32 engine is as close to torch's float64 layer as float32 allows."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from benchmarks.exact.cases import CASES, WIDE, build_architecture, draw
+from benchmarks.exact.networks import build_network
+from benchmarks.models.corners import Case
+from tests.kit.scoring.float32 import FAMILIES
+from zarathustra.formats.architecture import CPU, FLOAT32, Architecture
+from zarathustra.formats.evaluators.evaluator import Samples
+from zarathustra.formats.parameters import Tensors
+from zarathustra.scoring.float32.graph import Graph
+from zarathustra.scoring.legacy.pinned.rounds import build_official, run_module
+
+ACTIVATIONS = ("ReLU", "LeakyReLU", "Sigmoid", "Tanh", "SiLU", "GELU", "FastGELU")
+
+
+def compute_both(architecture: Architecture, tensors: Tensors, inputs: Samples) -> tuple[np.ndarray, np.ndarray]:
+    (found,) = Graph(architecture, tensors).run(inputs).values()
+    (expected,) = run_module(build_official(replace(architecture, engine=CPU), tensors), inputs).values()
+    return found, expected
+
+
+def draw_small(architecture: Architecture) -> tuple[Tensors, Samples]:
+    return draw(architecture, lambda x, _: x / 4, np.random.default_rng(1), 3)
+
+
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_op__small_values__is_near_the_float64_layer(case: Case) -> None:
+    architecture = build_architecture(case, FLOAT32)
+    tolerance = 1e-5 if any(WIDE in shape for shape in case.shapes) else 1e-6  # errors grow with a sum's length
+
+    found, expected = compute_both(architecture, *draw_small(architecture))
+
+    np.testing.assert_allclose(found, expected, rtol=0, atol=tolerance * np.abs(expected).max())
+
+
+@pytest.mark.parametrize("op", ACTIVATIONS)
+def test_activation__over_the_range_of_float32__is_near_the_float64_layer(op: str) -> None:
+    magnitudes = np.concatenate([np.geomspace(1e-45, 3e38, 2000), np.linspace(0, 40, 20_000)]).astype(np.float32)
+    architecture = build_architecture(Case(op, {}, (magnitudes.shape,)), FLOAT32)
+
+    found, expected = compute_both(architecture, {}, {"x0": np.stack([magnitudes, -magnitudes]).astype(np.float64)})
+
+    # GELU's negative tail is x · (½ - almost ½), which has an absolute error only.
+    np.testing.assert_allclose(found, expected, rtol=1e-5, atol=2e-6 if op == "GELU" else 1e-10)
+
+
+def test_graph__random_shapes_and_arguments__is_near_the_float64_model() -> None:
+    for seed in range(100):
+        architecture, _, _ = build_network(seed, 1, FAMILIES["small"])
+
+        found, expected = compute_both(architecture, *draw_small(architecture))
+
+        tolerance = 1e-5 * max(1, np.abs(expected).max())
+        np.testing.assert_allclose(found, expected, rtol=0, atol=tolerance, err_msg=f"network {seed}")

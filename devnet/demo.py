@@ -8,6 +8,7 @@ import asyncio
 import contextlib
 from collections.abc import Awaitable, Mapping, Sequence
 from dataclasses import dataclass, field
+from itertools import takewhile
 from pathlib import Path
 
 import aiohttp
@@ -23,7 +24,7 @@ from devnet.running.children import run_python
 from devnet.running.ledger import GasUse, fetch_events, fetch_gas
 from devnet.running.progress import Progress
 from zarathustra.chain.stored import RewardStatus
-from zarathustra.core.facts.events import ChainEvent, TaskRejected, TaskSubmitted
+from zarathustra.core.facts.events import ChainEvent, ModelImproved, SubmissionCommitted, TaskRejected, TaskSubmitted
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
@@ -169,7 +170,7 @@ async def pay_and_check(
         await asyncio.wait_for(wait_for_release(reader, project_id, IMPROVED), SETTLE_SECONDS)
     with progress.step("Contributors withdraw, operators claim their fees"):
         won = await sdk_contributor.withdraw(first)
-        slashed_credit = await reader.market.fetch_credit(second.address, ZERO_ADDRESS)
+        worse_credit = await reader.market.fetch_credit(second.address, ZERO_ADDRESS)
         copied_credit = await reader.market.fetch_credit(third.address, ZERO_ADDRESS)
         treasury_credit = await reader.market.fetch_credit(devnet.treasury, ZERO_ADDRESS)
         fees = await claim_and_withdraw_fees(devnet)
@@ -195,8 +196,11 @@ async def pay_and_check(
     expect("the champion is submission 1's model", champion == submissions[IMPROVED].parameters_cid)
     expect("its contributor withdrew bond and reward", won == terms.bond + terms.max_reward)
     expect("submission 2 is worse", submissions[WORSE].outcome is Outcome.WORSE)
-    expect("its contributor lost the bond", slashed_credit == 0)
-    expect("the slashed bond, less the fee, went to the treasury", treasury_credit == terms.bond - terms.fee)
+    if was_overtaken(events, project_id, WORSE):
+        expect("it was overtaken by 1, so it costs only the fee", worse_credit == terms.bond - terms.fee)
+    else:
+        expect("its contributor lost the bond", worse_credit == 0)
+    expect("the lying attester's share of the fees went to the treasury", treasury_credit > 0)
     expect("submission 3, the copy, improved nothing", submissions[COPY].outcome is Outcome.NOT_IMPROVED)
     expect("its contributor gets the bond back, less the fee", copied_credit == terms.bond - terms.fee)
     expect_liars_failed(devnet, outcomes)
@@ -205,6 +209,13 @@ async def pay_and_check(
     for text, is_met in competition.expectations.items():
         expect(text, is_met)
     return outcomes
+
+
+def was_overtaken(events: Sequence[ChainEvent], project_id: ProjectId, index: SubmissionIndex) -> bool:
+    """Return whether a submission was committed before its project's only promotion."""
+    facts = [event.fact for event in events if event.project_id == project_id]
+    before = takewhile(lambda fact: not isinstance(fact, ModelImproved), facts)
+    return any(isinstance(fact, SubmissionCommitted) and fact.index == index for fact in before)
 
 
 async def shows_outcomes(

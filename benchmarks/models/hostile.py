@@ -40,7 +40,7 @@ def _draw_graph(random: Random, engine: str, op: str) -> tuple[str, Architecture
             last = _draw_node(random, op, hidden, ["h", "x"] if hidden == shape else ["h"])
             copies = [{"id": f"y{number}", **last} for number in range(COPIES)]
             cuts = [{"id": f"z{one['id']}", "op": "Slice", "in": [one["id"]], "args": {"stop": 1}} for one in copies]
-            architecture = _parse(engine, shape, [first, *copies, *cuts], [one["id"] for one in cuts])
+            architecture = _parse(engine, shape, [first, *copies, *cuts], [str(one["id"]) for one in cuts])
         except Invalid:
             continue
         if architecture.work + architecture.batch_work <= MAX_WORK:

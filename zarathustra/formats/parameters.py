@@ -107,5 +107,6 @@ def _validate_values(name: str, values: NDArray[np.float32], spec: TensorSpec) -
 def _cast_up(values: NDArray[Any]) -> NDArray[np.float32]:
     """Return the values as float32. Every float16 and every bfloat16 is one, so nothing is rounded."""
     if values.dtype == DTYPES["BF16"]:  # the upper half of a float32
-        return np.left_shift(values, 16, dtype=np.uint32).view(np.float32)
+        bits: NDArray[np.uint32] = np.left_shift(values, 16, dtype=np.uint32)
+        return bits.view(np.float32)
     return values.astype(np.float32, copy=False)

@@ -22,6 +22,7 @@ from tests.kit.paths import ROOT
 from zarathustra.core.outcomes import Outcome
 from zarathustra.sdk.owning.folder import ARCHITECTURE, load_artefacts, load_terms
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.reading.credits import withdraw_credit
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
 
 # What each training script reads: the architecture alone, or the project's folder.
@@ -51,7 +52,7 @@ async def test_examples__trained_by_their_scripts__become_champions(tmp_path: Pa
 
 
 async def play(devnet: Devnet, folder: Path, source: Path, parameters: Path) -> Outcome:
-    """Publish the folder of an example, train on `source`, and submit; return the outcome."""
+    """Publish an example, train on `source`, and submit. Check that a winner is paid, and return the outcome."""
     async with open_account(devnet) as owner:
         terms = load_terms(folder, await owner.reader.market.fetch_limits())
         project_id = await publish_project(owner, load_artefacts(folder), replace(terms, attempt_blocks=ATTEMPT_BLOCKS))
@@ -59,7 +60,10 @@ async def play(devnet: Devnet, folder: Path, source: Path, parameters: Path) -> 
     await run_script(folder / "train.py", source, parameters)
     async with open_account(devnet) as contributor:
         index = await submit(contributor, project_id, parameters)
-        return (await wait_for_outcome(contributor.reader, project_id, index)).outcome
+        outcome = (await wait_for_outcome(contributor.reader, project_id, index)).outcome
+        if outcome is Outcome.IMPROVED:
+            assert await withdraw_credit(contributor, terms.token, contributor.address) > terms.bond
+        return outcome
 
 
 async def run_script(*command: Path) -> None:

@@ -6,7 +6,7 @@ import pytest
 
 from devnet.liars.performer import build_lie as build_performers_lie
 from devnet.liars.validator import build_lie as build_attesters_lie
-from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS, TREASURY
+from tests.kit.simnet.accounts import CONTRIBUTOR_KEYS
 from tests.kit.simnet.net import Simnet
 from tests.kit.simnet.projects import (
     BEST_PARAMETERS,
@@ -19,12 +19,19 @@ from tests.kit.simnet.projects import (
 )
 from tests.kit.simnet.services import build_assess, build_performer, build_validator
 from zarathustra.bus.records import Header
-from zarathustra.core.facts.events import SubmissionReopened, TaskExpired, TaskOpened, TaskRejected, TaskSubmitted
+from zarathustra.core.facts.events import (
+    BondSlashed,
+    SubmissionReopened,
+    TaskExpired,
+    TaskOpened,
+    TaskRejected,
+    TaskSubmitted,
+)
 from zarathustra.core.facts.messages import AttestationSigned, CertificatePosted, EvaluationProposed, TaskStalled
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import ZERO_ADDRESS, Topic
+from zarathustra.core.types import Topic
 
 TOPICS_WITH_IDS = (Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES)
 
@@ -43,7 +50,7 @@ async def test_simnet__improved_submission__champion_moves_and_the_reward_is_cre
     assert await net.market.fetch_champion_cid(published.project_id) == submission.parameters_cid
     assert project.pool_free == TERMS.pool - TERMS.max_reward
     assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == TERMS.bond + TERMS.max_reward
-    assert await net.market.fetch_credit(TREASURY, ZERO_ADDRESS) == 0
+    assert not net.facts(BondSlashed)
 
 
 async def test_simnet__undisturbed_run__every_record_once_and_every_id_unique(net: Simnet) -> None:
@@ -73,12 +80,10 @@ async def test_simnet__three_submissions_at_once__settle_in_the_order_of_their_c
 
     assert outcomes == [Outcome.IMPROVED, Outcome.WORSE, Outcome.IMPROVED]
     assert [fact.submission_index for fact in net.facts(TaskOpened)] == [0, *indices]
-    assert [await net.fetch_credit(key) for key in CONTRIBUTOR_KEYS] == [
-        TERMS.bond + TERMS.max_reward,
-        0,
-        TERMS.bond + TERMS.max_reward,
-    ]
-    assert await net.market.fetch_credit(TREASURY, ZERO_ADDRESS) == TERMS.bond - TERMS.fee
+    first, worse, third = [await net.fetch_credit(key) for key in CONTRIBUTOR_KEYS]
+    assert first == third == TERMS.bond + TERMS.max_reward
+    # The worse model keeps the rest of its bond if its commit was mined before the first promotion.
+    assert worse + sum(fact.amount for fact in net.facts(BondSlashed)) == TERMS.bond - TERMS.fee
 
 
 # ---- an operator lies

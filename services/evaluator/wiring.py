@@ -21,13 +21,14 @@ from services.evaluator.settings import Settings
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, EXACT, FLOAT32, FLOAT32_LARGE, LARGE
+from zarathustra.formats.architecture import CPU, CUDA, EXACT, FLOAT32, FLOAT32_ENGINES, FLOAT32_LARGE, LARGE
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.version import VERSION
 from zarathustra.runtime.web.http import build_app
 from zarathustra.scoring.evaluation import build_jobs, evaluate
+from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.pool import GetPriority, ScorerPool
 from zarathustra.scoring.provenance import describe_platform
 from zarathustra.scoring.scorer import CUDA_WORKER, PINNED_WORKER, Scorer
@@ -41,6 +42,10 @@ async def start(settings: Settings, runtime: Runtime) -> None:
     pinned = CUDA_WORKER if settings.cuda else PINNED_WORKER
     scorer = partial(Scorer, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large)
     engines = list_engines(has_gpu=settings.cuda, takes_large=settings.large)
+    if (kernels := load_kernels().name) == "numpy":  # far too slow for an operator
+        runtime.log.error("No compiled kernels fit this machine, so the engine float32 is not offered")
+        engines = [engine for engine in engines if engine not in FLOAT32_ENGINES]
+    runtime.log.info("Engines chosen", engines=engines, kernels=kernels)
     me = Replica(secrets.token_hex(8), f"{VERSION}; {' '.join(engines)}; {describe_platform()}", settings.workers)
     async with (
         ScorerPool(settings.workers, scorer) as scorers,

@@ -60,10 +60,6 @@ def compute_sequence_losses(outputs: Columns, targets: Columns, *, clips: bool =
     return _average_losses(partial(_lose_in_blocks, logits.__getitem__, vocabulary), vocabulary, targets, clips=clips)
 
 
-def read_sequence_losses(read, vocabulary, targets, *, clips=True):
-    return _average_losses(partial(_lose_in_blocks, read, vocabulary), vocabulary, targets, clips=clips)
-
-
 def _find_vocabulary(shape: tuple[int, ...], targets: Columns) -> int:
     vocabulary, rest = divmod(shape[1], targets.shape[1])
     if rest or len(targets) != shape[0]:

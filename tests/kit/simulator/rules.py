@@ -23,7 +23,16 @@ from zarathustra.bus.topics import group_name
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.core.digests import evaluation_hash
 from zarathustra.core.errors import Invalid
-from zarathustra.core.facts.events import ChainEvent, OperatorSlashed, Retracted, chain_record_id
+from zarathustra.core.facts.events import (
+    ChainEvent,
+    Fact,
+    ModelImproved,
+    OperatorSlashed,
+    Retracted,
+    SubmissionCommitted,
+    TaskSubmitted,
+    chain_record_id,
+)
 from zarathustra.core.facts.messages import AttestationSigned, CertificateIssued, EvaluationProposed, Message
 from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project, Submission, SubmissionStatus
@@ -82,10 +91,7 @@ async def _check_end(net: Simnet, submission: Submission) -> list[str]:
 
 async def check_events(net: Simnet, _: Operator | None) -> Iterable[str]:
     """What the indexer published, less what it retracted, is what the chain holds."""
-    scanner = ChainScanner(net.rpc, net.deployment)
-    numbers = [BlockNumber(number) for number in range(net.deployment.deployed_at, net.head + 1)]
-    blocks = await scanner.fetch_blocks(await scanner.fetch_headers(numbers))
-    on_chain = {chain_record_id(event): event for block in blocks for event in block.events}
+    on_chain = {chain_record_id(event): event for event in await _fetch_events(net)}
     on_bus = {}
     for message in net.messages(Topic.CHAIN_EVENTS):
         if isinstance(message, ChainEvent):
@@ -97,6 +103,13 @@ async def check_events(net: Simnet, _: Operator | None) -> Iterable[str]:
         *(f"event is on the bus and not on the chain: {on_bus[name]}" for name in on_bus.keys() - on_chain.keys()),
         *_check_notifications(net, on_chain.values()),
     ]
+
+
+async def _fetch_events(net: Simnet) -> list[ChainEvent]:
+    scanner = ChainScanner(net.rpc, net.deployment)
+    numbers = [BlockNumber(number) for number in range(net.deployment.deployed_at, net.head + 1)]
+    blocks = await scanner.fetch_blocks(await scanner.fetch_headers(numbers))
+    return [event for block in blocks for event in block.events]
 
 
 def _check_notifications(net: Simnet, events: Iterable[ChainEvent]) -> Iterator[str]:
@@ -135,16 +148,33 @@ async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
     """Everyone has what the table of outcomes says, to the wei; only what division leaves is nobody's."""
     project, submissions = await net.fetch_project(PROJECT), await fetch_submissions(net)
     expected = Counter({TREASURY: 0, **dict.fromkeys(map(compute_address, CONTRIBUTOR_KEYS), 0)})
-    for submission in submissions[1:]:
-        contributor, treasury = share_bond(project, submission.outcome)
+    facts = [event.fact for event in await _fetch_events(net)]
+    overtaken = _find_overtaken(facts)
+    for index, submission in enumerate(submissions[1:], start=1):
+        contributor, treasury = share_bond(project, submission.outcome, is_overtaken=index in overtaken)
         expected.update({submission.contributor: contributor, TREASURY: treasury})
     found = {account: await net.market.fetch_credit(account, ZERO_ADDRESS) for account in expected}
+    # The treasury also gets the share of absent signers, under a quarter of a fee. `_check_remainder` counts its wei.
+    absences = sum(isinstance(one, TaskSubmitted) and one.bitmap.bit_count() < len(net.operators) for one in facts)
+    if 0 <= found[TREASURY] - expected[TREASURY] <= absences * project.params.fee // 4:
+        expected[TREASURY] = found[TREASURY]
     rewards = sum(one.outcome is Outcome.IMPROVED for one in submissions) * project.params.max_reward
     return [
         *(f"{one.hex()} has {found[one]} wei, not {expected[one]}" for one in expected if found[one] != expected[one]),
         *(["the pool is not what rewards left"] if project.pool_free + rewards != project.params.pool else []),
         *await _check_remainder(net, len(submissions)),
     ]
+
+
+def _find_overtaken(facts: Iterable[Fact]) -> set[int]:
+    """Return the submissions that were pending when an earlier one became the champion."""
+    last, overtaken = 0, set[int]()
+    for fact in facts:
+        if isinstance(fact, SubmissionCommitted):
+            last = fact.index
+        elif isinstance(fact, ModelImproved):
+            overtaken.update(range(fact.index + 1, last + 1))
+    return overtaken
 
 
 async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
@@ -160,7 +190,7 @@ async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
     return [] if 0 <= rest <= settlements * DUST else [f"{rest} wei are nobody's"]
 
 
-def share_bond(project: Project, outcome: Outcome) -> tuple[int, int]:
+def share_bond(project: Project, outcome: Outcome, *, is_overtaken: bool) -> tuple[int, int]:
     """Return what contributor and treasury get at an outcome: the table in `docs/protocol.md`."""
     bond, fee = project.params.bond, project.params.fee
     match outcome:
@@ -168,10 +198,12 @@ def share_bond(project: Project, outcome: Outcome) -> tuple[int, int]:
             return bond + project.params.max_reward, 0
         case Outcome.NOT_IMPROVED | Outcome.UNAVAILABLE:
             return bond - fee, 0
+        case Outcome.WORSE if is_overtaken:
+            return bond - fee, 0
         case Outcome.WORSE | Outcome.INVALID:
             return 0, bond - fee
         case Outcome.UNREVEALED:
-            return 0, bond
+            return (bond - fee, fee) if is_overtaken else (0, bond)
     return bond, 0
 
 

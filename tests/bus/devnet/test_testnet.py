@@ -23,7 +23,8 @@ async def test_run__interrupted_then_repeated__founds_one_network(kafka_bootstra
         await run(parts, tmp_path, None)
         deployment = load_record(tmp_path / "deployment.json").deployment
         network = load_network(tmp_path / "network.json")
-        assert (network.deployment, network.formats, network.upload_url) == (deployment, (FORMAT,), parts.upload_url)
+        assert (network.deployment, network.upload_url) == (deployment, parts.upload_url)
+        assert {FORMAT, "float32"} <= set(network.required_formats)
         sealed = await ChainTaskReader(rpc, deployment).fetch_operator_set(SetVersion(1))
         assert len(sealed.operators) == 2
 

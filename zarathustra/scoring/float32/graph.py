@@ -12,7 +12,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.exact import functions
-from zarathustra.formats.architecture import Architecture, Node, compute_last_uses
+from zarathustra.formats.architecture import BATCH_ELEMENTS, Architecture, Node, compute_last_uses
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.native import load_kernels
@@ -73,9 +73,12 @@ class Graph:
     def iter_token_losses(self, samples: Samples, vocabulary: int) -> Iterator[tuple[slice, Callable[..., Columns]]]:
         """Yield the samples of each batch, and a function from their next tokens to each position's cross entropy.
 
-        The only output holds the logits. Tokens are flat, and in range. The function raises Invalid(NOT_FINITE).
+        The only output holds the logits. Tokens are flat, and in range. Raises Invalid(BAD_SHAPE) if a final Linear
+        has another vocabulary, and the function raises Invalid(NOT_FINITE).
         """
         last = self._steps[-1].node
+        if self._architecture.is_late and last.cost.shape[1] != vocabulary:  # its logits may not fit into memory
+            raise Invalid(Reason.BAD_SHAPE, "target and output differ", vocabulary=vocabulary, output=last.cost.shape)
         if self._head and last.cost.shape[1] == vocabulary:
             steps, source, chunks, width = self._steps[:-1], last.sources[0], self._head, last.cost.tensors[0].shape[1]
         else:
@@ -97,7 +100,7 @@ class Graph:
 
     def _split(self, samples: Samples) -> Iterator[tuple[slice, Samples]]:
         inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
-        count, size = len(next(iter(inputs.values()))), self._architecture.batch_size
+        count, size = len(next(iter(inputs.values()))), _choose_batch_size(self._architecture)
         for start in range(0, count, size):
             batch = slice(start, min(start + size, count))
             yield batch, {name: values[batch] for name, values in inputs.items()}
@@ -132,6 +135,12 @@ def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array
     total = np.cumsum(sums * functions.exp(np, maxima - largest), axis=0)[-1]  # unlike sum, it adds in one order
     losses: Columns = functions.log(np, total) + (largest - chosen)
     return losses
+
+
+def _choose_batch_size(architecture: Architecture) -> int:
+    """Let a large model's batch fill 32 MiB, so that each weight is read for more samples than its price assumes."""
+    elements = min(architecture.parameters, 2 * BATCH_ELEMENTS)
+    return max(architecture.batch_size, elements // architecture.live_elements)
 
 
 def _take_chunk(start: int, logits: Array) -> Array:

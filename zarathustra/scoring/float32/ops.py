@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from zarathustra.exact import functions
 from zarathustra.exact.windows import cut_windows
 from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
-from zarathustra.scoring.float32.twin import Array, Kernels, Windows, flush
+from zarathustra.scoring.float32.twin import Array, Kernels, Product, Windows, flush
 
 EPSILON: Final = 1e-5  # added to a variance
 RECTIFYING_OPS: Final = frozenset({"Linear", "Conv1d", "Conv2d", "BatchNorm1d", "BatchNorm2d", "Add"})
@@ -49,8 +49,8 @@ def map_elements(kernel: Run, first: Array, *others: Array) -> Array:
     """Apply an elementwise kernel in the memory order of the first input, so that nothing is transposed."""
     if first.flags.c_contiguous:
         return kernel(first, *others)
-    order = np.argsort(first.strides, kind="stable")[::-1]
-    return kernel(*(x.transpose(order) for x in (first, *others))).transpose(np.argsort(order))
+    order = sorted(range(first.ndim), key=lambda axis: -first.strides[axis])
+    return kernel(*(x.transpose(order) for x in (first, *others))).transpose(*map(order.index, range(first.ndim)))
 
 
 def map_rows(kernel: Run, axis: int, x: Array) -> Array:
@@ -59,14 +59,15 @@ def map_rows(kernel: Run, axis: int, x: Array) -> Array:
     return kernel(moved.reshape(-1, moved.shape[-1])).reshape(moved.shape).swapaxes(axis, -1)
 
 
-def cut_image(x: Array, *, groups: int, kernel: int, stride: int, padding: int, **options: float) -> Windows:
+def cut_image(
+    x: Array, *, groups: int, kernel: int, stride: int, padding: int, dilation: int = 1, fill: float = 0.0
+) -> Windows:
     """Return the windows of (samples, channels, *space). A sequence counts as an image of height 1."""
-    dilation, rank = int(options.get("dilation", 1)), x.ndim - 2
-    image = _pad(np.moveaxis(x, 1, -1), padding, options.get("fill", 0.0))
+    image = _pad(_to_channels_last(x), padding, fill)
     image = image.reshape(len(x), -1, image.shape[-2], groups, image.shape[-1] // groups)
     reach = dilation * (kernel - 1) + 1
-    windows = sliding_window_view(image, (reach if rank == 2 else 1, reach), axis=(1, 2))  # type: ignore[call-overload]
-    return cast(Windows, np.moveaxis(windows[:, ::stride, ::stride, :, :, ::dilation, ::dilation], 4, -1))
+    windows = sliding_window_view(image, (reach if x.ndim == 4 else 1, reach), axis=(1, 2))
+    return windows[:, ::stride, ::stride, :, :, ::dilation, ::dilation].transpose(0, 1, 2, 3, 5, 6, 4)
 
 
 def _pad(image: Array, padding: int, fill: float) -> Array:
@@ -82,9 +83,12 @@ def _pad(image: Array, padding: int, fill: float) -> Array:
     return padded
 
 
-def _to_channels_first(rows: Array, windows: Windows, rank: int) -> Array:
-    """Return the rows of a product as (samples, channels, *space)."""
-    return np.moveaxis(rows.reshape(len(windows), *windows.shape[3 - rank : 3], -1), -1, 1)
+def _to_channels_last(x: Array) -> Array:
+    return x.transpose(0, *range(2, x.ndim), 1)
+
+
+def _to_channels_first(x: Array) -> Array:
+    return x.transpose(0, -1, *range(1, x.ndim - 1))
 
 
 # --- products ---
@@ -107,18 +111,19 @@ def _get_bias(bias: Array | None, outputs: int) -> Array:
 def build_convolution(layer: Layer) -> Run:
     weight, groups = layer.tensors["weight"], layer["groups"]
     bias = _get_bias(layer.tensors.get("bias"), len(weight)).reshape(groups, -1)
-    terms = np.moveaxis(weight, 1, -1).reshape(*bias.shape, -1)
+    terms = _to_channels_last(weight).reshape(*bias.shape, -1)
     product = layer.kernels.build_product(terms, bias, rectify=layer.rectify)
     return _build_sliding(layer, product, groups=groups, dilation=layer["dilation"])
 
 
-def _build_sliding(layer: Layer, reduce: Run, *, groups: int | None = None, **options: float) -> Run:
+def _build_sliding(layer: Layer, reduce: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0) -> Run:
     """Return an op that reduces each window. By default, each channel is a group."""
-    geometry = {"kernel": layer["kernel_size"], "stride": layer["stride"], "padding": layer["padding"]}
+    cut = partial(cut_image, kernel=layer["kernel_size"], stride=layer["stride"], padding=layer["padding"])
 
     def run(x: Array) -> Array:
-        windows = cut_image(x, groups=groups or x.shape[1], **geometry, **options)
-        return _to_channels_first(reduce(windows), windows, x.ndim - 2)
+        windows = cut(x, groups=groups or x.shape[1], dilation=dilation, fill=fill)
+        space = windows.shape[1:3] if x.ndim == 4 else windows.shape[2:3]
+        return _to_channels_first(reduce(windows).reshape(len(x), *space, -1))
 
     return run
 
@@ -137,7 +142,7 @@ def build_transposed_convolution(layer: Layer) -> Run:
         parts = np.moveaxis(parts.reshape(len(x), *x.shape[2:], channels, -1), -2, 1)
         covered = [(size - 1) * stride + dilation * (kernel[0] - 1) + 1 for size in x.shape[2:]]
         space = [size + layer["output_padding"] for size in covered]
-        total = np.moveaxis(np.empty((len(x), *space, channels), np.float32), -1, 1)
+        total = _to_channels_first(np.empty((len(x), *space, channels), np.float32))
         total[...] = bias
         windows = cut_windows(total[..., *map(slice, covered)], kernel, [stride] * len(kernel), dilation)
         for place, window in enumerate(windows):
@@ -248,8 +253,8 @@ def _build_affine(layer: Layer, scale: Array, shift: Array) -> Run:
     product = layer.kernels.build_product(scale[:, None, None], shift[:, None], rectify=layer.rectify)
 
     def run(x: Array) -> Array:
-        moved = np.moveaxis(x, 1, -1)
-        return np.moveaxis(product(moved.reshape(1, 1, -1, len(scale), 1, 1, 1)).reshape(moved.shape), -1, 1)
+        moved = _to_channels_last(x)
+        return _to_channels_first(product(moved.reshape(1, 1, -1, len(scale), 1, 1, 1)).reshape(moved.shape))
 
     return run
 

@@ -1,5 +1,6 @@
 // Scaled dot-product attention, a block of queries at a time, so that the scores never leave the CPU's caches.
 #include "product.h"
+#include "reductions.h"
 
 enum { QUERIES = 4 * TILE_ROWS };
 

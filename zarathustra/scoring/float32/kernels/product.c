@@ -3,7 +3,8 @@
 #include "product.h"
 
 // A block of rows is multiplied by a slab of terms at a time, so that both stay in the CPU's caches.
-enum { BLOCK_ROWS = 24 * TILE_ROWS, SLAB_TERMS = 768, SLAB_RUNS = 32 };
+enum { BLOCK_ROWS = 44 * TILE_ROWS, SLAB_TERMS = 1024, SLAB_RUNS = 32 };
+enum { PREFETCH_FLOATS = 384 }; // a prefetch past the end of a buffer is harmless
 
 // Terms that are contiguous in memory, relative to the start of a row.
 typedef struct {
@@ -78,6 +79,7 @@ INLINE void add_terms(Vector sums[TILE_ROWS][TILE_VECTORS], int vectors, const f
     for (const Run *run = slab->runs; run < slab->runs + slab->run_count; run++) {
 #pragma clang loop unroll_count(4)
         for (Size term = run->offset; term < run->offset + run->length; term++, weights += width) {
+            __builtin_prefetch(weights + PREFETCH_FLOATS);
             UNROLL for (int row = 0; row < TILE_ROWS; row++) {
                 UNROLL for (int i = 0; i < vectors; i++) {
                     sums[row][i] = fused(rows[row][term], load(weights + i * LANES, LANES), sums[row][i]);

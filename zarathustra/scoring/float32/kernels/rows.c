@@ -1,5 +1,5 @@
 // Kernels that reduce each row of a contiguous matrix: normalization and softmax.
-#include "vector.h"
+#include "reductions.h"
 
 void normalize(const float *x, Size rows, Size count, const float *weight, const float *bias, float epsilon,
                Size is_centered, float *y) {

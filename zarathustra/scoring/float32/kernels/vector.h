@@ -1,18 +1,19 @@
-// Arithmetic on 16 floats at a time. twin.py defines what each function computes, under the same name.
+// Arithmetic on vectors of floats. twin.py defines what each function computes.
 //
-// The compiler maps a Vector to one AVX-512, two AVX2 or four NEON registers. Lanes never interact, except in `fold`
-// and `find_largest`, so the register width changes no bit. This needs -ffp-contract=off, and never -ffast-math.
+// The compiler maps a Vector of 16 floats to one AVX-512, two AVX2 or four NEON registers. Lanes never interact here,
+// so the width changes no bit. This needs -ffp-contract=off, and never -ffast-math.
 // No function checks a size: native.py derives every size from the arrays that it passes.
 #pragma once
 
 #define INLINE static inline __attribute__((always_inline))
 #define UNROLL _Pragma("clang loop unroll(full)")
 
-enum { LANES = 16 };
+#ifndef LANES
+#define LANES 16
+#endif
 
 typedef long long Size;
 typedef float Vector __attribute__((ext_vector_type(LANES), aligned(4)));
-typedef int Integers __attribute__((ext_vector_type(LANES)));
 typedef unsigned Bits __attribute__((ext_vector_type(LANES)));
 
 static const float TINY = 0x1p-40f;
@@ -43,13 +44,6 @@ INLINE void store(float *y, Size count, Vector x) {
     }
 }
 
-// Keeps the first `count` lanes of x, and takes the others from `fill`.
-INLINE Vector keep(Vector x, Size count, Vector fill) {
-    const Integers lanes = {0, 1, 2, 3, 4, 5, 6, 7, 8, 9, 10, 11, 12, 13, 14, 15};
-    if (__builtin_expect(count >= LANES, 1)) return x;
-    return lanes < (int)count ? x : fill;
-}
-
 INLINE Vector fused(Vector a, Vector b, Vector c) {
     return __builtin_elementwise_fma(a, b, c);
 }
@@ -62,14 +56,6 @@ INLINE Vector finish(Vector x, Size rectify) {
 
 INLINE Vector flush(Vector x) {
     return finish(x, 0);
-}
-
-// Adds the lanes pairwise.
-INLINE float fold(Vector x) {
-    __auto_type eight = x.lo + x.hi;
-    __auto_type four = eight.lo + eight.hi;
-    __auto_type two = four.lo + four.hi;
-    return two.x + two.y;
 }
 
 // NaN stays NaN, because both comparisons are false for it.
@@ -101,28 +87,4 @@ INLINE Exponential split_exponential(Vector x) {
 INLINE Vector exponential(Vector x) {
     Exponential parts = split_exponential(x);
     return fused(parts.scale, parts.rest, parts.scale);
-}
-
-// Returns the maximum of a row. It may miss a NaN, but then the sum of the row's exponentials is NaN anyway.
-INLINE float find_largest(const float *x, Size count) {
-    Vector largest = x[0];
-    for (Size i = 0; i < count; i += LANES) {
-        Vector next = keep(load(x + i, count - i), count - i, largest);
-        largest = next > largest ? next : largest;
-    }
-    __auto_type eight = largest.lo > largest.hi ? largest.lo : largest.hi;
-    __auto_type four = eight.lo > eight.hi ? eight.lo : eight.hi;
-    __auto_type two = four.lo > four.hi ? four.lo : four.hi;
-    return two.x > two.y ? two.x : two.y;
-}
-
-// Returns the sum of exp((x - largest) · scale) over a row. Stores the terms in y, which may be x or null.
-INLINE float exponentiate(const float *x, Size count, float largest, float scale, float *y) {
-    Vector sums = 0;
-    for (Size i = 0; i < count; i += LANES) {
-        Vector powers = flush(exponential((load(x + i, count - i) - largest) * scale));
-        sums += keep(powers, count - i, 0);
-        if (y) store(y + i, count - i, powers);
-    }
-    return fold(sums);
 }

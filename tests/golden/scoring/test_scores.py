@@ -13,10 +13,8 @@ GOLDEN = json.loads(GOLDEN_FILE.read_text())
 CASES = {case["name"]: case for case in GOLDEN["cases"]}
 
 
-@pytest.mark.parametrize("name", sorted(CASES))
-def test_scores__known_model_and_seed__are_the_committed_integers(name: str) -> None:
-    case = CASES[name]
-    job = ScoringJob(
+def load_job(case) -> ScoringJob:
+    return ScoringJob(
         case["architecture"].encode(),
         case["evaluator"].encode(),
         bytes.fromhex(case["parameters"]),
@@ -25,7 +23,11 @@ def test_scores__known_model_and_seed__are_the_committed_integers(name: str) -> 
         bytes.fromhex(case["data"]),
         bytes.fromhex(case["base"]),
     )
-    assert [*score_job(job).scores] == case["scores"]
+
+
+@pytest.mark.parametrize("name", sorted(CASES))
+def test_scores__known_model_and_seed__are_the_committed_integers(name: str) -> None:
+    assert [*score_job(load_job(CASES[name])).scores] == CASES[name]["scores"]
 
 
 def test_report__known_rounds__are_the_committed_bytes() -> None:

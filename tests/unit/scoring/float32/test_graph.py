@@ -1,0 +1,104 @@
+"""Language-model losses, ReLU fusion and the size checks in front of the C kernels."""
+
+import numpy as np
+import pytest
+import torch
+
+from tests.kit.scoring.artefacts import architecture, node
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.architecture import parse_architecture
+from zarathustra.scoring.float32.graph import POSITIONS, VOCABULARY_CHUNK, Graph
+from zarathustra.scoring.float32.native import NativeKernels, find_libraries
+from zarathustra.scoring.float32.twin import fma
+from zarathustra.scoring.next_token import iter_sequence_losses
+
+LENGTH, WIDTH, VOCABULARY = POSITIONS // 2 + 5, 3, 2 * VOCABULARY_CHUNK + 7
+HEAD = node("head", "Linear", "x", in_features=WIDTH, out_features=VOCABULARY)
+
+
+def build(nodes, outputs, shape):
+    raw = architecture(nodes, inputs=[{"id": "x", "shape": shape}], outputs=outputs, engine="float32")
+    parsed, random = parse_architecture(raw), np.random.default_rng(1)
+    tensors = {name: random.standard_normal(spec.shape, np.float32) for name, spec in parsed.tensors.items()}
+    return parsed, Graph(parsed, tensors)
+
+
+def compute_losses(nodes, x, tokens):
+    parsed, graph = build(nodes, [nodes[-1]["id"]], [LENGTH, WIDTH])
+    return np.concatenate(list(iter_sequence_losses(parsed, graph, {"x": x}, tokens.astype(float), clips=False)))
+
+
+def draw_text():
+    random = np.random.default_rng(2)
+    return random.standard_normal((2, LENGTH, WIDTH)), random.integers(VOCABULARY, size=(2, LENGTH))
+
+
+def test_token_losses__several_chunks_and_blocks__are_the_cross_entropy_of_the_logits() -> None:
+    x, tokens = draw_text()
+    logits = torch.tensor(build([HEAD], ["head"], [LENGTH, WIDTH])[1].run({"x": x})["head"]).reshape(2, LENGTH, -1)
+    expected = torch.nn.functional.cross_entropy(logits.mT, torch.tensor(tokens), reduction="none").mean(dim=1)
+
+    losses = compute_losses([HEAD], x, tokens)
+
+    np.testing.assert_allclose(losses, expected, rtol=1e-6)
+    np.testing.assert_array_equal(compute_losses([HEAD, node("flat", "Flatten", "head")], x, tokens), losses)
+
+
+def test_token_losses__logits_overflow__is_not_finite() -> None:
+    x, tokens = draw_text()
+    x[1, -1] = 1e39
+
+    with pytest.raises(Invalid, match=r"^not_finite"):
+        compute_losses([HEAD], x, tokens)
+
+
+def test_token_losses__targets_imply_another_vocabulary__is_bad_shape() -> None:
+    x, tokens = draw_text()
+
+    with pytest.raises(Invalid, match=r"^bad_shape"):
+        compute_losses([HEAD], x, tokens[:, :1])
+
+
+def test_graph__relu_input_is_also_an_output__that_output_keeps_its_negative_values() -> None:
+    nodes = [node("h", "Linear", "x", in_features=3, out_features=9), node("y", "ReLU", "h")]
+    samples = {"x": np.random.default_rng(3).standard_normal((4, 3))}
+
+    apart, fused = (build(nodes, outputs, [3])[1].run(samples) for outputs in (["h", "y"], ["y"]))
+
+    assert apart["h"].min() < 0
+    np.testing.assert_array_equal(fused["y"], np.maximum(apart["h"], 0))
+    np.testing.assert_array_equal(fused["y"], apart["y"])
+
+
+def test_fma__float64_sum_lands_on_a_tie__rounds_once() -> None:
+    """The exact result is just below the midpoint of two float32 values, and float64 rounds it onto that midpoint."""
+    a, b, c = np.float32([1 + 2**-23]), np.float32([2**-24 - 2**-47]), np.float32([1 + 2**-23])
+
+    assert np.float32(np.float64(a) * b + c) == np.float32(1 + 2**-22)
+    assert fma(a, b, c) == c
+
+
+def ones(*shape):
+    return np.ones(shape, np.float32)
+
+
+MISMATCHES = {
+    "bias": lambda k: k.build_product(ones(1, 4, 3), ones(1, 5)),
+    "terms": lambda k: k.build_product(ones(1, 4, 3), ones(1, 4))(ones(1, 1, 2, 1, 1, 1, 4)),
+    "groups": lambda k: k.build_product(ones(4, 1, 1), ones(4, 1))(ones(1, 1, 2, 5, 1, 1, 1)),
+    "matrices": lambda k: k.multiply_matrices(ones(1, 2, 3), ones(1, 4, 2)),
+    "keys": lambda k: k.attend(ones(1, 3, 4), ones(1, 2, 4), ones(1, 2, 4), size=2, is_causal=True),
+    "heads": lambda k: k.attend(ones(1, 2, 4), ones(1, 2, 4), ones(1, 2, 4), size=3, is_causal=False),
+    "norm": lambda k: k.normalize(ones(2, 4), ones(3), ones(3), epsilon=1.0, is_centered=True),
+    "tables": lambda k: k.rotate(ones(1, 3, 4), ones(2, 2), ones(2, 2)),
+    "sum": lambda k: k.combine("Add", ones(2, 4), ones(4)),
+    "empty": lambda k: k.softmax(ones(2, 0)),
+    "float16": lambda k: k.activate("ReLU", np.ones(4, np.float16)),
+}
+
+
+@pytest.mark.parametrize("library", find_libraries()[:1])
+@pytest.mark.parametrize("name", MISMATCHES)
+def test_native__arguments_do_not_fit__never_reach_c(library, name: str) -> None:
+    with pytest.raises(ValueError, match="do not fit together"):
+        MISMATCHES[name](NativeKernels(library))

@@ -29,7 +29,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.task import OperatorSet, Task, attempt_end, is_half_over, is_next_attempt
-from zarathustra.core.types import Attempt, Cid, Evaluation, OperatorId, Seed, Topic
+from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, OperatorId, Seed, Topic
 from zarathustra.core.vote import Vote
 from zarathustra.duty.assessment import Assess, give_up
 from zarathustra.duty.block_shares import BlockShares
@@ -47,6 +47,8 @@ from zarathustra.store.port import ArtefactReader
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.evaluator import Priority
+
+PROOF_BLOCKS = 2  # a repeated approval waits this long for its evaluation proof, and then goes without it
 
 
 @dataclass(frozen=True)
@@ -213,14 +215,28 @@ class Validator:
             return None
         if vote.evaluation_hash != case.evaluation_hash:
             raise Invalid(Reason.ALREADY_VOTED, "we voted on another proposal of this attempt")
-        return APPROVAL if vote.approved else None
+        if not vote.approved:
+            return None
+        with suppress(Retry):  # the same proof makes it the same record; the evaluator's cache usually has the result
+            assessing = self._ports.assess(case.task, case.seed, gives_up_on_challenger=False)
+            ours = await self._ports.clock.run_until(BlockNumber(self._ports.clock.head + PROOF_BLOCKS), assessing)
+            self._proofs.add_result(case.evaluation_hash, ours)
+        return APPROVAL
 
     async def _decide_while_open(self, case: Case) -> Decision:
-        """Decide. Raises Invalid(TASK_CLOSED) if the task becomes final first, as for a proposal that comes late."""
+        """Decide. If the task becomes final first, abstain with the reason of the last failure, or TASK_CLOSED."""
         task, view, clock = case.task, self._ports.view, self._ports.clock
+        failures = [Reason.TASK_CLOSED]
         with use_priority(self._deprioritized.choose_priority(task.project_id, Priority.VOTE)):
-            deciding = self._decide_in_time(case)
-            return await run_while_open(deciding, task.task_id, view=view, head=clock.head, wait=clock.wait_for_next)
+            deciding = self._decide_in_time(case, failures)
+            try:
+                return await run_while_open(
+                    deciding, task.task_id, view=view, head=clock.head, wait=clock.wait_for_next
+                )
+            except Invalid as error:
+                if error.reason is not Reason.TASK_CLOSED:
+                    raise
+                return Decision(Answer.ABSTAIN, failures[-1])
 
     def _update_priority(self, case: Case, decision: Decision) -> None:
         """Deprioritize a project after a mismatch that proves nothing, until we agree with another operator on it."""
@@ -229,13 +245,14 @@ class Validator:
         elif decision == APPROVAL and case.evaluation.performer != self._ports.signer.operator_id:
             self._deprioritized.discard(case.task.project_id)  # our own performer has the same cached result
 
-    async def _decide_in_time(self, case: Case) -> Decision:
-        """Decide. On Retry try again at each block, and abstain when the attempt ends."""
+    async def _decide_in_time(self, case: Case, failures: list[Reason]) -> Decision:
+        """Decide. On Retry, add its reason to `failures` and try again at each block; abstain when the attempt ends."""
         clock = self._ports.clock
         while True:
             try:
                 return await clock.run_until(case.last_block, self._decide(case))
             except Retry as error:
+                failures.append(error.reason)
                 self._log.warning(
                     "Proposal not evaluated yet", task_id=case.task.task_id, reason=error.reason.code, error=str(error)
                 )

@@ -9,6 +9,7 @@ from pathlib import Path
 
 import pytest
 
+from services.validator.handlers import PROOF_BLOCKS
 from tests.kit.bus.records import deliver
 from tests.kit.chain.deployment import DOMAIN
 from tests.kit.chain.fake import open_task
@@ -170,8 +171,9 @@ async def test_vote__task_becomes_final_meanwhile__evaluation_is_cancelled(
     await until(lambda: site.evaluator.waiting != [])
     scene.chain.close_task(task.task_id, status)
     await scene.driver.mine()
-    with pytest.raises(Invalid, match="task_closed"):
-        await voting
+    message = await voting
+    assert isinstance(message, Abstained)
+    assert message.reason == "task_closed"
     assert site.evaluator.waiting == []
 
 
@@ -595,15 +597,21 @@ async def test_vote__performer_proposes_twice__only_the_first_gets_a_vote(scene:
     assert count_recorded(scene) == 1
 
 
-async def test_vote__restart_after_an_approval__gives_the_same_vote_without_an_evaluation(scene: Scene) -> None:
+async def test_vote__restart_after_an_approval__gives_the_same_vote_whatever_the_evaluator_does(scene: Scene) -> None:
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task)
     first = await scene.vote(site, record)
-    again = scene.restart(site)
-    again.evaluator.drift = 1_000  # an evaluation would end in a rejection
-    evaluated = len(again.evaluator.requests)
-    assert await scene.vote(again, record) == replace(first, evaluation_proof=b"")
-    assert len(again.evaluator.requests) == evaluated
+    assert first.evaluation_proof
+    assert await scene.vote(scene.restart(site), record) == first
+
+    site.evaluator.drift = 1_000  # a new decision would be a rejection
+    assert (await scene.vote(scene.restart(site), record)).signature == first.signature
+
+    site.evaluator.gate = asyncio.Event()
+    voting = scene.start(scene.restart(site), record)
+    await until(lambda: site.evaluator.waiting != [])
+    await scene.driver.mine_to(scene.driver.clock.head + PROOF_BLOCKS + 1)
+    assert await voting == replace(first, evaluation_proof=b"")
 
 
 async def test_vote__own_evaluation_changes_after_a_restart__signs_no_second_vote(scene: Scene) -> None:

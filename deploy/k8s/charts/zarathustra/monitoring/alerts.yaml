@@ -198,7 +198,7 @@ groups:
           summary: "the operator {{ $labels.operator }} attests with proofs that do not fit our evaluation"
           runbook: docs/guides/runbooks.md#attesterproofwrong
       - alert: AttesterProofsMissing
-        # A validator that restarts repeats a few votes without their proofs.
+        # A validator that restarts with its evaluator can repeat a few votes without their proofs.
         expr: >-
           sum by (instance, operator) ((zarathustra_validator_evaluation_proofs_total{result="missing"}
           unless zarathustra_validator_evaluation_proofs_total offset 6h)

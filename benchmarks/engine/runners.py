@@ -58,7 +58,7 @@ def build_torch(batch: Batch) -> Runner:
     def run() -> NDArray[Any]:
         with torch.inference_mode():
             if batch.tokens is None:
-                return torch.cat([module(part) for part in x.split(PEER_BATCH)]).numpy()
+                return torch.cat([module(part) for part in torch.split(x, PEER_BATCH)]).numpy()
             logits, tokens = module(x).flatten(0, 1), torch.from_numpy(batch.tokens).flatten()
             return torch.nn.functional.cross_entropy(logits, tokens, reduction="none").numpy()
 

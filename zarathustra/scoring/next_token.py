@@ -61,7 +61,7 @@ def compute_sequence_losses(outputs: Columns, targets: Columns, *, clips: bool =
 
 
 def _find_vocabulary(shape: tuple[int, ...], targets: Columns) -> int:
-    vocabulary, rest = divmod(shape[1], targets.shape[1])
+    vocabulary, rest = divmod(shape[1], int(targets.shape[1]))
     if rest or len(targets) != shape[0]:
         raise Invalid(Reason.BAD_SHAPE, "target and output differ", target=targets.shape, output=shape)
     return vocabulary

@@ -49,6 +49,7 @@ CASES: Mapping[str, Setup] = {
     "RMSNorm": ({"normalized_shape": 77}, ((5, 77),)),
     "Rotary": ({"size": 8}, ((50, 16),)),
 }
+ALL_OPS: Mapping[str, Setup | None] = {name: CASES.get(name) for name in OPERATIONS}
 
 
 @dataclass(frozen=True)

@@ -6,16 +6,15 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.scoring.float32.graph import VOCABULARY_CHUNK, compute_cross_entropies
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.ops import BUILDERS, Layer, prepare_input
 from zarathustra.scoring.float32.twin import Kernels
-from zarathustra.scoring.self_test import CASES, Setup, digest_array, draw, iter_cases, validate_digests
+from zarathustra.scoring.self_test import ALL_OPS, Setup, digest_array, draw, iter_cases, validate_digests
 
 ENGINE: Final = "float32/1"  # reports name it; any other digest needs another engine
 
-# Shapes that take other paths through the C kernels than those of CASES.
+# Shapes that take other paths through the C kernels than those of ALL_OPS.
 WIDE_CASES: Final[Mapping[str, Setup]] = {
     "Linear": ({"in_features": 800, "out_features": 150}, ((800,),)),
     "Conv2d": ({"in_channels": 20, "out_channels": 20, "kernel_size": 3, "padding": 1, "groups": 20}, ((20, 5, 4),)),
@@ -35,7 +34,7 @@ def compute_digests(kernels: Kernels) -> dict[str, str]:
 
 
 def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
-    for prefix, setups in (("", dict.fromkeys(OPERATIONS) | CASES), ("wide ", WIDE_CASES)):
+    for prefix, setups in (("", ALL_OPS), ("wide ", WIDE_CASES)):
         for case in iter_cases(setups, seed=1):
             run = BUILDERS[case.op](Layer(kernels, case.op, case.arguments, case.tensors))
             yield prefix + case.op, run(*(prepare_input(kernels, x) for x in case.inputs))

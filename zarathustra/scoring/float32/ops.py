@@ -144,12 +144,18 @@ def build_transposed_convolution(layer: Layer) -> Run:
         space = [size + layer["output_padding"] for size in covered]
         total = _to_channels_first(np.empty((len(x), *space, channels), np.float32))
         total[...] = bias
-        windows = cut_windows(total[..., *map(slice, covered)], kernel, [stride] * len(kernel), dilation)
+        windows = cut_windows(_crop(total, 0, covered), kernel, [stride] * len(kernel), dilation)
         for place, window in enumerate(windows):
             window[...] += parts[..., place]
-        return layer.flush(total[..., *(slice(padding, size - padding) for size in space)])
+        return layer.flush(_crop(total, padding, [size - padding for size in space]))
 
     return run
+
+
+def _crop(x: Array, start: int, stops: Sequence[int]) -> Array:
+    """Return a view of a part of the space of (samples, channels, *space)."""
+    index = (slice(None), slice(None), *(slice(start, stop) for stop in stops))
+    return x[index]
 
 
 def build_matrix_product(layer: Layer) -> Run:

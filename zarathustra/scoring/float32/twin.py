@@ -23,6 +23,7 @@ Array: TypeAlias = NDArray[np.float32]
 Windows: TypeAlias = NDArray[np.float32]
 Product: TypeAlias = Callable[[Windows], Array]
 
+ONE: Final = np.float32(1)
 TINY: Final = 2.0**-40
 LANES: Final = 16
 MAX_EXPONENT: Final = 30.0  # exp(-30) is flushed to zero
@@ -66,7 +67,7 @@ class Kernels:
         shared = key.shape[2] // size
         q, k, v = (x.reshape(*x.shape[:2], shared, -1, size).transpose(0, 2, 3, 1, 4) for x in (query, key, value))
         scores = flush(multiply(q, k.swapaxes(-1, -2), 0))
-        is_visible = np.tri(*scores.shape[-2:], dtype=bool) | (not is_causal)
+        is_visible = np.tri(query.shape[1], key.shape[1], dtype=np.bool_) | (not is_causal)
         largest = np.where(is_visible, scores, -np.inf).max(axis=-1, keepdims=True)
         weights = np.where(is_visible, flush(exp((scores - largest) * compute_attention_scale(size))), 0)
         mixed = np.zeros_like(q)
@@ -74,7 +75,7 @@ class Kernels:
             seers = slice(position if is_causal else 0, None)  # not even 0 · infinity reaches an earlier position
             weight = weights[..., seers, position, None]
             mixed[..., seers, :] = fma(weight, v[..., position, None, :], mixed[..., seers, :])
-        return flush(mixed * (1 / add_up(weights))).transpose(0, 3, 1, 2, 4).reshape(query.shape)
+        return flush(mixed * (ONE / add_up(weights))).transpose(0, 3, 1, 2, 4).reshape(query.shape)
 
     def normalize(self, rows: Array, weight: Array, bias: Array, *, epsilon: float, is_centered: bool) -> Array:
         """Apply LayerNorm to each row, or RMSNorm if it is not centered."""
@@ -85,7 +86,7 @@ class Kernels:
 
     def softmax(self, rows: Array) -> Array:
         powers = flush(exp(rows - rows.max(axis=1, keepdims=True)))
-        return flush(powers * (1 / add_up(powers)))
+        return flush(powers * (ONE / add_up(powers)))
 
     def sum_exponentials(self, rows: Array) -> Array:
         """Return two columns: each row's maximum, and the sum of exp(x - maximum)."""
@@ -171,7 +172,7 @@ def exp(x: Array) -> Array:
 
 
 def sigmoid(x: Array) -> Array:
-    return flush(1 / (exp(-x) + 1))
+    return flush(ONE / (exp(-x) + ONE))
 
 
 def tanh(x: Array) -> Array:

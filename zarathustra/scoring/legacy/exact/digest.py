@@ -13,10 +13,9 @@ from zarathustra.exact import functions
 from zarathustra.exact.grids import Namespace
 from zarathustra.formats.evaluators.goals import METRIC_NAMES, NEXT_TOKEN
 from zarathustra.formats.evaluators.random_stream import RandomStream
-from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.scoring.legacy.exact.ops import BUILDERS
 from zarathustra.scoring.metrics import EXACT_LOSSES, REGRESSION, score_round
-from zarathustra.scoring.self_test import CASES, SCALES, digest_array, draw, iter_cases, validate_digests
+from zarathustra.scoring.self_test import ALL_OPS, SCALES, digest_array, draw, iter_cases, validate_digests
 
 ENGINE = "exact/1"  # another number if any digest changes: reports name it
 
@@ -37,7 +36,7 @@ def compute_digests(xp: Namespace = np) -> dict[str, str]:
 
 
 def _run_ops(xp: Namespace) -> Iterator[tuple[str, Any]]:
-    for case in iter_cases(dict.fromkeys(OPERATIONS) | CASES, seed=1):
+    for case in iter_cases(ALL_OPS, seed=1):
         tensors = {name: xp.asarray(values) for name, values in case.tensors.items()}
         yield case.op, BUILDERS[case.op](xp, case.arguments, tensors)(*map(xp.asarray, case.inputs))
 

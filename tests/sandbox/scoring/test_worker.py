@@ -43,7 +43,7 @@ from zarathustra.formats.report import conclude
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.jobs import ScoringJob, encode_run
 from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
-from zarathustra.scoring.pins import PLAIN
+from zarathustra.scoring.pins import LARGE_MODELS, PLAIN
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.wire.evaluator import EvaluateRequest
 
@@ -203,7 +203,8 @@ async def test_worker__seen_from_outside__is_confined(scorer: Scorer) -> None:
     if os.getuid() == 0:  # only root can read this: the worker is not dumpable
         assert status["Uid"].split() == ["65534"] * 4
         assert len(os.listdir(f"/proc/{pid}/fd")) == 4  # three times /dev/null, and the socket
-        assert read_environment(pid) == [part for name, value in PLAIN.items() for part in f"{name}={value}".split(":")]
+        pins = {**PLAIN, **LARGE_MODELS}.items()
+        assert read_environment(pid) == [part for name, value in pins for part in f"{name}={value}".split(":")]
 
 
 def read_status(pid: int) -> dict[str, str]:

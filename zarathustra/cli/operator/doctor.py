@@ -12,10 +12,17 @@ from zarathustra.cli.errors import find_status
 from zarathustra.cli.operator.checks import CHECKS, Check, Setup
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.runtime.bus_settings import BusSettings
-from zarathustra.runtime.settings import load_settings
+from zarathustra.runtime.settings import load_settings, setting
 from zarathustra.sdk.client import open_reader
 from zarathustra.sdk.network import NetworkFile
 from zarathustra.sdk.operating.key_folder import KeyFolder
+
+
+@dataclass(frozen=True, kw_only=True)
+class DoctorSettings(BusSettings):
+    """The services' settings that the checks read, parsed as the services parse them."""
+
+    formats: tuple[str, ...] = setting("as for the performer", default=())
 
 
 @dataclass(frozen=True)
@@ -50,12 +57,11 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     The brokers and the login are those of the settings KAFKA_… in docs/reference/settings.md. Without a network file,
     ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL count, as for the services. FORMATS is read too.
     """
-    access = load_settings(BusSettings, os.environ).bus_access
-    formats = tuple(os.environ.get("FORMATS", "").replace(",", " ").split())
+    settings = load_settings(DoctorSettings, os.environ)
 
     async def examine() -> list[Finding]:
         async with open_reader(network.network) as reader:
-            setup = Setup(KeyFolder(folder), network, reader, access, evaluator, formats)
+            setup = Setup(KeyFolder(folder), network, reader, settings.bus_access, evaluator, settings.formats)
             return [await _run(check, setup) for check in CHECKS if check.name not in skip]
 
     findings = asyncio.run(examine())

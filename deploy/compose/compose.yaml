@@ -42,6 +42,7 @@ x-evaluator: &evaluator
     EVALUATOR_SOCKET: ""
     SCORE_SECONDS: ${SCORE_SECONDS:-}
     WORKERS: ${WORKERS:-}
+    PEERS: "" # one evaluator; it has no way out to others
     CUDA: ${CUDA:-}
     LARGE: ${LARGE:-}
     MAX_WAITING: ${MAX_WAITING:-}

@@ -17,6 +17,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "NotDisputed": "There is no dispute about this verdict, or it is ruled on already.",
         "NotDeployed": "There is no contract at the address where the named one should be; start the deployment again.",
         "NotOperatorOwner": "Only the operator's owner may do this.",
+        "NotOvertaken": "A submission can be forfeited only if the champion has changed since its commit.",
         "NotProjectOwner": "Only the project's owner may do this.",
         "NothingWithheld": "There is no withheld reward for this submission.",
         "BadSignature": "The account that the call names did not sign this.",

@@ -25,7 +25,13 @@ from zarathustra.chain.sending.operator_sender import ChainTaskSender, decode_ev
 from zarathustra.chain.sending.posted import PostedCertificate, fetch_posted
 from zarathustra.chain.tokens import Token
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import OperatorRegistered, OperatorSlashed, ProjectCreated, SubmissionCommitted
+from zarathustra.core.facts.events import (
+    OperatorRegistered,
+    OperatorSlashed,
+    ProjectCreated,
+    SubmissionCommitted,
+    SubmissionReopened,
+)
 from zarathustra.core.facts.messages import CastVote, CertificateIssued, ConflictFound, EvaluationProposed
 from zarathustra.core.types import (
     Address,
@@ -107,6 +113,7 @@ async def test_create_project__coin_or_token__pays_the_escrow_in_it(pool: FakePo
 async def test_commit__nonce_is_taken__is_not_sent_again(pool: FakePool) -> None:
     """The other transaction may be the same commit, by an earlier process: a second one would pay a second bond."""
     pool.logs = [build_log(SubmissionCommitted(PROJECT, SubmissionIndex(4), OWNER, bytes(32)))]
+    pool.fixed["eth_call"] = format_data((16).to_bytes(32) * 10)  # the market's limits
     market = MarketContract(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT)
     assert await within(market.commit(PROJECT, bytes(32), value=Wei(1))) == 4
     pool.mined.append("0xother")
@@ -248,6 +255,7 @@ async def test_prove_conflict__two_votes__are_those_of_the_slot(pool: FakePool) 
 @pytest.mark.parametrize("steps", [0, 3])
 async def test_advance__simulation_says_what_it_does__sent_only_if_something(pool: FakePool, steps: int) -> None:
     pool.fixed["eth_call"] = format_data(steps.to_bytes(32))
+    pool.logs = [build_log(SubmissionReopened(PROJECT, SubmissionIndex(1)))]  # every step emits an event
     receipt = await within(make_task_sender(pool).advance(PROJECT, 8))
     assert (receipt is not None) == (len(pool.offered) == 1) == (steps > 0)
 

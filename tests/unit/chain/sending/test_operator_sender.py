@@ -2,6 +2,7 @@
 
 import pytest
 
+from tests.kit.chain.contract_node import build_log
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.fake_pool import DIALECTS, FakePool
 from tests.kit.chain.fake_rpc import FakeRpc
@@ -14,7 +15,8 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.sending.operator_sender import ChainTaskSender, encode_evaluation
 from zarathustra.chain.sending.posted import fetch_posted
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.types import BlockNumber, OperatorId, ProjectId
+from zarathustra.core.facts.events import SubmissionReopened
+from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SubmissionIndex
 from zarathustra.signing.backends import load_backend
 
 MARKET = load_abi(MODEL_SUBMISSION)
@@ -26,6 +28,7 @@ async def test_keeping__gate_burns_gas_or_only_the_owner_may__does_what_is_left(
     sender = ChainTaskSender(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT, curve=load_backend("fast"))
     pool.fixed["eth_call"] = format_data((1).to_bytes(32))
     pool.errors["eth_call"] = [build_error({"message": "out of gas"})]
+    pool.logs = [build_log(SubmissionReopened(ProjectId(7), SubmissionIndex(1)))]
     await within(sender.advance(ProjectId(7), 8))
     assert [decode_call(MARKET, sent["data"]) for sent in pool.contents] == [("advance", (7, 1))]
 

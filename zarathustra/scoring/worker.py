@@ -18,7 +18,6 @@ from zarathustra.sandbox import jail
 from zarathustra.sandbox.worker import serve_jailed
 from zarathustra.scoring.desk import Desk, Engine, find_reason
 from zarathustra.scoring.float32 import digest as float32_digest
-from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.legacy.exact.digest import name_engine
 from zarathustra.scoring.rounds import load_model, score_model
@@ -42,7 +41,7 @@ LIMITS = jail.Limits(memory_bytes=(2560 if os.environ.get("LARGE_MODELS") else 1
 def main(descriptor: int, parent: int) -> None:
     """Prepare and jail this process, then score the jobs from the socket `descriptor` until it closes."""
     jail.die_with(parent)
-    greeting = {"engine": name_engine(), "float32": float32_digest.name_engine(), "kernels": load_kernels().name}
+    greeting = {"engine": name_engine(), "float32": float32_digest.name_engine()}
     desk = Desk(ENGINE)
     desk.score(REHEARSAL)
     serve_jailed(descriptor, parent, desk.answer, greeting=greeting, limits=LIMITS)

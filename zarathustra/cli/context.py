@@ -68,6 +68,7 @@ class NetworkSettings:
     eth_rpc_urls: Secret = setting("the operator's own nodes")
     deployment_file: Path = setting("chain id and contract addresses")
     ipfs_api_url: str = setting("the operator's own IPFS node")
+    network_engines: tuple[str, ...] = setting("the `engines` of the network file", default=())
 
 
 @dataclass(frozen=True)
@@ -250,7 +251,9 @@ def load_services_network() -> NetworkFile | None:
         return None
     settings = load_settings(NetworkSettings, os.environ)
     record = load_record(settings.deployment_file)
-    return NetworkFile(settings.eth_rpc_urls.reveal_list(), settings.ipfs_api_url, record)
+    return NetworkFile(
+        settings.eth_rpc_urls.reveal_list(), settings.ipfs_api_url, record, engines=settings.network_engines
+    )
 
 
 def account_options(command: F) -> F:

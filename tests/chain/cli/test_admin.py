@@ -223,11 +223,12 @@ def count_transactions(shell: Shell) -> int:
 
 def test_deploy__with_a_timelock__files_hold_what_is_on_chain(bare: Shell) -> None:
     outputs = ("--network-out", str(bare.network), "--ipfs-api-url", IPFS_API_URL)
-    competitions = ("--format", "evaluator/2", "--upload-url", "https://upload.example")
+    competitions = ("--format", "evaluator/2", "--upload-url", "https://upload.example", "--engine", "float32")
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), *outputs, *competitions))
     assert ended.status == 0, ended.err
     network = load_network_file(bare.network).network
     assert (network.formats, network.upload_url) == (("evaluator/2",), "https://upload.example")
+    assert network.engines == ("float32",)
     record = load_record(bare.folder / "deployment.json")
     assert bare.record == record
     assert record.deployed_at == 1

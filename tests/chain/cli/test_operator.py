@@ -26,6 +26,7 @@ from tests.kit.chain.market import (
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import dump_record
 from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.cli.context import load_services_network
 from zarathustra.cli.errors import FAILED, TRY_LATER
 from zarathustra.cli.main import main
 from zarathustra.core.types import ZERO_ADDRESS, Address
@@ -211,6 +212,9 @@ def test_doctor__keys_in_the_sealed_set_but_no_services__names_only_what_is_miss
     for name, value in settings.items():
         monkeypatch.setenv(name, value)
     assert {one["check"] for one in shell.run("doctor", "keys", *skipped)} == findings.keys() - set(skipped)
+    for text, engines in (("", ()), ("float32, cpu", ("float32", "cpu"))):  # torch is never assumed
+        monkeypatch.setenv("NETWORK_ENGINES", text)
+        assert load_services_network() == replace(shell.network, engines=engines)
 
     keys.voting_file.unlink()
     save_bls_keystore(keys.voting_file, OPERATOR_KEYS[1].bls, "correct horse", cost=KeystoreCost.DEVELOPMENT)

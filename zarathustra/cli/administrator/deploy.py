@@ -18,6 +18,7 @@ from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import FILE, NEW_FILE, Account, WholeRange, account_options, echo_answer, json_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.files import WriteFile, reserve_file
 from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, dump_network
@@ -36,12 +37,13 @@ class Outputs:
     ipfs_api_url: str | None
     formats: tuple[str, ...] = ()
     upload_url: str = ""
+    engines: tuple[str, ...] = ()
 
     def __post_init__(self) -> None:
         if (self.network is None) != (self.ipfs_api_url is None):
             raise click.UsageError("--network-out and --ipfs-api-url need each other")
-        if self.network is None and (self.formats or self.upload_url):
-            raise click.UsageError("--format and --upload-url are written to the network file: add --network-out")
+        if self.network is None and (self.formats or self.upload_url or self.engines):
+            raise click.UsageError("--engine, --format and --upload-url go into the network file: add --network-out")
         if self.network == self.deployment:
             raise click.UsageError("--out and --network-out name one file")
 
@@ -55,7 +57,8 @@ class Outputs:
         def write(record: DeploymentRecord) -> None:
             write_deployment(dump_record(record))
             if write_network is not None:
-                file = NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=PROCESSOR_ENGINES)
+                engines = self.engines or PROCESSOR_ENGINES
+                file = NetworkFile(self.rpc_urls, self.ipfs_api_url or "", record, engines=engines)
                 write_network(dump_network(replace(file, formats=self.formats, upload_url=self.upload_url)))
 
         return write
@@ -77,6 +80,14 @@ class Outputs:
     multiple=True,
     help="A format that all operators have enabled in FORMATS, for the network file. Can be repeated.",
 )
+@click.option(
+    "--engine",
+    "engines",
+    type=click.Choice(ENGINES),
+    multiple=True,
+    help="An engine that all operators run, for the network file. Can be repeated. "
+    f"Default: {', '.join(PROCESSOR_ENGINES)}. Only cpu and cuda need torch.",
+)
 @click.option("--upload-url", default="", help="The operators' upload service, for the network file.")
 @click.option("--force", is_flag=True, help="Overwrite existing files.")
 @json_option
@@ -95,6 +106,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
         ipfs_api_url=options["ipfs_api_url"],
         formats=options["formats"],
         upload_url=options["upload_url"],
+        engines=options["engines"],
     )
     chosen = load_parameters(parameters)
     key = account.unlock()

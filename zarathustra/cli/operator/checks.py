@@ -5,7 +5,7 @@ Kafka's client is an extra, and loaded by the checks that use it.
 
 import shutil
 import time
-from collections.abc import Awaitable, Callable
+from collections.abc import Awaitable, Callable, Set
 from dataclasses import dataclass
 from typing import Final
 
@@ -21,6 +21,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether, format_payment
 from zarathustra.core.types import Address
 from zarathustra.duty.evaluator_client import EvaluatorClient
+from zarathustra.formats.architecture import CPU, CUDA, ENGINES, FLOAT32_ENGINES, LARGE_ENGINES
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import NetworkFile
 from zarathustra.sdk.operating.key_folder import KeyFolder
@@ -153,9 +154,29 @@ async def check_evaluator(setup: Setup) -> str:
     async with EvaluatorClient(setup.evaluator_url, timeout_seconds=ANSWER_SECONDS) as evaluator:
         await evaluator.probe()
         engines = await evaluator.fetch_engines()
-    if missing := set(setup.network.engines) - engines:
-        raise Invalid(Reason.NO_GPU, "projects of this network need another engine", engines=", ".join(sorted(missing)))
+    validate_engines(engines, needed={*setup.network.engines, *set(setup.formats).intersection(ENGINES)})
     return f"{setup.evaluator_url}, {', '.join(sorted(engines))}"
+
+
+def validate_engines(offered: Set[str], *, needed: Set[str]) -> None:
+    """Raise Invalid if the evaluator lacks an engine, with the cause for each missing one."""
+    causes = {engine: _explain_missing(engine, offered) for engine in sorted(needed - offered)}
+    if causes:
+        reason, _ = next(iter(causes.values()))
+        text = "; ".join(f"`{engine}` needs {what}" for engine, (_, what) in causes.items())
+        raise Invalid(reason, f"the evaluator lacks engines that this network uses: {text}")
+
+
+def _explain_missing(engine: str, offered: Set[str]) -> tuple[Reason, str]:
+    if engine in {CPU, CUDA} and CPU not in offered:
+        return Reason.NO_TORCH, "torch, which the image zarathustra-evaluator and the extra `evaluation` have"
+    if engine == CUDA:
+        return Reason.NO_GPU, "a GPU and CUDA=true"
+    if engine in LARGE_ENGINES and engine.removesuffix("-large") in offered:
+        return Reason.TOO_LARGE, "LARGE=true"
+    if engine in FLOAT32_ENGINES:
+        return Reason.BAD_FORMAT, "release 0.3.0 or later, on a CPU with AVX2 or NEON"
+    return Reason.BAD_FORMAT, "a newer release"
 
 
 async def check_formats(setup: Setup) -> str:
@@ -186,11 +207,7 @@ CHECKS: Final = (
     Check("kafka", check_kafka, "Correct KAFKA_BOOTSTRAP_SERVERS and the settings of the login."),
     Check("topics", check_topics, "Run `zarathustra topics --operator` with the same folder."),
     Check("store", check_store, "Start your IPFS node, or correct ipfs_api_url in the network file."),
-    Check(
-        "evaluator",
-        check_evaluator,
-        "Start or upgrade the evaluator service, or name it with --evaluator. Some engines need LARGE or CUDA.",
-    ),
+    Check("evaluator", check_evaluator, "Start or reconfigure the evaluator service, or name it with --evaluator."),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
 )

@@ -55,7 +55,8 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     """Check all that the operator whose keys are in FOLDER needs; say what is wrong and what helps.
 
     The brokers and the login are those of the settings KAFKA_… in docs/reference/settings.md. Without a network file,
-    ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL count, as for the services. FORMATS is read too.
+    ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL count, as for the services, and NETWORK_ENGINES lists the engines
+    that the evaluator must have. FORMATS is read too.
     """
     settings = load_settings(DoctorSettings, os.environ)
 

@@ -1,0 +1,29 @@
+"""`operator doctor` names the real cause of a missing engine."""
+
+import pytest
+
+from zarathustra.cli.operator.checks import validate_engines
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+
+SMALL_IMAGE = {"float32", "exact"}
+
+
+@pytest.mark.parametrize(
+    ("offered", "needed", "reason", "cause"),
+    [
+        (SMALL_IMAGE, "cpu", Reason.NO_TORCH, "torch"),
+        (SMALL_IMAGE, "cuda", Reason.NO_TORCH, "torch"),
+        ({*SMALL_IMAGE, "cpu"}, "cuda", Reason.NO_GPU, "a GPU"),
+        (SMALL_IMAGE, "float32-large", Reason.TOO_LARGE, "LARGE=true"),
+        ({"exact", "exact-large"}, "float32-large", Reason.BAD_FORMAT, "release 0.3.0"),
+        (SMALL_IMAGE, "exact-2", Reason.BAD_FORMAT, "a newer release"),
+    ],
+)
+def test_validate_engines__one_is_missing__names_its_cause(
+    offered: set[str], needed: str, reason: Reason, cause: str
+) -> None:
+    validate_engines(offered, needed={"exact"})
+    with pytest.raises(Invalid, match=f"uses: `{needed}` needs {cause}") as refused:
+        validate_engines(offered, needed={"exact", needed})
+    assert refused.value.reason is reason

@@ -1,4 +1,4 @@
-"""`preprocessing/1`: how raw rows become a model's inputs, and how its outputs become predictions.
+"""The preprocessing file: how raw rows become a model's inputs, and how its outputs become predictions.
 
 {"format": "preprocessing/1", "kind": "table", "decimal": ".",
  "columns": [
@@ -13,6 +13,15 @@
  "image": {"name": "image", "shape": [3, 32, 32], "low": 0, "high": 255, "channels_last": true}, "target": …}
 
 {"format": "preprocessing/1", "kind": "text", "length": 256, "vocabulary": 256, "tokenizer": false}
+
+`preprocessing/2` describes a raw table, whose models do their own preprocessing. Each column is one input element:
+
+{"format": "preprocessing/2", "kind": "table", "decimal": ".",
+ "columns": [
+  {"type": "number", "name": "size"},                                    unscaled, NaN if missing
+  {"type": "date", "name": "sold", "origin": "2000-01-01", "order": "dmy"},
+  {"type": "category", "name": "area", "categories": ["east", "north"]}],   the index, NaN if missing or unknown
+ "target": {"name": "price"}}                                            in its own unit, or with "classes"
 
 No evaluation reads this file. A project's metadata links to it.
 """
@@ -35,8 +44,10 @@ from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 
 FORMAT: Final = "preprocessing/1"
+RAW_FORMAT: Final = "preprocessing/2"
 MAX_BYTES: Final = 16 * 1024 * 1024
 MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
+MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
 DATE_ORIGIN: Final = "2000-01-01"
 DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy")  # empty: the training file stored dates, not text
 TEXT: Final = "text"  # the name of a text's only column
@@ -83,6 +94,28 @@ class CategoryColumn:
 
 
 @dataclass(frozen=True)
+class RawColumn:
+    """A column of a raw table: an unscaled number, or the index of one of `categories`. NaN if missing or unknown.
+
+    `index` and `date_order` are those of NumberColumn.
+    """
+
+    name: str
+    categories: tuple[str, ...] = ()
+    index: int | None = None
+    date_order: str | None = None
+
+    @property
+    def label(self) -> str:
+        """The column's name in a DataFrame, such as `size` or `embedding[3]`."""
+        return self.name if self.index is None else f"{self.name}[{self.index}]"
+
+    @property
+    def features(self) -> tuple[str, ...]:
+        return (self.label,)
+
+
+@dataclass(frozen=True)
 class Target:
     """The predicted column: one logit for each of `classes`, or without classes `(value − mean) / scale`."""
 
@@ -97,6 +130,15 @@ class TablePreprocessing:
     """The input columns in the order of their features. `decimal` is the training file's decimal mark."""
 
     columns: tuple[NumberColumn | CategoryColumn, ...]
+    target: Target
+    decimal: str | None = None
+
+
+@dataclass(frozen=True)
+class RawPreprocessing:
+    """The columns of a raw table, one for each input element. A numeric target keeps its own unit."""
+
+    columns: tuple[RawColumn, ...]
     target: Target
     decimal: str | None = None
 
@@ -126,7 +168,10 @@ class TextPreprocessing:
     has_tokenizer: bool
 
 
-Preprocessing = TablePreprocessing | ImagePreprocessing | TextPreprocessing
+Column = NumberColumn | CategoryColumn | RawColumn
+Tabular = TablePreprocessing | RawPreprocessing
+Supervised = Tabular | ImagePreprocessing  # has a target column
+Preprocessing = Supervised | TextPreprocessing
 
 
 def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array:
@@ -146,21 +191,22 @@ def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array
     return np.hstack([_encode_column(column, found[column.name]) for column in preprocessing.columns])
 
 
-def encode_target(target: Target, values: Array) -> Array:
-    """Return int64 class indices, or the standardized float32 target.
+def encode_target(preprocessing: Supervised, values: Array) -> Array:
+    """Return int64 class indices, or the float32 target, which is standardized unless the table is raw.
 
     Raises Invalid(BAD_DATA) for a missing value or an unknown class.
     """
+    target = preprocessing.target
     if target.classes:
         indices = match_categories(target.classes, values)
         if (indices < 0).any():
             found = values[indices < 0][:1].tolist()[0]
             raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a class that the model does not know: {found!r}")
         return indices
-    numbers = _to_numbers(target.name, values)
-    if not np.isfinite(numbers).all():
-        raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a missing or infinite value")
-    return _standardize(numbers, target.mean, target.scale, MAX_BOUND)
+    numbers, is_raw = _to_numbers(target.name, values), isinstance(preprocessing, RawPreprocessing)
+    if not np.isfinite(_to_float32(numbers) if is_raw else numbers).all():
+        raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a missing or infinite value, or one too large for float32")
+    return _to_float32(numbers) if is_raw else _standardize(numbers, target.mean, target.scale, MAX_BOUND)
 
 
 def decode_target(target: Target, outputs: Array) -> Array:
@@ -171,20 +217,26 @@ def decode_target(target: Target, outputs: Array) -> Array:
     return outputs.reshape(len(outputs)).astype(np.float64) * target.scale + target.mean
 
 
-def list_features(preprocessing: TablePreprocessing) -> list[str]:
+def list_features(preprocessing: Tabular) -> list[str]:
     """Return the name of each input feature, such as `size`, `area=north` or `embedding[3]`."""
     return [name for column in preprocessing.columns for name in column.features]
 
 
-def count_unseen(preprocessing: TablePreprocessing, columns: Columns) -> dict[str, int]:
+def count_unseen(preprocessing: Tabular, columns: Columns) -> dict[str, int]:
     """Count, for each categorical column that has any, the values that were not in the training rows."""
-    categorical = [column for column in preprocessing.columns if isinstance(column, CategoryColumn)]
-    found, counts = _find_columns(columns, [column.name for column in categorical]), {}
-    for column in categorical:
-        values = found[column.name]
-        known = column.categories if column.reference is None else (*column.categories, column.reference)
-        counts[column.name] = int((is_present(values) & (match_categories(known, values) < 0)).sum())
+    known = {column.name: labels for column in preprocessing.columns if (labels := list_labels(column))}
+    counts = {
+        name: int((is_present(values) & (match_categories(known[name], values) < 0)).sum())
+        for name, values in _find_columns(columns, list(known)).items()
+    }
     return {name: count for name, count in counts.items() if count}
+
+
+def list_labels(column: Column) -> tuple[str, ...]:
+    """Return all categories that a column knows; none if it is numeric."""
+    if isinstance(column, CategoryColumn) and column.reference is not None:
+        return (*column.categories, column.reference)
+    return () if isinstance(column, NumberColumn) else column.categories
 
 
 def is_present(values: Array) -> NDArray[np.bool_]:
@@ -224,8 +276,8 @@ def _find_columns(columns: Columns, names: Sequence[str]) -> Columns:
     return {name: exact[name] if name in exact else folded[name.casefold()] for name in names}
 
 
-def _encode_column(column: NumberColumn | CategoryColumn, values: Array) -> NDArray[np.float32]:
-    index = column.index if isinstance(column, NumberColumn) else None
+def _encode_column(column: Column, values: Array) -> NDArray[np.float32]:
+    index = None if isinstance(column, CategoryColumn) else column.index
     if index is not None and values.ndim == 2 and index < values.shape[1]:
         values = values[:, index]
     elif index is not None or values.ndim != 1:
@@ -233,7 +285,12 @@ def _encode_column(column: NumberColumn | CategoryColumn, values: Array) -> NDAr
     if isinstance(column, CategoryColumn):
         is_category = match_categories(column.categories, values)[:, None] == np.arange(len(column.categories))
         return np.asarray(is_category, np.float32)
+    if isinstance(column, RawColumn) and column.categories:
+        codes = match_categories(column.categories, values)
+        return _to_float32(np.where(codes < 0, np.nan, codes))[:, None]
     numbers = _to_numbers(column.name, values)
+    if isinstance(column, RawColumn):
+        return _to_float32(numbers)[:, None]
     filled = np.where(np.isfinite(numbers), numbers, column.median)
     return _standardize(filled, column.mean, column.scale, column.limit)[:, None]
 
@@ -243,6 +300,13 @@ def _to_numbers(name: str, values: Array) -> NDArray[np.float64]:
         return values.astype(np.float64, copy=False)  # None becomes NaN
     except (TypeError, ValueError) as error:
         raise Invalid(Reason.BAD_DATA, f"{name!r} was numeric in training: {str(error)[:100]}") from error
+
+
+def _to_float32(values: Array) -> NDArray[np.float32]:
+    """Round to float32. An infinite value counts as missing, and so does one that float32 cannot hold."""
+    with np.errstate(over="ignore"):
+        rounded = values.astype(np.float32)
+    return np.where(np.isinf(rounded), np.float32("nan"), rounded)
 
 
 def _standardize(values: Array, mean: float, scale: float, limit: float) -> NDArray[np.float32]:
@@ -273,24 +337,30 @@ def _cut_stream(text: TextPreprocessing, tokens: Array) -> Array:
 
 def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
     """Return the file. Floats keep all their digits, so parsing it gives the same values back."""
-    fields = asdict(preprocessing)
+    fields, is_raw = asdict(preprocessing), isinstance(preprocessing, RawPreprocessing)
     if isinstance(preprocessing, TextPreprocessing):
         document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
     else:
         target = fields.pop("target")
-        target = {key: target[key] for key in (("name", "classes") if target["classes"] else ("name", "mean", "scale"))}
+        target = {key: target[key] for key in _list_target_keys(bool(target["classes"]), is_raw=is_raw)}
         if isinstance(preprocessing, ImagePreprocessing):
             document = {"kind": "image", "image": fields, "target": target}
         else:
             columns = [_describe_column(column) for column in preprocessing.columns]
             document = _drop_none({"kind": "table", "decimal": fields["decimal"], "columns": columns, "target": target})
-    return (json.dumps({"format": FORMAT, **document}, ensure_ascii=False, indent=1) + "\n").encode()
+    document = {"format": RAW_FORMAT if is_raw else FORMAT, **document}
+    return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
 
 
-def _describe_column(column: NumberColumn | CategoryColumn) -> dict[str, Any]:
+def _list_target_keys(has_classes: bool, *, is_raw: bool) -> tuple[str, ...]:
+    return ("name", "classes") if has_classes else ("name",) if is_raw else ("name", "mean", "scale")
+
+
+def _describe_column(column: Column) -> dict[str, Any]:
     fields = asdict(column)
-    if isinstance(column, CategoryColumn):
+    if list_labels(column):
         return _drop_none({"type": "category", **fields})
+    fields.pop("categories", None)
     if (order := fields.pop("date_order")) is None:
         return _drop_none({"type": "number", **fields})
     return _drop_none({"type": "date", **fields, "origin": DATE_ORIGIN, "order": order})
@@ -303,20 +373,37 @@ def _drop_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 def parse_preprocessing(raw: bytes) -> Preprocessing:
     """Parse and check a preprocessing file. Raises Invalid with the reason why it is refused."""
     document = parse_object(raw, max_bytes=MAX_BYTES)
-    if document.pop("format", None) != FORMAT:
-        raise Invalid(Reason.BAD_FORMAT, f"format is not {FORMAT}")
-    kind = _expect_choice(document.pop("kind", None), "kind", ("table", "image", "text"))
-    return {"table": _parse_table, "image": _parse_image, "text": _parse_text}[kind](document)
+    if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT):
+        raise Invalid(Reason.BAD_FORMAT, f"format is neither {FORMAT} nor {RAW_FORMAT}")
+    kinds = ("table",) if name == RAW_FORMAT else ("table", "image", "text")
+    kind = _expect_choice(document.pop("kind", None), "kind", kinds)
+    if kind == "table":
+        return _parse_table(document, is_raw=name == RAW_FORMAT)
+    return _parse_image(document) if kind == "image" else _parse_text(document)
 
 
-def _parse_table(document: dict[str, object]) -> Preprocessing:
+def _parse_table(document: dict[str, object], *, is_raw: bool) -> Preprocessing:
     validate_keys(document, "preprocessing", required=("columns", "target"), optional=("decimal",))
-    items = expect_list(document["columns"], "columns", low=1, high=MAX_FEATURES)
-    columns = tuple(_parse_column(expect_object(item, "a column")) for item in items)
+    items = [
+        expect_object(one, "a column") for one in expect_list(document["columns"], "columns", low=1, high=MAX_FEATURES)
+    ]
+    decimal = _expect_choice(document["decimal"], "decimal", (".", ",")) if "decimal" in document else None
+    target = _parse_target(document["target"], is_raw=is_raw)
+    if is_raw:
+        return RawPreprocessing(tuple(map(_parse_raw_column, items)), target, decimal)
+    columns = tuple(map(_parse_column, items))
     if sum(len(column.features) for column in columns) > MAX_FEATURES:
         raise Invalid(Reason.BAD_JSON, "the columns have too many features", limit=MAX_FEATURES)
-    decimal = _expect_choice(document["decimal"], "decimal", (".", ",")) if "decimal" in document else None
-    return TablePreprocessing(columns, _parse_target(document["target"]), decimal)
+    return TablePreprocessing(columns, target, decimal)
+
+
+def _parse_raw_column(fields: dict[str, object]) -> RawColumn:
+    kind = _expect_choice(fields.pop("type", None), "a column's type", ("number", "date", "category"))
+    if kind == "category":
+        validate_keys(fields, "a column", required=("name", "categories"))
+        return RawColumn(_expect_text(fields["name"]), _expect_texts(fields["categories"], low=1, high=MAX_CODES))
+    index, date_order = _parse_numeric(fields, ("name",), is_date=kind == "date")
+    return RawColumn(_expect_text(fields["name"]), (), index, date_order)
 
 
 def _parse_column(fields: dict[str, object]) -> NumberColumn | CategoryColumn:
@@ -325,19 +412,24 @@ def _parse_column(fields: dict[str, object]) -> NumberColumn | CategoryColumn:
         validate_keys(fields, "a column", required=("name", "categories"), optional=("reference",))
         reference = _expect_text(fields["reference"]) if "reference" in fields else None
         return CategoryColumn(_expect_text(fields["name"]), _expect_texts(fields["categories"], low=1), reference)
-    date_keys = ("origin", "order") if kind == "date" else ()
-    required = ("name", "median", "mean", "scale", "limit", *date_keys)
-    validate_keys(fields, "a column", required=required, optional=("index",))
-    _expect_choice(fields.get("origin", DATE_ORIGIN), "origin", (DATE_ORIGIN,))
+    index, date_order = _parse_numeric(fields, ("name", "median", "mean", "scale", "limit"), is_date=kind == "date")
     return NumberColumn(
         name=_expect_text(fields["name"]),
         median=_expect_number(fields["median"], "median"),
         mean=_expect_number(fields["mean"], "mean"),
         scale=_expect_number(fields["scale"], "scale", above=0),
         limit=min(MAX_BOUND, _expect_number(fields["limit"], "limit", above=0)),
-        index=_expect_integer(fields["index"], "index", low=0) if "index" in fields else None,
-        date_order=_expect_choice(fields["order"], "order", DATE_ORDERS) if date_keys else None,
+        index=index,
+        date_order=date_order,
     )
+
+
+def _parse_numeric(fields: dict[str, object], keys: Sequence[str], *, is_date: bool) -> tuple[int | None, str | None]:
+    """Check the keys of a column of numbers or dates, and return its `index` and `date_order`."""
+    validate_keys(fields, "a column", required=(*keys, *(("origin", "order") if is_date else ())), optional=("index",))
+    _expect_choice(fields.get("origin", DATE_ORIGIN), "origin", (DATE_ORIGIN,))
+    index = _expect_integer(fields["index"], "index", low=0) if "index" in fields else None
+    return index, _expect_choice(fields["order"], "order", DATE_ORDERS) if is_date else None
 
 
 def _parse_image(document: dict[str, object]) -> Preprocessing:
@@ -363,17 +455,19 @@ def _parse_text(document: dict[str, object]) -> Preprocessing:
     return TextPreprocessing(length, vocabulary, _expect_flag(document["tokenizer"], "tokenizer"))
 
 
-def _parse_target(value: object) -> Target:
+def _parse_target(value: object, *, is_raw: bool = False) -> Target:
     fields = expect_object(value, "target")
-    validate_keys(fields, "target", required=("name", "classes") if "classes" in fields else ("name", "mean", "scale"))
+    validate_keys(fields, "target", required=_list_target_keys("classes" in fields, is_raw=is_raw))
     name = _expect_text(fields["name"])
     if "classes" in fields:
         return Target(name, _expect_texts(fields["classes"], low=2))
+    if is_raw:
+        return Target(name)
     return Target(name, (), _expect_number(fields["mean"], "mean"), _expect_number(fields["scale"], "scale", above=0))
 
 
-def _expect_texts(value: object, *, low: int) -> tuple[str, ...]:
-    texts = tuple(map(_expect_text, expect_list(value, "categories or classes", low=low, high=MAX_FEATURES)))
+def _expect_texts(value: object, *, low: int, high: int = MAX_FEATURES) -> tuple[str, ...]:
+    texts = tuple(map(_expect_text, expect_list(value, "categories or classes", low=low, high=high)))
     if len(set(map(fold_text, texts))) < len(texts):
         raise Invalid(Reason.BAD_JSON, "a category or class is listed twice")
     return texts

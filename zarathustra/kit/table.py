@@ -1,33 +1,38 @@
-"""`train.csv`: a project's training rows, decoded back into named columns in their original units.
+"""A project's training rows as a table with named columns, in the order of the data set.
 
-The rows keep the order of the data set. Preprocessing is lossy: a missing number comes back as its column's median, an
-outlier as the value that it was clipped to, and numbers have about six significant digits.
+A raw table becomes `train.parquet`, which holds exactly what models are given. A standardized one is decoded into
+`train.csv`, which is lossy: a missing number comes back as its column's median, an outlier as the value that it was
+clipped to, and numbers have about six significant digits.
 """
 
 import re
 from collections.abc import Sequence
 from io import BytesIO
 from math import ceil, log10
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 import pyarrow as pa
-from pyarrow import csv
+from pyarrow import csv, parquet
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.preprocessing import (
     DATE_ORIGIN,
+    MAX_BYTES,
     Array,
     CategoryColumn,
     NumberColumn,
+    RawPreprocessing,
     TablePreprocessing,
+    Tabular,
     list_features,
+    list_labels,
     parse_preprocessing,
 )
 
-TABLE: Final = "train.csv"
+CSV, PARQUET = "train.csv", "train.parquet"
 INPUT, TARGET = "x", "target"  # the tensors that `project init` writes
 PRECISION: Final = 2e-6  # of a standardized value in float32, with a margin
 MAX_LABEL_BYTES: Final = 2**30  # a hostile owner could repeat a huge category name in every row
@@ -35,13 +40,51 @@ MAX_LABEL_BYTES: Final = 2**30  # a hostile owner could repeat a huge category n
 FORMULA: Final = re.compile(r"[=+\-@].*[(|!]")
 
 
-def write_table(data: bytes, preprocessing: bytes) -> bytes:
-    """Return the training rows as CSV. Raises Invalid unless the files describe a table and agree with each other."""
+def write_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+    """Return the table's file by its name. Raises Invalid unless the files describe a table and agree."""
     table, arrays = parse_preprocessing(preprocessing), read_arrays(data)
-    if not isinstance(table, TablePreprocessing):
+    if not isinstance(table, Tabular):
         raise Invalid(Reason.BAD_DATA, "the data set is not a table")
     inputs, targets = arrays.get(INPUT, np.empty(0)), arrays.get(TARGET, np.empty(0))
-    _validate(table, inputs, targets)
+    if targets.ndim != 1 or inputs.shape != (len(targets), len(list_features(table))):
+        raise Invalid(Reason.BAD_DATA, "the preprocessing file does not match the data set")
+    if table.target.classes and not np.isin(targets, np.arange(len(table.target.classes))).all():
+        raise Invalid(Reason.BAD_DATA, "a target is not one of the preprocessing file's classes")
+    if isinstance(table, RawPreprocessing):
+        return {PARQUET: _write_parquet(table, inputs, targets)}
+    return {CSV: _write_csv(table, inputs, targets)}
+
+
+def build_frame(table: RawPreprocessing, inputs: Array) -> Any:
+    """Return a raw table's inputs as a pandas DataFrame. A categorical column has all categories, in code order."""
+    return build_arrow_table(table, inputs).to_pandas()
+
+
+def build_arrow_table(table: RawPreprocessing, inputs: Array) -> pa.Table:
+    """Return a raw table's inputs as named columns. A code that names no category is a missing value."""
+    columns = [_to_arrow(values, one.categories) for one, values in zip(table.columns, inputs.T, strict=True)]
+    return pa.table(columns, names=list_features(table))
+
+
+def _to_arrow(values: Array, categories: Sequence[str]) -> pa.Array:
+    if not categories:
+        return pa.array(values.astype(np.float32), from_pandas=True)
+    is_code = np.isin(values, np.arange(len(categories)))
+    codes = pa.array(np.where(is_code, values, 0).astype(np.int32), mask=~is_code)
+    return pa.DictionaryArray.from_arrays(codes, pa.array(categories, pa.string()))
+
+
+def _write_parquet(table: RawPreprocessing, inputs: Array, targets: Array) -> bytes:
+    rows = build_arrow_table(table, inputs).append_column(table.target.name, _to_arrow(targets, table.target.classes))
+    file = BytesIO()
+    parquet.write_table(rows, file, dictionary_pagesize_limit=2 * MAX_BYTES)  # so that no row repeats a label
+    return file.getvalue()
+
+
+def _write_csv(table: TablePreprocessing, inputs: Array, targets: Array) -> bytes:
+    labels = [*map(list_labels, table.columns), table.target.classes]
+    if len(targets) * sum(max((len(label.encode()) for label in one), default=0) for one in labels) > MAX_LABEL_BYTES:
+        raise Invalid(Reason.OVERSIZE, "the table would be too large", limit=MAX_LABEL_BYTES)
     ends = np.cumsum([len(column.features) for column in table.columns])
     columns = list(map(_decode_column, table.columns, np.split(inputs, ends[:-1], axis=1)))
     names = [one.name if isinstance(one, CategoryColumn) else one.features[0] for one in table.columns]
@@ -53,18 +96,6 @@ def write_table(data: bytes, preprocessing: bytes) -> bytes:
     file = BytesIO()
     csv.write_csv(pa.table(columns, names=list(map(_disarm, [*names, target.name]))), file)
     return file.getvalue()
-
-
-def _validate(table: TablePreprocessing, inputs: Array, targets: Array) -> None:
-    classes = table.target.classes
-    if targets.ndim != 1 or inputs.shape != (len(targets), len(list_features(table))):
-        raise Invalid(Reason.BAD_DATA, "the preprocessing file does not match the data set")
-    if classes and not np.isin(targets, np.arange(len(classes))).all():
-        raise Invalid(Reason.BAD_DATA, "a target is not one of the preprocessing file's classes")
-    labels = [(*one.categories, one.reference or "") for one in table.columns if isinstance(one, CategoryColumn)]
-    widest = sum(max((len(label.encode()) for label in group), default=0) for group in (*labels, classes))
-    if widest * len(targets) > MAX_LABEL_BYTES:
-        raise Invalid(Reason.OVERSIZE, "the table would be too large", limit=MAX_LABEL_BYTES)
 
 
 def _decode_column(column: NumberColumn | CategoryColumn, features: Array) -> pa.Array:

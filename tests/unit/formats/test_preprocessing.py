@@ -83,7 +83,7 @@ def test_apply__unseen_missing_and_extreme_values__are_defined() -> None:
     assert inputs[:, 1:5].tolist() == [[0, 0, 0, 0], [0, 0, 0, 1], [0, 1, 0, 0]]
     assert count_unseen(fitted, new) == {"area": 1, "garden": 1}
     assert apply_preprocessing(fitted, {**new, "area": np.ones(3)})[:, 1].tolist() == [1, 1, 1]
-    assert encode_target(fitted.target, np.array([1e300])).tolist() == [1e6]
+    assert encode_target(fitted, np.array([1e300])).tolist() == [1e6]
 
 
 @pytest.mark.parametrize(

@@ -1,9 +1,11 @@
-"""`train.csv` gives back the rows that the preprocessing was applied to."""
+"""`train.csv` and `train.parquet` give back the rows that the preprocessing was applied to."""
 
 import csv
+import io
 from dataclasses import replace
 
 import numpy as np
+import pandas as pd
 import pytest
 from safetensors.numpy import save
 
@@ -11,13 +13,16 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.preprocessing import (
     CategoryColumn,
     NumberColumn,
+    RawColumn,
+    RawPreprocessing,
     TablePreprocessing,
     Target,
     apply_preprocessing,
     encode_preprocessing,
     encode_target,
+    parse_preprocessing,
 )
-from zarathustra.kit.table import write_table
+from zarathustra.kit.table import build_frame, write_table
 
 HOUSES = TablePreprocessing(
     (
@@ -38,11 +43,11 @@ PRICES = np.array([99_999.0, 1_250_000.0, 0.0])
 
 
 def build_data(table: TablePreprocessing, targets: np.ndarray) -> bytes:
-    return save({"x": apply_preprocessing(table, COLUMNS), "target": encode_target(table.target, targets)})
+    return save({"x": apply_preprocessing(table, COLUMNS), "target": encode_target(table, targets)})
 
 
 def read_back(table: TablePreprocessing, data: bytes) -> list[list[str]]:
-    return list(csv.reader(write_table(data, encode_preprocessing(table)).decode().splitlines()))
+    return list(csv.reader(write_table(data, encode_preprocessing(table))["train.csv"].decode().splitlines()))
 
 
 def test_table__every_kind_of_column__comes_back_in_its_own_unit() -> None:
@@ -58,6 +63,23 @@ def test_table__classes__come_back_by_name() -> None:
     table = replace(HOUSES, target=Target("status", ("bad", "good")))
     rows = read_back(table, build_data(table, np.array(["good", "bad", "good"], object)))
     assert [row[-1] for row in rows] == ["status", "good", "bad", "good"]
+
+
+def test_table__raw_columns__reach_pandas_as_the_model_sees_them() -> None:
+    columns = (
+        RawColumn("size, m²"),
+        RawColumn("area", ("west", "east", '"north"')),
+        RawColumn("sold", date_order="ymd"),
+    )
+    table = RawPreprocessing(columns, Target("price"))
+    assert parse_preprocessing(encode_preprocessing(table)) == table
+    inputs = apply_preprocessing(table, COLUMNS)
+    np.testing.assert_array_equal(inputs, [[31.25, 2, 8766], [np.nan, np.nan, 7305], [3, np.nan, 8000]])
+    written = write_table(build_data(table, PRICES), encode_preprocessing(table))
+    frame = pd.read_parquet(io.BytesIO(written["train.parquet"]))
+    assert frame.pop("price").tolist() == PRICES.tolist()
+    assert list(frame["area"].cat.categories) == ["west", "east", '"north"']
+    pd.testing.assert_frame_equal(frame, build_frame(table, inputs))
 
 
 @pytest.mark.parametrize(

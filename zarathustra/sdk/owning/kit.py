@@ -107,8 +107,8 @@ def _find_obstacle(competition: Competition) -> str:
 
 def _build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
     if data and preprocessing:
-        from zarathustra.kit.table import TABLE, write_table  # pyarrow is slow to import
+        from zarathustra.kit.table import write_table  # pyarrow is slow to import
 
         with suppress(Invalid):  # images and texts have no table
-            return {TABLE: write_table(data, preprocessing)}
+            return write_table(data, preprocessing)
     return {}

@@ -248,7 +248,7 @@ def encode_rows(fitted: Fitted, columns: Columns, target: str, notes: dict[str, 
     if isinstance(fitted, TablePreprocessing) and (unseen := count_unseen(fitted, columns)):
         counts = ", ".join(f"{name} ({format_count(count)})" for name, count in unseen.items())
         notes["other values"] = f"new or rare categories in the test set are encoded as zeros: {counts}"
-    return Encoded(apply_preprocessing(fitted, columns), encode_target(fitted.target, columns[target]))
+    return Encoded(apply_preprocessing(fitted, columns), encode_target(fitted, columns[target]))
 
 
 def check_test_set(

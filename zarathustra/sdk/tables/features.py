@@ -133,7 +133,7 @@ def fit_features(table: Table, rows: Rows, *, has_classes: bool, is_competition:
     if min(most, len(kept)) < len(rows):
         notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
     columns = {name: values[-most:] for name, values in columns.items()}
-    inputs, targets = apply_preprocessing(fitted, columns), encode_target(target, columns[table.target])
+    inputs, targets = apply_preprocessing(fitted, columns), encode_target(fitted, columns[table.target])
     return Features(inputs, targets, list(target.classes), _describe_columns(fitted), notes, fitted)
 
 

@@ -30,11 +30,12 @@ MAX_GROWTH = 64  # times that an output's space may exceed its input's: cheap by
 
 @dataclass(frozen=True)
 class TensorSpec:
-    """One stored tensor of an op, always float32. Buffers (running statistics) are stored but not trained."""
+    """One stored tensor of an op. Buffers (running statistics) are stored but not trained."""
 
     name: str
     shape: Shape
     is_buffer: bool = False
+    dtype: str = "F32"  # as safetensors names it; only ops of open architectures store integers: U8, U16 or I32
 
 
 @dataclass(frozen=True)

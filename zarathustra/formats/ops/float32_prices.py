@@ -27,7 +27,10 @@ WEIGHT: Final = 24  # to fetch a weight from memory
 CALL: Final = 600_000  # to call a kernel or numpy from Python
 
 IMAGE_OPS: Final = ("Conv", "MaxPool", "AvgPool", "BatchNorm")  # prefixes
-ELEMENTWISE_OPS: Final = ("ReLU", "LeakyReLU", "GELU", "FastGELU", "SiLU", "Tanh", "Sigmoid", "Add", "Sub", "Mul")
+ELEMENTWISE_OPS: Final = (
+    *("ReLU", "LeakyReLU", "GELU", "FastGELU", "SiLU", "Tanh", "Sigmoid", "Add", "Sub", "Mul"),
+    *("Clip", "FillNaN", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf"),
+)
 DENSE_OPS: Final = ("Linear", "MatMul", "Attention", "SelfAttention", "LayerNorm", "RMSNorm", "Rotary", "LSTM", "GRU")
 
 
@@ -208,6 +211,23 @@ def _rotary(op: _Op) -> Usage:
     return _rows(op.output, op["size"]) + Usage(batch_work=WEIGHT * table, resident=table)
 
 
+def _trees(op: _Op) -> Usage:
+    nodes = op["trees"] + 2 * op["splits"]
+    walk = (160 if op["sets"] else 96) * op["steps"] + op["trees"] * (128 + 32 * op["width"])
+    copies = 4 * ELEMENT * (op["in_features"] + op["out_features"])
+    return Usage(walk + copies, 8 * walk + 6 * CALL + 4 * WEIGHT * nodes, resident=nodes * (6 if op["sets"] else 4))
+
+
+def _lookup(op: _Op) -> Usage:
+    search = prod(op.inputs[0]) * ROW * (2 + op["keys"].bit_length())
+    return Usage(search, 4 * CALL, workspace=6 * prod(op.inputs[0]))
+
+
+def _series(op: _Op) -> Usage:
+    """Price a function that is evaluated in float64, in many passes."""
+    return Usage(48 * ELEMENT * prod(op.output), 12 * CALL, workspace=2 * prod(op.output))
+
+
 _ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops only pass over their values once
     "Linear": _linear,
     **dict.fromkeys(("Conv1d", "Conv2d"), _convolution),
@@ -226,4 +246,8 @@ _ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops on
     "GroupNorm": lambda op: _rows(op.output, prod(op.output) // op["num_groups"]) + _affine(op) + _copy(op.output),
     **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _affine),
     **dict.fromkeys(("Embedding", "PosEmbedding", "LeakyReLU"), lambda op: _copy(op.output)),
+    **dict.fromkeys(("Affine", "Clip", "FillNaN", "Sqrt", "Reciprocal", "Round"), lambda op: _copy(op.output)),
+    **dict.fromkeys(("Exp", "Log"), _series),
+    "Trees": _trees,
+    "Lookup": _lookup,
 }

@@ -16,7 +16,8 @@ from zarathustra.formats.architecture import BATCH_ELEMENTS, Architecture, Node,
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.float32.ops import BUILDERS, RECTIFYING_OPS, Layer, Run, build_dense, prepare_input
+from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
+from zarathustra.scoring.float32.ops import RECTIFYING_OPS, Layer, Run, build_dense, prepare_input
 from zarathustra.scoring.float32.twin import Array, Kernels
 
 # The loss of a language model reads the vocabulary in chunks, so all logits are never in memory at once. The size of a
@@ -51,7 +52,7 @@ class Graph:
             own = {spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors}
             layer = Layer(self._kernels, node.op, node.arguments, own, node.id in rectified)
             is_head = architecture.outputs == (node.id,) and node.op == "Linear" and len(node.cost.shape) == 2
-            run = self._build_head(layer) if is_head else BUILDERS[node.op](layer)
+            run = self._build_head(layer) if is_head else OPEN_BUILDERS[node.op](layer)
             self._steps.append(Step(node, run, tuple(name for name in set(node.sources) if last_use[name] == index)))
 
     def run(self, samples: Samples) -> dict[str, Columns]:

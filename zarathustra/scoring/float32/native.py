@@ -14,6 +14,7 @@ from typing import Final
 import numpy as np
 from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[import-not-found]
 
+from zarathustra.formats.ops.trees import Forest
 from zarathustra.scoring.float32.twin import (
     ACTIVATIONS,
     COMBINATIONS,
@@ -24,6 +25,7 @@ from zarathustra.scoring.float32.twin import (
     Windows,
     compute_attention_scale,
     flush,
+    to_category_codes,
 )
 
 LIBRARIES: Final = Path(__file__).with_name("lib")
@@ -31,6 +33,8 @@ LIBRARIES: Final = Path(__file__).with_name("lib")
 TARGETS: Final = {"avx512": ("AVX512_SKX",), "avx2": ("AVX2", "FMA3", "F16C"), "neon": ("ASIMD",)}
 FLOAT_BYTES: Final = 4
 CACHE_LINE_BYTES: Final = 64
+WALKERS: Final = 8  # rows that walk a tree side by side
+WALKED_ELEMENTS: Final = 2**15  # of the rows and sums that all trees pass over before the next rows come
 
 _ACTIVATIONS: Final = {name: number for number, name in enumerate(ACTIVATIONS)}
 _COMBINATIONS: Final = {name: number for number, name in enumerate(COMBINATIONS)}
@@ -50,6 +54,7 @@ _SIGNATURES: Final = {
     "rotate": "pssssppp",
     "activate": "spsp",
     "combine": "sppssp",
+    "sum_trees": "ppssppsppppssp",
 }
 
 
@@ -175,6 +180,22 @@ class NativeKernels(Kernels):
         y = _allocate(*first.shape)
         self._call("combine", _COMBINATIONS[op], _dense(first), _dense(second), first.size, rectify, y)
         return y
+
+    def sum_trees(self, forest: Forest, rows: Array) -> Array:
+        _require(rows.shape[1:] == (forest.features,))  # `read_forest` has checked every index
+        trees = (forest.roots, forest.depths, len(forest.roots), forest.nodes)
+        sets = (forest.sets if len(forest.sets) else None, forest.members)
+        leaves = (_dense(forest.values), forest.values.shape[1], forest.outputs)
+        step = WALKERS * max(1, WALKED_ELEMENTS // WALKERS // (forest.features + 2 * forest.outputs))
+        y = _allocate(len(rows), forest.outputs)
+        for start in range(0, len(rows), step):
+            part = rows[start : start + step]
+            x = np.zeros((len(part) + -len(part) % WALKERS, forest.features), np.float32)
+            x[: len(part)] = part
+            codes, sums = to_category_codes(x) if len(forest.sets) else x, np.zeros((len(x), forest.outputs))
+            self._call("sum_trees", x, codes, *x.shape, *trees, *sets, *leaves, sums)
+            y[start : start + step] = sums[: len(part)]
+        return self.activate("Identity", y)
 
     def _call(self, name: str, *arguments: object) -> None:
         """Call a C function, with a pointer for each array. `arguments` keeps temporary arrays alive meanwhile."""

@@ -7,8 +7,8 @@ Three rules make the result independent of the CPU:
 3. Weights and results below 2⁻⁴⁰ in magnitude are flushed to +0. No sum of products can then be denormal, which is slow
    on some CPUs, and hardware flush modes are not needed, which differ between x86 and ARM.
 
-Everything else is a single IEEE 754 operation. NaN propagates, but its bits are not defined. Callers silence numpy's
-warnings about overflow.
+The leaves of a forest are added in float64, tree after tree. Everything else is a single IEEE 754 operation. NaN
+propagates, but its bits are not defined. Callers silence numpy's warnings about overflow.
 """
 
 from collections.abc import Callable, Sequence
@@ -16,6 +16,8 @@ from typing import Any, Final, TypeAlias
 
 import numpy as np
 from numpy.typing import NDArray
+
+from zarathustra.formats.ops.trees import Forest
 
 Array: TypeAlias = NDArray[np.float32]
 # A view with the axes (samples, height, width, groups, kernel height, kernel width, channels). The first three are the
@@ -26,6 +28,8 @@ Product: TypeAlias = Callable[[Windows], Array]
 ONE: Final = np.float32(1)
 TINY: Final = 2.0**-40
 LANES: Final = 16
+NO_CATEGORY: Final = 2**32 - 1
+LEAF_ELEMENTS: Final = 2**18  # that the twin holds at one time
 MAX_EXPONENT: Final = 30.0  # exp(-30) is flushed to zero
 ROUNDER: Final = 1.5 * 2.0**23  # adding it rounds to an integer, which the lowest bits of the sum then hold
 # Minimax polynomials, highest power first: (exp(x) - 1) / x for |x| ≤ ½ log 2, and (Φ(x) - ½) / x as a quotient in x².
@@ -108,6 +112,38 @@ class Kernels:
         """Apply one of COMBINATIONS to two arrays of one shape."""
         return flush(COMBINATIONS[op](first, second), rectify=rectify)
 
+    def sum_trees(self, forest: Forest, rows: Array) -> Array:
+        """Return rows × outputs: the sums of the leaves that each row reaches. The forest's values are flushed."""
+        step = max(1, LEAF_ELEMENTS // (len(forest.roots) * forest.values.shape[1]))
+        sums = []
+        for start in range(0, len(rows), step):
+            leaves = forest.values[find_leaves(forest, rows[start : start + step])]
+            in_order = leaves.reshape(len(leaves), -1, forest.outputs).cumsum(axis=1, dtype=np.float64)
+            sums.append(in_order[:, -1].astype(np.float32))
+        return flush(np.concatenate(sums))
+
+
+def find_leaves(forest: Forest, rows: Array) -> NDArray[np.int32]:
+    """Return rows × trees: the number of the leaf that each row reaches in each tree."""
+    reached = np.tile(forest.roots, (len(rows), 1))
+    for level in range(forest.depths.max()):
+        is_open = forest.depths > level
+        nodes = forest.nodes[reached[:, is_open]]
+        values = np.take_along_axis(rows, nodes["feature"], axis=1)
+        is_right = np.where(np.isnan(values), nodes["missing_right"] == 1, values > nodes["threshold"])
+        if len(forest.sets):
+            sets, codes = forest.sets[reached[:, is_open]], to_category_codes(values)
+            bits = np.where(codes < sets["count"], sets["first"] + codes, 0)
+            is_right |= (forest.members[bits // 8] >> bits % 8) & 1 == 1
+        reached[:, is_open] = nodes["left"] + is_right
+    return forest.nodes["leaf"][reached]
+
+
+def to_category_codes(x: Array) -> NDArray[np.uint32]:
+    """Return the integers from 0 to 2²⁴ as they are, and NO_CATEGORY for all other values."""
+    codes = np.where((x >= 0) & (x <= 2**24), x, 0).astype(np.uint32)
+    return np.where(codes.astype(np.float32) == x, codes, np.uint32(NO_CATEGORY))
+
 
 def flush(x: Array, *, rectify: bool = False) -> Array:
     return np.where((x if rectify else np.abs(x)) < TINY, np.float32(0), x)
@@ -181,11 +217,19 @@ def tanh(x: Array) -> Array:
     return grown / (grown + 2)
 
 
+def phi_slope(x: Array) -> Array:
+    """Return (Φ(x) - ½) / x, for x within ±MAX_DEVIATION."""
+    return evaluate_polynomial(x * x, PHI_NUMERATOR) / evaluate_polynomial(x * x, PHI_DENOMINATOR)
+
+
 def gelu(x: Array) -> Array:
     near = np.clip(x, -MAX_DEVIATION, MAX_DEVIATION)
-    square = near * near
-    phi = fma(near, evaluate_polynomial(square, PHI_NUMERATOR) / evaluate_polynomial(square, PHI_DENOMINATOR), 0.5)
-    return np.where(x < -MAX_DEVIATION, np.float32(0), x * phi)
+    return np.where(x < -MAX_DEVIATION, np.float32(0), x * fma(near, phi_slope(near), 0.5))
+
+
+def erf(x: Array) -> Array:
+    near = np.clip(x * 1.4142135, -MAX_DEVIATION, MAX_DEVIATION)
+    return np.clip((near + near) * phi_slope(near), -1, 1)
 
 
 ACTIVATIONS: Final[dict[str, Callable[[Array], Array]]] = {
@@ -196,6 +240,7 @@ ACTIVATIONS: Final[dict[str, Callable[[Array], Array]]] = {
     "SiLU": lambda x: x * sigmoid(x),
     "GELU": gelu,
     "FastGELU": lambda x: x * sigmoid(x * fma(x * x, 0.071354816, 1.5957691)),
+    "Erf": erf,
 }
 COMBINATIONS: Final[dict[str, Callable[[Array, Array], Array]]] = {
     "Add": np.add,

@@ -3,7 +3,7 @@
 #include "vector.h"
 
 // In the order of twin.ACTIVATIONS.
-typedef enum { IDENTITY, RELU, SIGMOID, TANH, SILU, GELU, FAST_GELU } Activation;
+typedef enum { IDENTITY, RELU, SIGMOID, TANH, SILU, GELU, FAST_GELU, ERF } Activation;
 
 INLINE Vector sigmoid(Vector x) {
     return flush(1 / (exponential(-x) + 1));
@@ -15,12 +15,21 @@ INLINE Vector hyperbolic_tangent(Vector x) {
     return grown / (grown + 2);
 }
 
-INLINE Vector gelu(Vector x) {
+// (Φ(x) - ½) / x, for |x| ≤ 5.7.
+INLINE Vector phi_slope(Vector x) {
     const float numerator[] = {2.1580696e-08f, 6.3713983e-06f, 0.00017923882f, 0.0047398977f, 0.034927786f, 0.3989422f};
     const float denominator[] = {1.1647628e-06f, 7.670855e-05f, 0.0019437011f, 0.029252734f, 0.25421647f, 1.0f};
-    Vector near = clip(x, 5.7f), square = near * near;
-    Vector phi = fused(near, evaluate_polynomial(square, numerator) / evaluate_polynomial(square, denominator), 0.5f);
-    return x < -5.7f ? (Vector)0 : x * phi;
+    return evaluate_polynomial(x * x, numerator) / evaluate_polynomial(x * x, denominator);
+}
+
+INLINE Vector gelu(Vector x) {
+    Vector near = clip(x, 5.7f);
+    return x < -5.7f ? (Vector)0 : x * fused(near, phi_slope(near), 0.5f);
+}
+
+INLINE Vector error_function(Vector x) {
+    Vector near = clip(x * 1.4142135f, 5.7f);
+    return clip((near + near) * phi_slope(near), 1);
 }
 
 INLINE Vector apply(Activation activation, Vector x) {
@@ -35,6 +44,8 @@ INLINE Vector apply(Activation activation, Vector x) {
         return flush(gelu(x));
     case FAST_GELU:
         return flush(x * sigmoid(x * fused(x * x, 0.071354816f, 1.5957691f)));
+    case ERF:
+        return flush(error_function(x));
     default:
         return finish(x, activation == RELU);
     }
@@ -42,7 +53,7 @@ INLINE Vector apply(Activation activation, Vector x) {
 
 void activate(Size activation, const float *x, Size count, float *y) {
     // Unrolling gives each activation a loop of its own, without a branch inside.
-    UNROLL for (Size known = IDENTITY; known <= FAST_GELU; known++) {
+    UNROLL for (Size known = IDENTITY; known <= ERF; known++) {
         if (known != activation) continue;
         for (Size i = 0; i < count; i += LANES)
             store(y + i, count - i, apply((Activation)known, load(x + i, count - i)));

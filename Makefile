@@ -51,6 +51,8 @@ locks: prepare ## resolve the lock files anew
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    locks/torch.in -c locks/python.txt -o locks/torch.txt
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
+	    --group imports -c locks/python.txt -o locks/imports.txt
+	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    locks/uv.in -o locks/uv.txt
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    locks/slither.in -o locks/slither.txt

@@ -9,6 +9,7 @@ Runs on the system's Python with the standard library only:
 With `--checks` also what only the checks and developers need:
 
                                     ├─ locks/torch.txt          (training, conversion, GPUs)
+                                    ├─ locks/imports.txt        (CatBoost and torch's ONNX exporter)
                                     ├─ contracts/node_modules   (cast, forge, solc, OpenZeppelin, buf, solhint)
                                     ├─ examples/by-abi/node_modules   (viem, for the example and its test)
                                     ├─ services/portal/wallet/node_modules   (viem and esbuild: they make `wallet.js`)
@@ -51,6 +52,7 @@ LOCKS = (
     ROOT / "locks" / "uv.txt",
     ROOT / "locks" / "python.txt",
     TORCH_LOCK,
+    ROOT / "locks" / "imports.txt",
     ROOT / "locks" / "slither.txt",
     ROOT / "locks" / "helm.txt",
     ROOT / "locks" / "kubernetes.txt",
@@ -88,7 +90,7 @@ def prepare(for_checks: bool) -> None:
     run_steps(started, [("Virtual environment and uv", install_uv)])
     run_steps(started, [("Python packages, Node and Java", install_python)])
     only_for_checks = [
-        ("torch", install_torch),
+        ("torch and CatBoost", install_libraries),
         ("Foundry, solc, linters and viem", install_node_modules),
         ("slither", install_slither),
         ("helm", install_helm),
@@ -115,8 +117,9 @@ def install_python() -> None:
     uv_install("--no-deps", "--no-build-isolation", "--editable", ROOT)
 
 
-def install_torch() -> None:
+def install_libraries() -> None:
     install_locked(TORCH_LOCK)
+    install_locked(ROOT / "locks" / "imports.txt")
 
 
 def install_node_modules() -> None:

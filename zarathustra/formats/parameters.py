@@ -16,6 +16,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import FLOAT32_LARGE, Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES, STANDARD_MODEL_BYTES
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_tensors
 
@@ -23,7 +24,7 @@ MAX_MAGNITUDE = 1e3  # larger weights are useful only if they cancel each other,
 # numpy has no bfloat16: its bits are read as integers.
 DTYPES: Dtypes = {"F32": np.dtype("<f4"), "F16": np.dtype("<f2"), "BF16": np.dtype("<u2")}
 
-Tensors = dict[str, NDArray[np.float32]]
+Tensors = dict[str, NDArray[Any]]  # float32, except for the integer tensors of a model file
 
 
 def compute_max_bytes(expected: Mapping[str, TensorSpec], *, limit: int = STANDARD_MODEL_BYTES) -> int:
@@ -33,21 +34,27 @@ def compute_max_bytes(expected: Mapping[str, TensorSpec], *, limit: int = STANDA
     return min(limit, LENGTH_BYTES + MAX_HEADER_BYTES + item_bytes * elements)
 
 
-def compute_max_parameters_bytes(architecture: Architecture) -> int:
-    """Return the size above which no parameters file fits the architecture."""
+def compute_max_parameters_bytes(architecture: AnyArchitecture) -> int:
+    """Return the size above which no submission fits the architecture."""
+    if isinstance(architecture, OpenArchitecture):
+        return architecture.max_bytes
     return compute_max_bytes(architecture.tensors, limit=compute_parameters_limit(architecture))
 
 
-def compute_parameters_limit(architecture: Architecture) -> int:
-    """Return the engine's limit for a parameters file. An operator holds two of them, and the base."""
+def compute_parameters_limit(architecture: AnyArchitecture) -> int:
+    """Return the engine's or the project's limit for a submission. An operator holds two of them, and the base."""
+    if isinstance(architecture, OpenArchitecture):
+        return architecture.max_bytes
     if architecture.engine != FLOAT32_LARGE:
         return STANDARD_MODEL_BYTES
     base = compute_max_bytes(architecture.base_tensors, limit=MAX_PARAMETERS_BYTES) if architecture.frozen else 0
     return MAX_PARAMETERS_BYTES - base // 2
 
 
-def compute_max_base_bytes(architecture: Architecture) -> int:
+def compute_max_base_bytes(architecture: AnyArchitecture) -> int:
     """Return the size above which a base is refused: what its tensors need, if that is more than any file may have."""
+    if isinstance(architecture, OpenArchitecture):
+        return MAX_DATA_BYTES
     return max(MAX_DATA_BYTES, compute_max_bytes(architecture.base_tensors, limit=architecture.price.max_base_bytes))
 
 
@@ -88,20 +95,22 @@ def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec], *, limit: i
     if len(raw) > limit:
         raise Invalid(Reason.OVERSIZE, "parameters are too large", length=len(raw), limit=limit)
     stored = read_tensors(raw, {name: spec.shape for name, spec in expected.items()}, DTYPES)
-    tensors = {name: _cast_up(values) for name, values in stored.items()}
-    for name, values in tensors.items():
-        _validate_values(name, values, expected[name])
-    return tensors
+    return {name: convert_floats(name, values, expected[name]) for name, values in stored.items()}
 
 
-def _validate_values(name: str, values: NDArray[np.float32], spec: TensorSpec) -> None:
+def convert_floats(
+    name: str, stored: NDArray[Any], spec: TensorSpec, *, max_magnitude: float = MAX_MAGNITUDE
+) -> NDArray[np.float32]:
+    """Return a stored tensor as float32. Raises Invalid unless all its values are finite and in range."""
+    values = _cast_up(stored)
     low, high = values.min(), values.max()  # no temporary arrays; both are NaN if any value is
     if not (np.isfinite(low) and np.isfinite(high)):
         raise Invalid(Reason.NOT_FINITE, "tensor holds NaN or infinity", name=name)
-    if max(-low, high) > MAX_MAGNITUDE:
-        raise Invalid(Reason.OUT_OF_RANGE, "tensor holds a value beyond ±1000", name=name)
+    if max(-low, high) > max_magnitude:
+        raise Invalid(Reason.OUT_OF_RANGE, f"tensor holds a value beyond ±{max_magnitude:g}", name=name)
     if spec.name == "running_var" and low < 0:
         raise Invalid(Reason.OUT_OF_RANGE, "variance is negative", name=name)
+    return values
 
 
 def _cast_up(values: NDArray[Any]) -> NDArray[np.float32]:

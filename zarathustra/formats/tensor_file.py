@@ -4,13 +4,13 @@
     header         JSON: {"<name>": {"dtype": "F32", "shape": […], "data_offsets": [from, to]}, …}
     data           the tensors' bytes, without gaps or overlaps
 
-`__metadata__` maps text to text and is not used.
+`__metadata__` maps text to text. Only model files use it, for their graph.
 
 The safetensors library accepts extra tensors and headers of 90 MB. Here a file has exactly the expected tensors. What
 the library refuses is refused here too, so that every file that operators accept can be loaded by other tools.
 """
 
-from collections.abc import Mapping, Sequence
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from math import prod
 from typing import Any
@@ -41,23 +41,33 @@ class _Place:
     stop: int
 
 
-def read_tensors(raw: bytes, expected: Mapping[str, Shape], dtypes: Dtypes) -> dict[str, NDArray[Any]]:
+def read_tensors(
+    raw: bytes, expected: Mapping[str, Shape], dtypes: Dtypes | Callable[[str], Dtypes]
+) -> dict[str, NDArray[Any]]:
     """Return the tensors in `raw` by name, as read-only views of it. Their values are not checked.
 
     Raises Invalid(BAD_HEADER) if the file is malformed, Invalid(BAD_SHAPE) unless it has exactly the expected names and
-    shapes, in one of `dtypes`.
+    shapes, in one of `dtypes`, which can depend on the name.
     """
     header, data = _split(raw)
-    _validate_metadata(header.pop("__metadata__", {}))
+    _parse_metadata(header.pop("__metadata__", {}))
     if set(header) != set(expected):
         found, wanted = sorted(set(header) - set(expected)), sorted(set(expected) - set(header))
         raise Invalid(Reason.BAD_SHAPE, "tensor names differ", found=_shorten(found), wanted=_shorten(wanted))
 
-    places = [_parse_place(name, entry, expected[name], dtypes) for name, entry in header.items()]
+    places = [
+        _parse_place(name, entry, expected[name], dtypes(name) if callable(dtypes) else dtypes)
+        for name, entry in header.items()
+    ]
     _validate_tiling(places, len(data))
     return {
         place.name: np.frombuffer(data[place.start : place.stop], place.dtype).reshape(place.shape) for place in places
     }
+
+
+def read_metadata(raw: bytes) -> dict[str, str]:
+    """Return a file's `__metadata__`. Raises Invalid(BAD_HEADER)."""
+    return _parse_metadata(_split(raw)[0].get("__metadata__", {}))
 
 
 def find_shapes(raw: bytes) -> dict[str, Shape]:
@@ -90,10 +100,10 @@ def _split(raw: bytes) -> tuple[dict[str, object], memoryview]:
     return header, memoryview(raw)[LENGTH_BYTES + length :]
 
 
-def _validate_metadata(value: object) -> None:
-    """Raise Invalid unless the metadata maps text to text. Nothing else is done with it."""
+def _parse_metadata(value: object) -> dict[str, str]:
     if not isinstance(value, dict) or not all(isinstance(text, str) for text in value.values()):
         raise Invalid(Reason.BAD_HEADER, "__metadata__ does not map text to text")
+    return value
 
 
 def _parse_place(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Place:

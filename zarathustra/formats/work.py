@@ -8,11 +8,12 @@ from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MAX_LOSSES, MIN_ROUNDS
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import Architecture, Input, parse_architecture
+from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.data_set import DataSet, count_file_rows, load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
-from zarathustra.formats.evaluators.goals import APPROXIMATE_METRICS, NEXT_TOKEN, ROUND_METRICS
+from zarathustra.formats.evaluators.goals import APPROXIMATE_METRICS, NEXT_TOKEN, ROUND_METRICS, scale_goal
 from zarathustra.formats.evaluators.holdout import BLOCKS, MAX_ROWS
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 
 MAX_ROUNDS = 128  # two integers per round must fit into the report's 4 KiB
 MAX_ROUND_ELEMENTS = 2**23  # held at one time: 64 MiB per array
@@ -43,7 +44,7 @@ class Effort:
     times: int = 1
 
 
-def prepare_evaluator(architecture: Architecture, raw: bytes, raw_data: bytes, rounds: int) -> Evaluator:
+def prepare_evaluator(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, rounds: int) -> Evaluator:
     """Parse an evaluator, price it, and load its data set: in this order, so that what costs too much is never read.
 
     `raw_data` is empty for an evaluator without one. For an `evaluator/2` it is the training file or the hidden test
@@ -51,6 +52,8 @@ def prepare_evaluator(architecture: Architecture, raw: bytes, raw_data: bytes, r
     """
     evaluator = parse_evaluator(raw, architecture.engine, rounds=rounds)
     validate_work(architecture, evaluator, rounds)
+    if isinstance(architecture, OpenArchitecture):
+        evaluator = _scale_losses(architecture, evaluator)
     data, holdout = evaluator.data, evaluator.holdout
     if data is None:
         return evaluator
@@ -59,12 +62,31 @@ def prepare_evaluator(architecture: Architecture, raw: bytes, raw_data: bytes, r
     return replace(evaluator, data=load_data(data, architecture, raw_data))
 
 
+def _scale_losses(architecture: OpenArchitecture, evaluator: Evaluator) -> Evaluator:
+    scales = {output.id: output.scale for output in architecture.output_specs}
+    goals = (scale_goal(goal, scales[goal.output or architecture.outputs[0]]) for goal in evaluator.goals)
+    return replace(evaluator, goals=tuple(goals))
+
+
+def find_max_work(architecture: OpenArchitecture, evaluator: Evaluator, rounds: int) -> int:
+    """Return the highest `max_work` with which the project fits the work budget, or 0 if it is refused with any."""
+
+    def is_refused(max_work: int) -> bool:
+        try:
+            validate_work(replace(architecture, max_work=max_work), evaluator, rounds)
+        except Invalid:
+            return True
+        return False
+
+    return bisect_left(range(1, architecture.price.max_work), True, key=is_refused)
+
+
 def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> int:
     """Return the most rows of `row_bytes` each that a hidden test set may have, by the limits on size and work.
 
     The CID and the row counts in the `evaluator/2` do not matter, if they are valid. Raises Invalid if an artefact is.
     """
-    model = parse_architecture(architecture)
+    model = parse_any_architecture(architecture)
     parsed = parse_evaluator(evaluator, model.engine)
     data = parsed.data
     if data is None or parsed.holdout is None:
@@ -80,7 +102,7 @@ def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> 
     return bisect_left(range(1, min(MAX_ROWS, (MAX_DATA_BYTES - HEADER_BYTES) // row_bytes) + 1), True, key=is_too_many)
 
 
-def validate_work(architecture: Architecture, evaluator: Evaluator, rounds: int) -> None:
+def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: int) -> None:
     """Raise Invalid unless the evaluator fits the architecture and scoring one model fits the work budget."""
     changes = {} if evaluator.data is None else evaluator.data.changes
     if {item.id for item in architecture.inputs} != set(changes) | set(evaluator.generators):
@@ -92,6 +114,7 @@ def validate_work(architecture: Architecture, evaluator: Evaluator, rounds: int)
         if item.is_integer and item.id not in changes:
             _validate_rows(architecture, evaluator, item)
     if evaluator.dealt is not None:
+        validate_public_rows(architecture)
         _validate_deal(evaluator.dealt, rounds, evaluator.samples)
     if evaluator.holdout is None or evaluator.data is None:
         effort = _estimate(architecture, evaluator, evaluator.samples, rounds)
@@ -103,7 +126,14 @@ def validate_work(architecture: Architecture, evaluator: Evaluator, rounds: int)
     validate_budget(architecture, effort)
 
 
-def _estimate(architecture: Architecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
+def validate_public_rows(architecture: AnyArchitecture) -> None:
+    """Raise Invalid unless the architecture may be scored on public rows. With an open one, a lookup table wins."""
+    if isinstance(architecture, OpenArchitecture):
+        why = "an open architecture needs generated data or a hidden test set: a model could memorize public rows"
+        raise Invalid(Reason.BAD_EVALUATOR, why)
+
+
+def _estimate(architecture: AnyArchitecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
     is_whole = not architecture.is_exact or any(goal.metric in APPROXIMATE_METRICS for goal in evaluator.goals)
     return Effort(
         samples,
@@ -114,7 +144,7 @@ def _estimate(architecture: Architecture, evaluator: Evaluator, samples: int, ro
     )
 
 
-def _estimate_holdout(architecture: Architecture, evaluator: Evaluator, data: DataSet, rows: int) -> Effort:
+def _estimate_holdout(architecture: AnyArchitecture, evaluator: Evaluator, data: DataSet, rows: int) -> Effort:
     """Return the effort of scoring `rows` hidden rows. A task may load either file, so the larger one counts."""
     effort = _estimate(architecture, evaluator, -(-rows // BLOCKS), BLOCKS)
     effort = _add_data(effort, architecture, replace(data, rows=max(data.rows, rows)))
@@ -137,7 +167,7 @@ def _validate_deal(data: DataSet, rounds: int, samples: int) -> None:
         )
 
 
-def _add_data(effort: Effort, architecture: Architecture, data: DataSet) -> Effort:
+def _add_data(effort: Effort, architecture: AnyArchitecture, data: DataSet) -> Effort:
     """Return the effort with that of a data set: to load it, and to draw and change its rows."""
     row = data.count_elements(architecture.inputs)
     changes = sum(map(len, data.changes.values()))
@@ -146,7 +176,7 @@ def _add_data(effort: Effort, architecture: Architecture, data: DataSet) -> Effo
     )
 
 
-def validate_budget(architecture: Architecture, effort: Effort) -> None:
+def validate_budget(architecture: AnyArchitecture, effort: Effort) -> None:
     """Raise Invalid unless one model can be scored within the work budget."""
     rounds = effort.rounds
     if not MIN_ROUNDS <= rounds <= MAX_ROUNDS:
@@ -164,7 +194,7 @@ def validate_budget(architecture: Architecture, effort: Effort) -> None:
             raise Invalid(Reason.TOO_EXPENSIVE, f"too {name}", count=amount, limit=limit)
 
 
-def compute_work(architecture: Architecture, effort: Effort) -> int:
+def compute_work(architecture: AnyArchitecture, effort: Effort) -> int:
     """Return the work to score one model: its time on a core, in FLOPs of a large float64 matrix product there."""
     price = architecture.price
     batches = effort.times * -(-effort.samples // architecture.batch_size) + effort.calls - 1
@@ -176,22 +206,22 @@ def compute_work(architecture: Architecture, effort: Effort) -> int:
     return effort.rounds * (price.runs * (run + measured) + drawn + effort.sent * price.sent) + once
 
 
-def _count_drawn(architecture: Architecture, effort: Effort) -> int:
+def _count_drawn(architecture: AnyArchitecture, effort: Effort) -> int:
     return sum(prod(item.shape) for item in architecture.inputs) + effort.beside
 
 
-def _count_outputs(architecture: Architecture) -> int:
+def _count_outputs(architecture: AnyArchitecture) -> int:
     return sum(map(prod, architecture.output_shapes))
 
 
-def _validate_outputs(architecture: Architecture, named: set[str]) -> None:
+def _validate_outputs(architecture: AnyArchitecture, named: set[str]) -> None:
     """Raise Invalid unless the evaluator has a goal for each output. The only one is not named."""
     outputs = architecture.outputs
     if named != (set(outputs) if len(outputs) > 1 else {""}):
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator must say what each output should be", outputs=outputs)
 
 
-def _validate_rows(architecture: Architecture, evaluator: Evaluator, item: Input) -> None:
+def _validate_rows(architecture: AnyArchitecture, evaluator: Evaluator, item: Input) -> None:
     """Raise Invalid unless every integer that may be drawn for an input names a row of each Embedding that it feeds."""
     interval = evaluator.integers.get(item.id)
     if interval is None:

@@ -9,10 +9,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
-from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator, is_python, prepare_python
-from zarathustra.formats.parameters import Tensors, parse_model
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
+from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.sandbox.worker import Read
 from zarathustra.scoring.jobs import (
@@ -71,7 +73,7 @@ class Desk:
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
-        self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(lambda raw: engine.validate(parse_architecture(raw)))
+        self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(self._parse_architecture)
         self._loaded: LoadedModel | _PythonModel | None = None
         self._asked: AskedModel | None = None
 
@@ -90,7 +92,7 @@ class Desk:
     def _answer(self, question: Question) -> bytes:
         match question, self._loaded:
             case EngineQuestion(architecture), _:
-                return encode_engine(parse_architecture(architecture).engine)
+                return encode_engine(parse_any_architecture(architecture).engine)
             case ScoringJob() as job, _ if is_python(job.evaluator):
                 return self._allow_calls(self._load_python(job), job.rounds)
             case ScoringJob() as job, _:
@@ -115,16 +117,21 @@ class Desk:
             return self._load_python(job)
         return LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
 
+    def _parse_architecture(self, raw: bytes) -> AnyArchitecture:
+        architecture = parse_any_architecture(raw)
+        return self._engine.validate(architecture) if isinstance(architecture, Architecture) else architecture
+
     def _parse_job(self, job: ScoringJob) -> tuple[Architecture, Evaluator, Tensors]:
         architecture = self._parse(job.architecture)
         evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
-        return architecture, evaluator, parse_model(architecture, job.base, job.parameters)
+        graph, tensors = read_model(architecture, job.parameters, job.base)
+        return graph, evaluator, tensors
 
     def _load_python(self, job: ScoringJob) -> _PythonModel:
         architecture = self._parse(job.architecture)
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
-        tensors = parse_model(architecture, job.base, job.parameters)
-        return _PythonModel(architecture, declared, self._engine.load(architecture, tensors, job.seed))
+        graph, tensors = read_model(architecture, job.parameters, job.base)
+        return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
 
     def _allow_calls(self, model: _PythonModel, rounds: int) -> bytes:
         """Give the evaluator the sample budget of so many rounds, and tell the parent to run it."""

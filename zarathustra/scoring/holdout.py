@@ -45,7 +45,7 @@ MAX_SUMMABLE_LOSS: Final = 1e300  # sums of larger losses could overflow
 def compute_pseudo_values(metric: str, outputs: Columns, targets: Columns, *, unit: float = 1.0) -> tuple[Micro, ...]:
     """Return the BLOCKS pseudo-values of a model, whose mean is its score, or OUT_OF_RANGE.
 
-    `outputs` and `targets` are rows × columns, as in `metrics`. `unit` multiplies the loss of `next_token`.
+    `outputs` and `targets` are rows × columns, as in `metrics`. `unit` multiplies each loss.
     Raises Invalid(BAD_SHAPE), and Invalid(BAD_SCORE) if the metric is undefined on all rows or without some block.
     """
     return _jackknife(metric, _measure_rows(metric, outputs, targets, unit), targets)
@@ -107,7 +107,8 @@ def _measure_rows(metric: str, outputs: Columns, targets: Columns, unit: float) 
         return outputs
     if metric == NEXT_TOKEN:
         return unit * compute_sequence_losses(outputs, targets, clips=False)
-    return compute_losses("mse" if metric == RMSE else metric, outputs, targets, EXACT_LOSSES)
+    losses = compute_losses("mse" if metric == RMSE else metric, outputs, targets, EXACT_LOSSES)
+    return losses if metric == "r2" else unit * losses  # R² has no unit
 
 
 def _jackknife(metric: str, measured: Columns, targets: Columns) -> tuple[Micro, ...]:

@@ -24,7 +24,7 @@ from zarathustra.core.types import MAX_SCORE_MICRO, Micro
 from zarathustra.exact import elementwise
 from zarathustra.formats.evaluators.elementwise import Function
 from zarathustra.formats.evaluators.expression import sum_columns
-from zarathustra.formats.evaluators.goals import MAX_LOSS, NEXT_TOKEN, RMSE, Goal
+from zarathustra.formats.evaluators.goals import ERROR_POWERS, MAX_LOSS, NEXT_TOKEN, Goal
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.provenance import compute_checksum
 
@@ -78,7 +78,7 @@ def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Colu
         return goals[0].unit * compute_losses(goals[0].metric, output, targets[0], losses)
     total = np.zeros(len(targets[0]))
     for goal, target in zip(goals, targets, strict=True):
-        lost = compute_losses(goal.metric, outputs[goal.output], target, losses)
+        lost = goal.unit * compute_losses(goal.metric, outputs[goal.output], target, losses)
         total += goal.weight * np.clip(lost, 0, goal.loss_range)
     return total
 
@@ -87,7 +87,8 @@ def score_lost(goals: Sequence[Goal], lost: Columns, targets: Sequence[Columns],
     """Score rounds by what their samples lose."""
     if len(goals) > 1:
         return score_losses(lost, MAX_LOSS, rounds=rounds)
-    return _score_losses(goals[0].metric, lost, targets[0], goals[0].loss_range, rounds)
+    (goal,) = goals
+    return _score_losses(goal.metric, lost, targets[0], goal.loss_range, rounds=rounds, unit=goal.unit)
 
 
 def score_round(
@@ -97,7 +98,7 @@ def score_round(
     if metric in WHOLE_ROUND:
         return _score_whole(metric, outputs, targets, 1)[0]
     lost = compute_losses(metric, outputs, targets, losses or LOSSES)
-    return _score_losses(metric, lost, targets, loss_range, 1)[0]
+    return _score_losses(metric, lost, targets, loss_range, rounds=1)[0]
 
 
 def score_losses(losses: Columns, loss_range: float, *, rounds: int = 1) -> list[Round]:
@@ -112,12 +113,14 @@ def _score_whole(metric: str, outputs: Columns, targets: Columns, rounds: int) -
     return [Round(to_micro(Fraction(WHOLE_ROUND[metric](*part))), None, compute_checksum(part[0])) for part in parts]
 
 
-def _score_losses(metric: str, lost: Columns, targets: Columns, loss_range: float, rounds: int) -> list[Round]:
+def _score_losses(
+    metric: str, lost: Columns, targets: Columns, loss_range: float, *, rounds: int, unit: float = 1.0
+) -> list[Round]:
     if metric not in ("accuracy", "r2"):
         return score_losses(lost, loss_range, rounds=rounds)
     integers, means = _average(lost, loss_range, rounds)
     worst = compute_variances(targets, rounds) if metric == "r2" else [Fraction(1)] * rounds
-    return _build_rounds([1 - mean / most for mean, most in zip(means, worst, strict=True)], integers)
+    return _build_rounds([1 - mean / most / Fraction(unit) for mean, most in zip(means, worst, strict=True)], integers)
 
 
 def _average(losses: Columns, loss_range: float, rounds: int) -> tuple[Labels, list[Fraction]]:
@@ -258,7 +261,7 @@ def _to_classes(outputs: Columns, targets: Columns) -> tuple[Columns, Labels]:
     return logits, labels
 
 
-REGRESSION = frozenset({"r2", "mse", "mae", RMSE})
+REGRESSION = frozenset(ERROR_POWERS)
 LOSSES: Losses = {
     "r2": _compute_squared_errors,
     "mse": _compute_squared_errors,

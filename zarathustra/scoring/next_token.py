@@ -19,6 +19,7 @@ from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.scoring.engines import Graph
 from zarathustra.scoring.float32.graph import Graph as Float32Graph
+from zarathustra.scoring.legacy.exact.graph import Graph as ExactGraph
 
 BLOCK = 2**17  # logits that are read at one time: they stay in the processor's cache
 POSITIONS = 64  # at least: a late layer reads all its weights for them, and those of a large vocabulary are far away
@@ -36,11 +37,11 @@ def iter_sequence_losses(
     Raises as `compute_sequence_losses`, and Invalid(NOT_FINITE).
     """
     shape = architecture.output_shapes[0]
-    if isinstance(graph, Float32Graph):
+    if isinstance(graph, Float32Graph) and not architecture.output_bounds:  # this path would not clip the logits
         vocabulary = _find_vocabulary((len(next(iter(samples.values()))), prod(shape)), targets)
         for batch, lose in graph.iter_token_losses(samples, vocabulary):
             yield _average_losses(lose, vocabulary, targets[batch], clips=clips)
-    elif architecture.is_late:
+    elif isinstance(graph, ExactGraph) and architecture.is_late:
         for batch, read in graph.iter_late(samples):
             yield _average_losses(partial(_lose_in_blocks, read, shape[1]), shape[1], targets[batch], clips=clips)
     else:

@@ -22,11 +22,12 @@ from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.formats.architecture import Architecture, Input
+from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.augmentation import Change, add_margin, parse_changes
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer
 from zarathustra.formats.evaluators.random_stream import Random
 from zarathustra.formats.evaluators.token_stream import NEXT, read_stream
+from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.strict_json import expect_object, validate_keys
 from zarathustra.formats.tensor_file import Dtypes, find_shapes, read_tensors
@@ -124,7 +125,7 @@ def parse_data_set(value: object, inputs: Mapping[str, dict[str, object]]) -> Da
     )
 
 
-def load_data(data: DataSet, architecture: Architecture, raw: bytes) -> DataSet:
+def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataSet:
     """Return the data set with the tensors in `raw`, which are read-only views of it.
 
     Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) unless the file is what the evaluator declares.
@@ -136,7 +137,9 @@ def load_data(data: DataSet, architecture: Architecture, raw: bytes) -> DataSet:
     except Invalid as error:
         raise Invalid(Reason.BAD_DATA, error.message, **error.details) from error
     for name, values in tensors.items():
-        if not np.abs([float(values.min()), float(values.max())]).max() <= MAX_BOUND:  # NaN is refused too
+        if isinstance(architecture, OpenArchitecture):
+            _validate_raw_values(name, values, is_input=name in data.changes)
+        elif not np.abs([float(values.min()), float(values.max())]).max() <= MAX_BOUND:  # NaN is refused too
             raise Invalid(Reason.BAD_DATA, "tensor holds a value that is no number within a million", name=name)
     for item in architecture.inputs:
         if item.is_integer and item.id in data.changes:
@@ -178,7 +181,15 @@ def _parse_labels(value: object, inputs: Mapping[str, dict[str, object]]) -> dic
     return {name: parse_integer(columns, name, low=1, high=MAX_COLUMNS) for name, columns in labels.items()}
 
 
-def _validate_indices(values: NDArray[Any], architecture: Architecture, item: Input) -> None:
+def _validate_raw_values(name: str, values: NDArray[Any], *, is_input: bool) -> None:
+    """Models of open architectures do their own preprocessing: numbers have any size, and NaN is a missing input."""
+    if np.isinf(values).any():
+        raise Invalid(Reason.BAD_DATA, "tensor holds infinity", name=name)
+    if not is_input and np.isnan(values).any():
+        raise Invalid(Reason.BAD_DATA, "a label is NaN", name=name)
+
+
+def _validate_indices(values: NDArray[Any], architecture: AnyArchitecture, item: Input) -> None:
     """Raise Invalid unless each value names a row of each Embedding that the input feeds."""
     rows = architecture.count_rows(item.id)
     if values.dtype.kind not in "iu" or int(values.min()) < 0 or int(values.max()) >= rows:

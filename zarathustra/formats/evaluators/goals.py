@@ -15,7 +15,8 @@ A sequence loses the mean cross entropy of its positions, in nats, or in bits a 
 """
 
 from collections.abc import Mapping, Set
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
+from math import prod
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -33,6 +34,7 @@ HOLDOUT_METRICS = (*METRIC_NAMES, RMSE)  # of `evaluator/2`
 APPROXIMATE_METRICS = ("f1", "auroc")  # of a whole round: they have no loss a sample
 ROUND_METRICS = ("r2", *APPROXIMATE_METRICS)  # compare the samples of a round with each other: a few say nothing
 ADDING_METRICS = ("mse", "mae", "accuracy", "cross_entropy")  # what several outputs lose can be added up
+ERROR_POWERS = {"mae": 1, "mse": 2, "r2": 2, RMSE: 2}  # regression metrics: a sample loses |error| to this power
 MAX_LOSS = 1000.0  # no score is beyond ±1000
 NEXT_TOKEN = "next_token"  # noqa: S105  (no password)
 MAX_TOKEN_BYTES = 1000
@@ -57,6 +59,11 @@ class Vocabulary:
 
     columns: Set[str]
     functions: Mapping[str, Function]
+
+
+def scale_goal(goal: Goal, scale: float) -> Goal:
+    """Return the goal with its regression errors measured in units of `scale`."""
+    return replace(goal, unit=goal.unit / prod([scale] * ERROR_POWERS.get(goal.metric, 0)))  # pow() is not bit-exact
 
 
 def parse_goals(

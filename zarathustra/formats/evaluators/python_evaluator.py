@@ -28,13 +28,14 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats import versions
-from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES, Architecture
+from zarathustra.formats.architecture import CPU, EXACT, EXACT_ENGINES
 from zarathustra.formats.evaluators.data_set import read_arrays
 from zarathustra.formats.evaluators.evaluator import DEFAULT_SAMPLES, MAX_SAMPLES, MIN_DEALT_SAMPLES, MIN_SAMPLES
 from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
-from zarathustra.formats.work import Effort, validate_budget
+from zarathustra.formats.open_architecture import AnyArchitecture
+from zarathustra.formats.work import Effort, validate_budget, validate_public_rows
 
 SYNTAX = (3, 11)  # the oldest Python that operators use: newer syntax would run on some of them only
 ALLOWED_IMPORTS = frozenset({"math", "numpy", "zarathustra.scoring.metrics"})
@@ -72,12 +73,14 @@ def is_python(raw: bytes) -> bool:
     return not raw.lstrip().startswith(b"{")
 
 
-def prepare_python(architecture: Architecture, raw: bytes, raw_data: bytes, rounds: int) -> PythonEvaluator:
+def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, rounds: int) -> PythonEvaluator:
     """Parse a Python evaluator, price it, and check its data set; `raw_data` is empty if it has none.
 
     Raises Invalid with the reason for which operators refuse it.
     """
     evaluator = parse_python_evaluator(raw, architecture.engine)
+    if evaluator.has_data:
+        validate_public_rows(architecture)
     calls, times = (1, evaluator.calls) if evaluator.calls else (MAX_CALLS, 1)
     validate_budget(architecture, Effort(evaluator.samples, rounds, calls=calls, times=times, sent=len(raw_data)))
     if evaluator.has_data:

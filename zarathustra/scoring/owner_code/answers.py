@@ -51,6 +51,8 @@ class AskedModel:
         for array, item in zip(arrays, inputs, strict=True):
             if array.shape[1:] != item.shape or not array.size or (item.is_integer and array.dtype != np.int64):
                 raise Invalid(Reason.BAD_SHAPE, "an array does not fit its input", input=item.id, shape=array.shape)
+            if item.num_values and not 0 <= array.min() <= array.max() < item.num_values:  # the same for every graph
+                raise Invalid(Reason.OUT_OF_RANGE, "an integer input is outside the project's range", input=item.id)
         return {
             item.id: array.astype(np.int64) if item.is_integer else array.astype(np.float64)
             for array, item in zip(arrays, inputs, strict=True)

@@ -16,6 +16,7 @@ from zarathustra.core.reasons import Reason
 # write files that older runtimes refuse.
 OPSET: Final = 20
 IR_VERSION: Final = 9
+ML_DOMAIN, ML_OPSET = "ai.onnx.ml", 3  # declared only if a node uses it
 BATCH: Final = "rows"
 
 # The name of a value, or a constant: an array keeps its dtype, a float becomes float32, and a list becomes int64.
@@ -63,6 +64,8 @@ class GraphBuilder:
             )
         graph = helper.make_graph(self._nodes, "model", self._inputs, self._outputs, [*self._constants.values()])
         opsets = [helper.make_opsetid("", OPSET)]
+        if any(node.domain == ML_DOMAIN for node in self._nodes):
+            opsets.append(helper.make_opsetid(ML_DOMAIN, ML_OPSET))
         model = helper.make_model(graph, opset_imports=opsets, ir_version=IR_VERSION, producer_name="zarathustra")
         helper.set_model_props(model, dict(properties))
         return model.SerializeToString()

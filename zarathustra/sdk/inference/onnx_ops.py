@@ -1,4 +1,4 @@
-"""ONNX exporters for the ops of `architecture/1`. The exported network computes in float32."""
+"""ONNX exporters for all ops of fixed and open architectures. The exported network computes in float32."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,9 +11,11 @@ from numpy.typing import NDArray
 from zarathustra.exact.rows import EPSILON
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.ops.costs import Shape
+from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.legacy.exact.ops import compute_turns
-from zarathustra.sdk.inference.onnx_graph import GraphBuilder
+from zarathustra.sdk.inference.onnx_graph import ML_DOMAIN, GraphBuilder
+from zarathustra.sdk.inference.onnx_trees import add_forest
 
 SAME: Final = 0  # in the target shape of a Reshape: keep the size of this dimension
 
@@ -218,6 +220,21 @@ def _export_along_dimension(graph: GraphBuilder, layer: Layer, *, op: str) -> st
     return graph.add(op, *layer.inputs, axis=layer.arguments["dim"])
 
 
+def _export_affine(graph: GraphBuilder, layer: Layer) -> str:
+    y = graph.add("Mul", layer.x, layer.tensors["scale"]) if layer.arguments["scale"] else layer.x
+    return graph.add("Add", y, layer.tensors["shift"]) if layer.arguments["shift"] else y
+
+
+def _export_lookup(graph: GraphBuilder, layer: Layer) -> str:
+    keys = layer.tensors["key"].tolist()
+    table = {"keys_floats": keys, "values_int64s": list(range(len(keys))), "default_int64": len(keys)}
+    return graph.add("Gather", layer.tensors["value"], graph.add("LabelEncoder", layer.x, domain=ML_DOMAIN, **table))
+
+
+def _export_function(graph: GraphBuilder, layer: Layer, *, op: str) -> str:
+    return graph.add(op, layer.x)
+
+
 def _reshape_output(graph: GraphBuilder, x: str, layer: Layer) -> str:
     return graph.add("Reshape", x, [SAME, *layer.output_shape])
 
@@ -262,4 +279,12 @@ EXPORTERS: Final[Mapping[str, Exporter]] = {
     "RMSNorm": _export_rms_norm,
     "Rotary": _export_rotary,
     "FastGELU": lambda graph, layer: graph.add("Gelu", layer.x, approximate="tanh"),
+    "Trees": lambda graph, layer: add_forest(graph, layer.x, read_forest(layer.arguments, layer.tensors)),
+    "Affine": _export_affine,
+    "Expand": lambda graph, layer: graph.add("Expand", layer.x, [1, *layer.output_shape]),
+    "Gather": lambda graph, layer: graph.add("Gather", layer.x, layer.tensors["index"], axis=layer.arguments["dim"]),
+    "Lookup": _export_lookup,
+    "Clip": lambda graph, layer: graph.add("Clip", layer.x, layer.arguments["low"], layer.arguments["high"]),
+    "FillNaN": lambda graph, layer: graph.add("Where", graph.add("IsNaN", layer.x), layer.arguments["value"], layer.x),
+    **{op: partial(_export_function, op=op) for op in ("Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")},
 }

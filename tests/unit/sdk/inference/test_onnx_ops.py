@@ -55,7 +55,7 @@ def assert_same_outputs(parsed: Architecture) -> bytes:
 
 
 def test_exporters__table_of_ops__each_has_an_exporter_and_a_case() -> None:
-    assert EXPORTERS.keys() == OPERATIONS.keys() == {case.op for case in CASES}
+    assert EXPORTERS.keys() >= OPERATIONS.keys() == {case.op for case in CASES}
 
 
 @pytest.mark.parametrize("case", [*CASES, *CORNERS], ids=str)

@@ -11,6 +11,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.ops.costs import Arguments, Shape
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.parameters import Tensors
 
@@ -64,7 +65,7 @@ def iter_cases(setups: Mapping[str, Setup | None], *, seed: int) -> Iterator[Cas
     """Yield seeded tensors and inputs for each op. An op without a setup gets its defaults and 5 × 6 inputs."""
     random = np.random.Generator(np.random.Philox(seed))
     for name, setup in setups.items():
-        operation = OPERATIONS[name]
+        operation = OPEN_OPERATIONS[name]
         given, shapes = setup or ({}, ((5, 6),) * min(2, operation.max_inputs))
         defaults = {key: kind.default for key, kind in operation.arguments.items() if kind.default is not None}
         arguments: Arguments = {**defaults, **given}

@@ -16,6 +16,7 @@ from numpy.lib.array_utils import byte_bounds
 
 from benchmarks.exact.networks import Family, build_network
 from tests.kit.paths import ROOT
+from tests.kit.scoring.forests import draw_forest, run_forest
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
@@ -31,6 +32,7 @@ FAMILIES = {
     "small": Family(FLOAT32),
     "large": Family(FLOAT32, max_elements=100_000, max_flops=30_000_000),  # spans several blocks; too slow for the twin
 }
+FORESTS = "forests"  # one more family: tree ensembles
 WIDE_TILES = "-D__AVX512F__"  # builds the tile sizes of AVX-512 for any target
 PROCESS = ctypes.CDLL(None)
 
@@ -62,6 +64,8 @@ def digest_in_subprocess(
 
 def digest_network(seed: int, family: str, kernels: Kernels, batch: int = SAMPLES) -> str:
     """Return the seed with a digest of the network's output and, if that could be logits, its token losses."""
+    if family == FORESTS:
+        return f"{seed}: {hashlib.sha256(run_forest(kernels, *draw_forest(seed)).tobytes()).hexdigest()[:16]}"
     architecture, tensors, samples = build_network(seed, SAMPLES, FAMILIES[family])
     graph = Graph(architecture, tensors, kernels)
     parts = [{name: x[start : start + batch] for name, x in samples.items()} for start in range(0, SAMPLES, batch)]

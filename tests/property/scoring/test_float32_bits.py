@@ -12,6 +12,7 @@ from benchmarks.exact import arm
 from benchmarks.exact.networks import build_network
 from tests.kit.scoring.float32 import (
     FAMILIES,
+    FORESTS,
     IS_NIGHTLY,
     NETWORKS,
     SAMPLES,
@@ -88,7 +89,9 @@ def score_network(seed: int, *, workers: int) -> object:
 
 
 @pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it installs an emulator with micromamba")
-@pytest.mark.parametrize(("family", "count"), [("small", NETWORKS // 20), ("large", NETWORKS // 500)])
+@pytest.mark.parametrize(
+    ("family", "count"), [("small", NETWORKS // 20), ("large", NETWORKS // 500), (FORESTS, NETWORKS // 20)]
+)
 def test_graph__on_emulated_arm__same_bits(family: str, count: int) -> None:
     if not arm.is_installed():
         arm.install()

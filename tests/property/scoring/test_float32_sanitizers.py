@@ -11,7 +11,7 @@ from pathlib import Path
 
 import pytest
 
-from tests.kit.scoring.float32 import IS_NIGHTLY, NETWORKS, WIDE_TILES, digest_in_subprocess, digest_network
+from tests.kit.scoring.float32 import FORESTS, IS_NIGHTLY, NETWORKS, WIDE_TILES, digest_in_subprocess, digest_network
 from tools.kernels import LANGUAGE, SOURCES, TARGETS, compile_kernels
 from zarathustra.scoring.float32.native import load_kernels
 
@@ -33,7 +33,7 @@ def test_kernels__random_sizes__no_report_and_the_same_bits(tmp_path: Path, tile
     """The sanitizer fills new memory with its own pattern, so the digests also reveal uninitialized reads."""
     compile_kernels((*FLAGS, *tiles), tmp_path / "sanitized.so")
 
-    for family, count in (("small", NETWORKS // 4), ("large", NETWORKS // 20)):
+    for family, count in (("small", NETWORKS // 4), ("large", NETWORKS // 20), (FORESTS, NETWORKS // 4)):
         run = fuzz(tmp_path / "sanitized.so", family, count)
 
         assert run.returncode == 0, f"{family} network {len(run.stdout.splitlines())}:\n{run.stderr}"

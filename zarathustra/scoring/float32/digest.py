@@ -1,16 +1,18 @@
 """The float32 engine's self-test: a CPU or compiler that rounds differently is found at startup, and never votes."""
 
-from collections.abc import Iterator, Mapping
+from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
 from typing import Any, Final
 
 import numpy as np
 
+from zarathustra.formats.ops.trees import CATEGORICAL, KINDS, LEAF
 from zarathustra.scoring.float32.graph import VOCABULARY_CHUNK, compute_cross_entropies
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.float32.ops import BUILDERS, Layer, prepare_input
+from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
+from zarathustra.scoring.float32.ops import Layer, prepare_input
 from zarathustra.scoring.float32.twin import Kernels
-from zarathustra.scoring.self_test import ALL_OPS, Setup, digest_array, draw, iter_cases, validate_digests
+from zarathustra.scoring.self_test import ALL_OPS, Case, Setup, digest_array, draw, iter_cases, validate_digests
 
 ENGINE: Final = "float32/1"  # reports name it; any other digest needs another engine
 
@@ -19,6 +21,11 @@ WIDE_CASES: Final[Mapping[str, Setup]] = {
     "Linear": ({"in_features": 800, "out_features": 150}, ((800,),)),
     "Conv2d": ({"in_channels": 20, "out_channels": 20, "kernel_size": 3, "padding": 1, "groups": 20}, ((20, 5, 4),)),
     "Attention": ({"size": 64}, ((7, 64), (70, 64), (70, 64))),
+}
+OPEN_CASES: Final[Mapping[str, Setup | None]] = {
+    "Affine": ({"shape": (5, 1)}, ((5, 6),)),
+    "Clip": ({"low": -1.0, "high": 0.5}, ((5, 6),)),
+    **dict.fromkeys(("Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")),
 }
 
 
@@ -34,15 +41,41 @@ def compute_digests(kernels: Kernels) -> dict[str, str]:
 
 
 def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
-    for prefix, setups in (("", ALL_OPS), ("wide ", WIDE_CASES)):
+    for prefix, setups in (("", ALL_OPS), ("wide ", WIDE_CASES), ("", OPEN_CASES)):
         for case in iter_cases(setups, seed=1):
-            run = BUILDERS[case.op](Layer(kernels, case.op, case.arguments, case.tensors))
-            yield prefix + case.op, run(*(prepare_input(kernels, x) for x in case.inputs))
+            yield prefix + case.op, _run_case(kernels, case)
+    yield "Trees", _run_case(kernels, _build_forest_case(KINDS[1:]))
+    yield "numeric Trees", _run_case(kernels, _build_forest_case(KINDS[1::2]))
 
     random = np.random.Generator(np.random.Philox(2))
     logits = prepare_input(kernels, 9 * draw(random, (8, VOCABULARY_CHUNK + 9)))
     chunks = [partial(np.take, indices=columns, axis=1) for columns in np.split(range(logits.shape[1]), [-9])]
     yield "next_token", compute_cross_entropies(kernels, chunks, logits, np.arange(8) * 147)
+
+
+def _run_case(kernels: Kernels, case: Case) -> Any:
+    run = OPEN_BUILDERS[case.op](Layer(kernels, case.op, case.arguments, case.tensors))
+    return run(*(prepare_input(kernels, x) for x in case.inputs))
+
+
+def _build_forest_case(kinds: Sequence[int]) -> Case:
+    """Return 40 complete trees of depth 2 with splits of these kinds, and rows with codes, fractions and NaN."""
+    random = np.random.Generator(np.random.Philox(3))
+    splits = np.resize(np.array(kinds, np.uint8), (40, 3))
+    sets = int(np.count_nonzero(splits & CATEGORICAL))
+    tensors: dict[str, Any] = {
+        "tree_splits": np.full(40, 3, np.int32),
+        "kind": np.pad(splits, ((0, 0), (0, 4)), constant_values=LEAF).ravel(),
+        "feature": np.arange(120, dtype=np.uint16) % 5,
+        "threshold": 4 * draw(random, (120 - sets,)).astype(np.float32),
+        "set_bytes": np.ones(sets, np.uint16),
+        "members": (random.random(sets) * 256).astype(np.uint8),
+        "value": draw(random, (160, 1)).astype(np.float32),
+    }
+    rows = np.rint(10 * draw(random, (50, 5))) / 2
+    rows[rows < -8] = np.nan
+    arguments = {"in_features": 5, "out_features": 2, "depth": 2, "steps": 80, "sets": sets}
+    return Case("Trees", arguments, tensors, [rows])
 
 
 DIGESTS: Final[Mapping[str, str]] = {
@@ -88,5 +121,15 @@ DIGESTS: Final[Mapping[str, str]] = {
     "wide Linear": "30c76820",
     "wide Conv2d": "8c3e8357",
     "wide Attention": "286903e5",
+    "Affine": "f90f8746",
+    "Clip": "b5d09e39",
+    "Exp": "1c1e8009",
+    "Log": "f9359bd2",
+    "Sqrt": "298f25ed",
+    "Reciprocal": "b0fc5f0c",
+    "Round": "5d96e262",
+    "Erf": "aff0a709",
+    "Trees": "a58643c2",
+    "numeric Trees": "5926b921",
     "next_token": "d5723550",
 }

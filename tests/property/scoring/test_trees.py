@@ -1,0 +1,120 @@
+"""Forests predict as their definition says: on every build of the kernels, and after export to ONNX."""
+
+import numpy as np
+import onnx
+import pytest
+from onnxruntime import InferenceSession
+
+from tests.kit.scoring.float32 import NETWORKS
+from tests.kit.scoring.forests import draw_forest, predict_plainly, run_forest
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.ops.trees import read_forest
+from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
+from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.sdk.importing.forests import Tree, below, encode_forest
+from zarathustra.sdk.inference.onnx_graph import GraphBuilder
+from zarathustra.sdk.inference.onnx_trees import add_forest
+
+
+def stump(threshold: float = 0.0, categories: dict | None = None) -> Tree:
+    return Tree([1, -1, -1], [2, -1, -1], [0] * 3, [threshold] * 3, [False] * 3, [0, 1, 2], categories or {})
+
+
+def run_exported(forest: list[list[Tree]], rows: np.ndarray) -> np.ndarray:
+    graph, parsed = GraphBuilder(), read_forest(*encode_forest(forest, rows.shape[1]))
+    x = graph.add_input("x", np.float32, rows.shape[1:])
+    graph.add_output("y", add_forest(graph, x, parsed), np.float32, [parsed.outputs])
+    onnx.checker.check_model(graph.serialize({}), full_check=True)
+    return InferenceSession(graph.serialize({})).run(None, {"x": rows})[0]
+
+
+def test_trees__any_build_and_number_of_rows__the_bits_of_the_definition() -> None:
+    builds = [Kernels(), *map(NativeKernels, find_libraries())]
+    for seed in range(NETWORKS):
+        forest, rows = draw_forest(seed, rows=1 + seed % 30)
+        for kernels in builds:
+            assert run_forest(kernels, forest, rows).tobytes() == predict_plainly(forest, rows).tobytes(), seed
+
+
+def test_trees__more_rows_than_one_block__each_row_as_alone() -> None:
+    forest, rows = draw_forest(3, rows=101)
+
+    found = run_forest(load_kernels(), forest, np.tile(rows, (300, 1)))
+
+    assert (found == np.tile(predict_plainly(forest, rows), (300, 1))).all()
+
+
+def test_below__value_on_the_threshold__goes_right() -> None:
+    for threshold in np.array([0, 0.1, -3], np.float32):
+        rows = np.array([[threshold - 1e-6], [threshold]], np.float32)
+
+        assert run_forest(load_kernels(), [[stump(below(threshold))]], rows).tolist() == [[1], [2]]
+
+
+def test_add_forest__random_forests__onnx_runtime_agrees() -> None:
+    for seed in range(NETWORKS // 2):
+        forest, rows = draw_forest(seed)
+
+        np.testing.assert_allclose(run_exported(forest, rows), predict_plainly(forest, rows), atol=1e-5, err_msg=seed)
+
+
+def test_add_forest__thousands_of_categories__onnx_runtime_agrees() -> None:
+    rows = np.array([[0], [9998], [9999]], np.float32)
+
+    assert run_exported([[stump(categories={0: range(0, 10_000, 2)})]], rows).tolist() == [[2], [2], [1]]
+
+
+def test_read_forest__damaged_tensors__refused_or_safe_to_walk() -> None:
+    """The C kernel trusts a forest, so each one that passes must keep every index in range and end in leaves."""
+    random, passed = np.random.default_rng(0), 0
+    for seed in range(2 * NETWORKS):
+        forest, rows = draw_forest(seed % 50)
+        arguments, tensors = encode_forest(forest, rows.shape[1])
+        name = random.choice([name for name, tensor in tensors.items() if tensor.dtype.kind != "f"])
+        damaged = tensors[name] = tensors[name].copy()
+        places = random.integers(0, len(damaged), 2)
+        damaged[places] = damaged[places[::-1]] if seed % 2 else random.choice([-1, 0, 1, 2, 3, 6, 2**31 - 1], 2)
+        try:
+            parsed = read_forest(arguments, tensors)
+        except Invalid:
+            continue
+        passed += 1
+        reached = parsed.roots
+        for _ in range(arguments["depth"]):
+            left = parsed.nodes["left"][reached]
+            reached = np.union1d(left, left[left != reached] + 1)
+        assert (parsed.nodes["left"][reached] == reached).all()
+        assert len(reached) == len(parsed.values)
+        assert (load_kernels().sum_trees(parsed, rows) == Kernels().sum_trees(parsed, rows)).all()
+    assert 0.3 * NETWORKS < passed < 1.7 * NETWORKS
+
+
+@pytest.mark.parametrize(
+    ("arguments", "tensors", "message"),
+    [
+        ({"steps": 1}, {}, "depth or steps"),
+        ({"depth": 0}, {}, "depth or steps"),
+        ({}, {"kind": [0, 1, 0, 2, 0, 0]}, "no parent"),
+        ({}, {"kind": [1, 0, 0, 3, 0, 0]}, "unknown kind"),
+        ({}, {"kind": [1, 0, 0, 1, 0, 0]}, "sets is not"),
+        ({}, {"kind": [1, 2, 0, 0, 0, 0]}, "another number of splits"),
+        ({}, {"tree_splits": [3, -1]}, "does not add up to splits"),
+        ({}, {"feature": [0, 1]}, "feature that does not exist"),
+        ({}, {"threshold": [1e-42]}, "denormal"),
+        ({}, {"set_bytes": [2]}, "member_bytes"),
+    ],
+)
+def test_read_forest__tensors_that_contradict_the_arguments__refused(arguments, tensors, message) -> None:
+    valid_arguments, valid = encode_forest([[stump(), stump(categories={0: [3]})]], 1)
+    changed = {name: np.array(values, valid[name].dtype) for name, values in tensors.items()}
+
+    with pytest.raises(Invalid, match=message) as caught:
+        read_forest(valid_arguments | arguments, valid | changed)
+
+    assert caught.value.reason is Reason.BAD_GRAPH
+
+
+def test_encode_forest__cycle__refused() -> None:
+    with pytest.raises(Invalid, match="more than 256 levels"):
+        encode_forest([[Tree([0, -1], [1, -1], [0, 0], [0, 0], [False] * 2, [0, 0])]], 1)

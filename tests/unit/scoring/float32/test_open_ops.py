@@ -1,0 +1,91 @@
+"""The additional ops of open architectures, on special values too: against numpy, and exported to ONNX Runtime."""
+
+import math
+
+import numpy as np
+import pytest
+from onnxruntime import InferenceSession
+
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.ops.contents import validate_tensors
+from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
+from zarathustra.scoring.float32.native import load_kernels
+from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
+from zarathustra.scoring.float32.ops import Layer
+from zarathustra.sdk.inference import onnx_ops
+from zarathustra.sdk.inference.onnx_graph import GraphBuilder
+
+SPECIAL = [np.nan, np.inf, -np.inf, 0, 0.5, 1.5, 2.5, -2.5, 1, 3, 88, 89, -40, 1e-9, 1e30, -1e30]
+X = np.array([*SPECIAL, *np.linspace(-6, 6, 224)], np.float32).reshape(40, 2, 1, 3)
+SCALE, SHIFT = np.array([[[[2]], [[-3e4]]], [[[1e5]], [[0.5]]]], np.float32)
+ROWS = np.arange(8, dtype=np.float32).reshape(4, 2)
+
+# The op's arguments and tensors, and its reference in float64.
+CASES = {
+    "Affine": ({"shape": (2, 1, 1)}, {"scale": SCALE, "shift": SHIFT}, lambda x: x * SCALE + SHIFT),
+    "Expand": ({"shape": (2, 4, 3)}, {}, lambda x: np.repeat(x, 4, axis=2)),
+    "Gather": ({"dim": 3, "count": 4}, {"index": np.array([2, 0, 0, 1], np.int32)}, lambda x: x[..., [2, 0, 0, 1]]),
+    "Lookup": (
+        {"keys": 3, "width": 2},
+        {"key": np.array([-2.5, 0, 3], np.float32), "value": ROWS},
+        lambda x: ROWS[np.select([x == -2.5, x == 0, x == 3], [0, 1, 2], 3)],
+    ),
+    "Clip": ({"low": -1.0, "high": 2.0}, {}, lambda x: np.clip(x, -1, 2)),
+    "FillNaN": ({"value": 7.0}, {}, lambda x: np.nan_to_num(x, nan=7, posinf=np.inf, neginf=-np.inf)),
+    "Exp": ({}, {}, np.exp),
+    "Log": ({}, {}, np.log),
+    "Sqrt": ({}, {}, np.sqrt),
+    "Reciprocal": ({}, {}, lambda x: 1 / x),
+    "Round": ({}, {}, np.vectorize(lambda x: round(x, 0))),
+    "Erf": ({}, {}, np.vectorize(math.erf)),
+}
+
+
+def test_cases__table_of_ops__covers_it() -> None:
+    assert {*CASES, "Trees"} == NEW_OPERATIONS.keys() <= OPEN_BUILDERS.keys() & onnx_ops.EXPORTERS.keys()
+
+
+@pytest.mark.parametrize("op", CASES)
+def test_op__special_and_ordinary_values__engine_and_export_equal_the_reference(op: str) -> None:
+    given, tensors, reference = CASES[op]
+    arguments = {name: kind.default for name, kind in NEW_OPERATIONS[op].arguments.items()} | given
+    cost = NEW_OPERATIONS[op].measure([X.shape[1:]], arguments)
+    validate_tensors(op, arguments, [X.shape[1:]], tensors)
+    graph = GraphBuilder()
+    layer = onnx_ops.Layer(
+        [graph.add_input("x", np.float32, X.shape[1:])], [X.shape[1:]], cost.shape, arguments, tensors
+    )
+    graph.add_output("y", onnx_ops.EXPORTERS[op](graph, layer), np.float32, cost.shape)
+
+    with np.errstate(all="ignore"):
+        expected = reference(X.astype(np.float64)).astype(np.float32)
+        found = OPEN_BUILDERS[op](Layer(load_kernels(), op, arguments, tensors))(X)
+    (exported,) = InferenceSession(graph.serialize({})).run(None, {"x": X})
+
+    assert {spec.name: spec.shape for spec in cost.tensors} == {name: one.shape for name, one in tensors.items()}
+    assert not np.signbit(found[np.abs(found) < 2**-40]).any()
+    for result in (found, exported):
+        np.testing.assert_allclose(result, expected, rtol=1e-6, atol=2**-40, strict=True)
+
+
+@pytest.mark.parametrize(
+    ("op", "tensor", "values"),
+    [
+        ("Gather", "index", [0, 1, 2, 3]),
+        ("Gather", "index", [0, 1, 2, -1]),
+        ("Lookup", "key", [1, 1, 2]),
+        ("Lookup", "key", [-0.0, 1, 2]),
+        ("Lookup", "key", [1e-20, 1, 2]),
+    ],
+)
+def test_validate_tensors__bad_index_or_key__refused(op: str, tensor: str, values: list[float]) -> None:
+    arguments, tensors, _ = CASES[op]
+
+    with pytest.raises(Invalid, match=op):
+        validate_tensors(op, arguments, [X.shape[1:]], tensors | {tensor: np.array(values, tensors[tensor].dtype)})
+
+
+@pytest.mark.parametrize(("op", "shape"), [("Affine", (3, 1, 3)), ("Expand", (2, 2, 3)), ("Gather", (2, 3))])
+def test_measure__input_of_another_shape__refused(op: str, shape: tuple[int, ...]) -> None:
+    with pytest.raises(Invalid, match=r"broadcast|dim"):
+        NEW_OPERATIONS[op].measure([shape], CASES[op][0])

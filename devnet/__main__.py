@@ -17,7 +17,7 @@ from pathlib import Path
 from rich.console import Console
 
 from devnet.chaos.fleet import build_fleet
-from devnet.chaos.run import Load, print_report, run_chaos
+from devnet.chaos.run import MIN_SECONDS, Load, print_report, run_chaos
 from devnet.closing import print_closing, write_summary
 from devnet.competition import choose_period, prepare
 from devnet.demo import MISBEHAVIOUR, run_demo
@@ -53,7 +53,7 @@ def main() -> int:
     chaos_options.add_argument("--operators", type=int, default=3, help="the first one has replicas")
     chaos_options.add_argument("--contributors", type=int, default=8, help="each has one submission at a time")
     chaos_options.add_argument("--rate", type=float, default=1.0, help="submissions begun a second, at most")
-    chaos_options.add_argument("--seconds", type=float, default=180.0, help="how long they submit")
+    chaos_options.add_argument("--seconds", type=float, default=180.0, help=f"duration; at least {MIN_SECONDS:g}")
     arguments = parser.parse_args()
     if arguments.monitoring and shutil.which(PROGRAM) is None:
         parser.error(f"--monitoring needs {PROGRAM}, which is not installed")
@@ -61,6 +61,10 @@ def main() -> int:
         parser.error("`fund` needs an address, and nothing else takes one")
     if arguments.separate_evaluators and arguments.command != "up":
         parser.error("only `up` takes --separate-evaluators")
+    try:
+        arguments.load = Load(arguments.contributors, arguments.rate, arguments.seconds)
+    except ValueError as error:
+        parser.error(str(error))
     console = Console()
     if arguments.command == "fund":
         return give_coins(arguments.address, arguments.directory, console)
@@ -89,8 +93,7 @@ def give_coins(address: str, directory: Path | None, console: Console) -> int:
 def build_command(arguments: argparse.Namespace, directory: Path, console: Console) -> Coroutine[object, object, int]:
     """Return what the command line asks for; its result is the exit status."""
     if arguments.command == "chaos":
-        load = Load(arguments.contributors, arguments.rate, arguments.seconds)
-        return chaos(directory, console, load, chain_name=arguments.chain, operators=arguments.operators)
+        return chaos(directory, console, arguments.load, chain_name=arguments.chain, operators=arguments.operators)
     run = demo if arguments.command == "demo" else partial(up, is_separate=arguments.separate_evaluators)
     return run(directory, console, chain_name=arguments.chain, monitoring=arguments.monitoring)
 

@@ -18,6 +18,8 @@ from devnet.network import Devnet
 from devnet.running.progress import Progress
 
 SETTLE_S: Final = 600.0  # after the last submission; past this something is stuck
+# In a shorter run the next fault hits Kafka before a frozen lease holder's session expires, so no replica takes over.
+MIN_SECONDS: Final = 120.0
 
 
 @dataclass(frozen=True)
@@ -27,6 +29,12 @@ class Load:
     contributors: int
     rate: float
     seconds: float
+
+    def __post_init__(self) -> None:
+        if not self.seconds >= MIN_SECONDS:
+            raise ValueError(f"a chaos run needs --seconds {MIN_SECONDS:g} or more, so that replicas can take over")
+        if not (self.contributors > 0 and self.rate > 0):
+            raise ValueError("a chaos run needs --contributors and --rate above 0")
 
 
 @dataclass(frozen=True)

@@ -6,8 +6,10 @@ from typing import Final
 
 import pytest
 
+from devnet.audit import check_votes
 from devnet.chaos.audit import History, judge
 from devnet.chaos.contributors import Entry
+from devnet.chaos.run import Load
 from tests.kit.aggregation.signed import sign_attestation
 from tests.kit.aggregation.votes import build_proposal, vote_on
 from tests.kit.chain.tasks import build_task
@@ -86,3 +88,18 @@ def test_judge__something_went_wrong__is_seen(fault: str) -> None:
 
 def test_judge__nothing_was_submitted__is_no_success() -> None:
     assert not all(one.is_met for one in judge(replace(GOOD, entries=(), events=[], records=[])).expectations)
+
+
+@pytest.mark.parametrize(
+    ("attempt", "slots", "passes"), [(0, [0, 1], [True, True]), (0, [0, 0], [True, False]), (1, [0, 1], [False, False])]
+)
+def test_check_votes__vote_is_lost__fails(attempt: int, slots: list[int], passes: list[bool]) -> None:
+    event = find(TaskSubmitted)
+    settled = replace(event, fact=replace(event.fact, task_id=VOTE.task_id, attempt=attempt, bitmap=0b11))
+    assert list(check_votes([settled], [sign_attestation(VOTE, slot) for slot in slots]).values()) == passes
+
+
+@pytest.mark.parametrize("values", [(8, 1.0, 119.0), (8, 1.0, float("nan")), (8, 0.0, 180.0), (0, 1.0, 180.0)])
+def test_load__too_small_for_the_checks__is_refused(values: tuple[int, float, float]) -> None:
+    with pytest.raises(ValueError, match="chaos run needs"):
+        Load(*values)

@@ -11,9 +11,15 @@ def any_service(metric: str, labels: str = "") -> str:
     return f'{{__name__=~"zarathustra_.+_{metric}"{labels and ", "}{labels}}}'
 
 
-def hourly(title: str, counter: str, by: str, description: str) -> Panel:
-    """How much a counter grew in the last hour. `increase` alone misses the event with which a series begins."""
+def hourly(title: str, counter: str, by: str, description: str, *, zero_for: str = "") -> Panel:
+    """How much a counter grew in the last hour. `increase` alone misses the event with which a series begins.
+
+    A counter of rare events has no series until the first one. Its panel shows 0 while the service `zero_for` is up,
+    so an empty panel always means that metrics are missing.
+    """
     query = f"sum by ({by}) (({counter} unless {counter} offset 1h) or increase({counter}[1h]))"
+    if zero_for:
+        query += f" or on () 0 * max(zarathustra_{zero_for}_ready)"
     legend = " ".join(f"{{{{{label}}}}}" for label in by.split(", "))
     return Panel(f"{title} in the last hour", description, {legend: query})
 
@@ -52,12 +58,14 @@ OPERATOR = Dashboard(
                 "zarathustra_validator_abstentions_total",
                 "instance, reason",
                 "Proposals on which the validator abstained, by reason. They earn nothing.",
+                zero_for="validator",
             ),
             hourly(
                 "Missed attempts",
                 "zarathustra_performer_failures_total",
                 "instance, reason",
                 "Attempts of the operator that failed, by reason. Another operator earns their fee.",
+                zero_for="performer",
             ),
             Panel(
                 "Claimed fees",
@@ -129,12 +137,14 @@ PIPELINE = Dashboard(
                 any_service("records_retried_total"),
                 "instance, reason",
                 "Deliveries that failed, by reason.",
+                zero_for="validator",
             ),
             hourly(
                 "Dead letters",
                 any_service("dead_letters_total"),
                 "instance, reason",
                 "Records given up, by reason. `too_many_failures` is our own failure, most others are their senders'.",
+                zero_for="validator",
             ),
         ],
     },
@@ -205,13 +215,18 @@ AGGREGATION = Dashboard(
         "Votes to certificates": [
             hourly("Certificates", "zarathustra_aggregator_certificates_total", "instance, verdict", "By verdict."),
             hourly(
-                "Attempts without a quorum", "zarathustra_aggregator_stalls_total", "instance, reason", "By reason."
+                "Attempts without a quorum",
+                "zarathustra_aggregator_stalls_total",
+                "instance, reason",
+                "By reason.",
+                zero_for="aggregator",
             ),
             hourly(
                 "Faults of operators",
                 "zarathustra_aggregator_faults_total",
                 "operator, fault",
                 "Bad signatures and contradictions, each provable.",
+                zero_for="aggregator",
             ),
         ],
         "Transactions": [
@@ -246,6 +261,7 @@ MARKET = Dashboard(
                 f'zarathustra_notifier_notifications_total{{channel="log", type=~"{types}"}}',
                 "type",
                 description,
+                zero_for="notifier" if title == "Operators" else "",
             )
             for title, description, types in (
                 ("Projects", "Created, opened, closed.", "Project.+"),
@@ -260,3 +276,16 @@ MARKET = Dashboard(
 )
 
 DASHBOARDS = (OPERATOR, PIPELINE, EVALUATION, AGGREGATION, MARKET)
+
+
+def list_queries() -> dict[str, str]:
+    """Return every panel's PromQL by "dashboard / panel", for instant queries.
+
+    After a paid submission and two scrapes, each of them returns at least one sample that is not NaN.
+    """
+    return {
+        f"{board.title} / {panel.title}": " or ".join(panel.queries.values()).replace("$__rate_interval", "1h")
+        for board in DASHBOARDS
+        for row in board.rows.values()
+        for panel in row
+    }

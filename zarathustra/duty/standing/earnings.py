@@ -8,7 +8,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.standing import Standing
 from zarathustra.core.facts.events import TaskSubmitted
-from zarathustra.core.types import BlockNumber, OperatorId
+from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, OperatorId
 from zarathustra.duty.operator import OperatorChain
 from zarathustra.duty.standing.avs import AVS_NAME
 from zarathustra.telemetry.metrics import Metrics
@@ -36,6 +36,8 @@ class Earnings:
             "Percent of the last 100 settled tasks that have the operator's vote",
             ["avs_name"],
         ).labels(avs_name=AVS_NAME)
+        self._score.set(100)  # a new operator has missed no vote; 0 would be the worst score
+        self._fees.labels(avs_name=AVS_NAME, token=format_address(ZERO_ADDRESS))  # export 0 before the first claim
 
     async def read(self, standing: Standing) -> None:
         """Read up to the block of `standing`. Raises Retry when no node answers; the next call then reads the rest."""

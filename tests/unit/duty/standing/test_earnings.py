@@ -115,9 +115,10 @@ async def test_read__first_time__scores_our_votes_of_a_day() -> None:
 async def test_read__again__scores_new_tasks_and_forgets_all_but_the_last_hundred() -> None:
     scene = Scene()
     await scene.read(NOW - 1)
-    assert scene.score == 0
+    assert scene.score == 100  # no vote was missed yet
     scene.settle(NOW, OTHERS_VOTE)
     await scene.read(NOW)
+    assert scene.score == 0
     scene.settle(NOW + 1, OUR_VOTE)
     await scene.read(NOW + 1)
     assert scene.score == 50

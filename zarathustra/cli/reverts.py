@@ -39,7 +39,7 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "OperatorNotLeaving": "The operator has to deregister first, or has its stake already.",
         "PausedTooRecently": "Seven days must pass after a pause; the argument is the earliest time (Unix seconds).",
         "PausedUntil": "The guardian has paused new work until the time in the argument (Unix seconds).",
-        "ProjectNotOpen": "The project takes no more submissions: it is closed, or its time is over.",
+        "ProjectNotOpen": "The project is not open: its initial model is still being scored, or it has closed.",
         "ProjectStillOpen": "The project is still open; its owner has to close it first.",
         "RevealTooLate": "The blocks in which this submission could be revealed are over.",
         "SealedTooRecently": "The next operator set can be sealed from the block in the argument.",

@@ -1,0 +1,187 @@
+"""Numpy-like arithmetic on `Value`s. Operands broadcast, and one of two may be a constant.
+
+NaN and infinity behave as in numpy. A condition is a value that holds only 0 and 1.
+"""
+
+from collections.abc import Sequence
+from math import prod
+from typing import Final
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from zarathustra.formats.ops.contents import MIN_KEY
+from zarathustra.formats.ops.open_ops import MAX_FLOAT32
+from zarathustra.sdk.importing.builder import Value, apply
+from zarathustra.sdk.importing.forests import Tree, encode_forest
+from zarathustra.sdk.importing.shaping import (
+    Operand,
+    align_shape,
+    apply_along,
+    broadcast,
+    get_shape,
+    lookup,
+    move_axis,
+    squeeze_shape,
+    take,
+)
+
+FLUSH_LIMIT: Final = MIN_KEY  # the engine flushes smaller magnitudes to zero
+
+
+def elementwise(op: str, x: Value, **arguments: float) -> Value:
+    """Apply an op such as ReLU or Log."""
+    return apply(op, Value(x.node, x.node.shape), **arguments).reshape(x.shape)
+
+
+def combine(op: str, *operands: Operand) -> Value:
+    """Apply an elementwise op of several inputs, in the shape that the first one already has."""
+    like = next(operand for operand in operands if isinstance(operand, Value))
+    shape = np.broadcast_shapes(*map(get_shape, operands))
+    values = [broadcast(to_value(operand, like), shape) for operand in operands]
+    return apply(op, *(value.reshape(values[0].node.shape) for value in values)).reshape(shape)
+
+
+def to_value(operand: Operand, like: Value) -> Value:
+    """Return a constant as a value. Every node needs a source, so it is computed from `like`, whatever that holds."""
+    if isinstance(operand, Value):
+        return operand
+    constant = np.asarray(operand, np.float64)
+    if not (is_finite := np.isfinite(constant)).all():  # files store finite numbers only
+        numerator = to_value(np.nan_to_num(constant, posinf=1, neginf=-1), like)
+        return multiply(numerator, elementwise("Reciprocal", to_value(is_finite, like)))
+    zero = lookup(take(like.reshape((like.size,)), 0), [0], [0])
+    return affine(zero, shift=constant)
+
+
+def affine(x: Value, scale: ArrayLike = 1.0, shift: ArrayLike = 0.0) -> Value:
+    """Return x · scale + shift for finite constants."""
+    scale, shift = np.broadcast_arrays(np.asarray(scale, np.float64), np.asarray(shift, np.float64))
+    x = broadcast(x, np.broadcast_shapes(x.shape, scale.shape))
+    if (is_tiny := (scale != 0) & (np.abs(scale) < FLUSH_LIMIT)).any():  # as for a column of nanoseconds
+        part = np.where(is_tiny, FLUSH_LIMIT, 1)
+        return affine(affine(x, part), scale / part, shift)
+    has_scale, has_shift, node = bool((scale != 1).any()), bool(shift.any()), x.node
+    if not has_scale and not has_shift:
+        return x
+    shape = align_shape(scale.shape, x.shape)
+    if not has_scale and node.op == "Linear" and not node.arguments["bias"] and _is_row(shape, node.shape, x):
+        return linear(Value(node.sources[0], node.sources[0].shape), node.tensors["weight"], shift).reshape(x.shape)
+    tensors = {"scale": scale.reshape(shape), "shift": shift.reshape(shape)}
+    if scale.size == 1:
+        shape, source = (1,) * len(node.shape), x.reshape(node.shape)
+        tensors = {name: tensor.reshape(shape) for name, tensor in tensors.items()}
+    else:
+        source = x.reshape(squeeze_shape(x.shape))
+    return apply("Affine", source, tensors=tensors, shape=shape, scale=has_scale, shift=has_shift).reshape(x.shape)
+
+
+def _is_row(constant: tuple[int, ...], computed: tuple[int, ...], x: Value) -> bool:
+    """Return whether a constant that broadcasts to `x` is one row of a Linear's output: exporters add a bias so."""
+    return prod(constant) == constant[-1] == computed[-1] == squeeze_shape(x.shape)[-1]
+
+
+def add(a: Operand, b: Operand) -> Value:
+    x, other = _put_value_first(a, b)
+    return affine(x, shift=other) if _is_finite_constant(other) else combine("Add", a, b)  # type: ignore[arg-type]
+
+
+def multiply(a: Operand, b: Operand) -> Value:
+    x, other = _put_value_first(a, b)
+    return affine(x, other) if _is_finite_constant(other) else combine("Mul", a, b)  # type: ignore[arg-type]
+
+
+def subtract(a: Operand, b: Operand) -> Value:
+    if not isinstance(b, Value):
+        return add(a, -np.asarray(b, np.float64))
+    return affine(b, -1, a) if _is_finite_constant(a) else combine("Sub", a, b)  # type: ignore[arg-type]
+
+
+def divide(a: Operand, b: Operand) -> Value:
+    with np.errstate(divide="ignore"):
+        return multiply(a, elementwise("Reciprocal", b) if isinstance(b, Value) else 1 / np.asarray(b, np.float64))
+
+
+def _put_value_first(a: Operand, b: Operand) -> tuple[Value, Operand]:
+    return (a, b) if isinstance(a, Value) else (b, a)  # type: ignore[return-value]
+
+
+def _is_finite_constant(operand: Operand) -> bool:
+    return not isinstance(operand, Value) and bool(np.isfinite(np.asarray(operand, np.float64)).all())
+
+
+def clip(x: Value, low: float = -MAX_FLOAT32, high: float = MAX_FLOAT32) -> Value:
+    """Clip to finite bounds. NaN stays NaN."""
+    low, high = np.clip(np.array([low, high], np.float64), -MAX_FLOAT32, MAX_FLOAT32).tolist()
+    return elementwise("Clip", x, low=low, high=high)
+
+
+def fill_nan(x: Value, values: ArrayLike = 0.0) -> Value:
+    """Replace NaN by finite constants."""
+    fill = np.asarray(values, np.float64)
+    if (fill == fill.flat[0]).all():
+        y = elementwise("FillNaN", x, value=float(fill.flat[0]))
+        return broadcast(y, np.broadcast_shapes(x.shape, fill.shape))
+    return add(fill_nan(x), affine(is_nan(x), fill))
+
+
+def is_nan(x: Value) -> Value:
+    return fill_nan(clip(x, 0, 0), 1)
+
+
+def greater(a: Operand, b: Operand) -> Value:
+    """Return the condition a > b. Numbers that differ by less than 2^-40 count as equal."""
+    return fill_nan(clip(affine(subtract(a, b), 1 / FLUSH_LIMIT), 0, 1))
+
+
+def equal(a: Operand, b: Operand) -> Value:
+    """Return the condition a == b. Infinity counts as the largest finite number here."""
+    x, other = _put_value_first(a, b)
+    bounded = clip(other) if isinstance(other, Value) else np.clip(np.asarray(other, float), -MAX_FLOAT32, MAX_FLOAT32)
+    return lookup(subtract(clip(x), bounded), [0], [1])
+
+
+def where(condition: Operand, a: Operand, b: Operand) -> Value:
+    """Return `a` where the condition holds, else `b`. NaN or infinity in the other branch has no effect."""
+    # Adding NaN marks an element as not selected, and FillNaN then makes it 0.
+    like = next(operand for operand in (condition, a, b) if isinstance(operand, Value))
+    chosen = to_value(condition, like)
+    first, second = add(elementwise("Sqrt", affine(chosen, 1, -1)), a), add(elementwise("Sqrt", affine(chosen, -1)), b)
+    selected_nan = elementwise("Sqrt", affine(multiply(is_nan(first), is_nan(second)), -1))
+    return combine("Add", fill_nan(first), fill_nan(second), selected_nan)
+
+
+def linear(x: Value, weight: ArrayLike, bias: ArrayLike | None = None) -> Value:
+    """Return x · weightᵀ + bias, over the last axis. `weight` is outputs × inputs."""
+    outputs, inputs = np.shape(weight)
+    tensors = {"weight": weight, "bias": None if bias is None else np.broadcast_to(np.ravel(bias), outputs)}
+    source = x.reshape(squeeze_shape(x.shape, x.ndim - 1))
+    y = apply("Linear", source, tensors=tensors, in_features=inputs, out_features=outputs, bias=bias is not None)
+    return y.reshape((*x.shape[:-1], outputs))
+
+
+def softmax(x: Value, axis: int = -1) -> Value:
+    return apply_along("Softmax", [x], axis)
+
+
+def mean(x: Value, axes: Sequence[int] = (-1,)) -> Value:
+    """Return the mean over these axes, which remain with size 1."""
+    for axis in sorted({axis % x.ndim for axis in axes if x.shape[axis] > 1}):
+        shape, position = squeeze_shape(x.shape), sum(size > 1 for size in x.shape[:axis])
+        y = apply("MeanPool", x.reshape(shape if len(shape) > 1 else (*shape, 1)), dim=position + 1)
+        x = y.reshape((*x.shape[:axis], 1, *x.shape[axis + 1 :]))
+    return x
+
+
+def total(x: Value, axes: Sequence[int] = (-1,)) -> Value:
+    """Return the sum over these axes, which remain with size 1."""
+    for axis in sorted({axis % x.ndim for axis in axes if x.shape[axis] > 1}):
+        y = linear(move_axis(x, axis, -1), np.ones((1, x.shape[axis])))  # exact for counts, unlike a scaled mean
+        x = y.reshape((*x.shape[:axis], 1, *x.shape[axis + 1 :]))
+    return x
+
+
+def sum_trees(x: Value, groups: Sequence[Sequence[Tree]]) -> Value:
+    """Return the outputs of a forest for one row of features. `encode_forest` describes the groups."""
+    arguments, tensors = encode_forest(groups, x.size)
+    return apply("Trees", x.reshape((x.size,)), tensors=tensors, **arguments)

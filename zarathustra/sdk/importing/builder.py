@@ -1,0 +1,182 @@
+"""The graph builder that all converters share.
+
+A converter computes on symbolic `Value`s, with `apply` or the numpy-like functions in `arithmetic` and `shaping`. Each
+value points to the nodes that it needs, so `write_model` never sees a dead node.
+"""
+
+import hashlib
+from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from math import prod
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import ArrayLike, NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.model_file import encode_model
+from zarathustra.formats.nodes import Input
+from zarathustra.formats.ops.costs import Arguments, Shape
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
+from zarathustra.formats.ops.operations import MAX_DIMENSION, MAX_RANK, Integer, Number
+
+INPUT: Final = "Input"  # the op of a node that stands for an input of the project
+DTYPES: Final = {"F32": np.float32, "U8": np.uint8, "U16": np.uint16, "I32": np.int32}
+
+Array = NDArray[Any]
+
+
+@dataclass(frozen=True, eq=False)
+class Node:
+    """An op with its sources and tensors. `shape` is that of one sample of its output."""
+
+    op: str
+    shape: Shape
+    sources: tuple["Node", ...] = field(default=(), repr=False)
+    arguments: Arguments = field(default_factory=dict)
+    tensors: Mapping[str, Array] = field(default_factory=dict, repr=False)
+    input_id: str = ""
+
+
+@dataclass(frozen=True, eq=False)
+class Value:
+    """A tensor that depends on the model's input: the elements of `node`, in any shape of the same size.
+
+    The engine holds everything in float32. `dtype` is for converters whose source format has types.
+    """
+
+    node: Node
+    shape: Shape
+    dtype: np.dtype[Any] = field(default=np.dtype(np.float32))
+
+    @property
+    def size(self) -> int:
+        return prod(self.shape)
+
+    @property
+    def ndim(self) -> int:
+        return len(self.shape)
+
+    def reshape(self, shape: Sequence[int]) -> "Value":
+        """Return the same elements in another shape. This adds no node until an op needs that shape."""
+        require(prod(shape) == self.size, f"a tensor of shape {self.shape} cannot be reshaped to {tuple(shape)}")
+        return replace(self, shape=tuple(map(int, shape)))
+
+
+def require(condition: object, problem: str) -> None:
+    """Raise Invalid(UNKNOWN_OP) unless the condition holds. `problem` says what cannot be converted."""
+    if not condition:
+        raise Invalid(Reason.UNKNOWN_OP, problem)
+
+
+def declare_input(item: Input) -> Value:
+    """Return one sample of a project's input."""
+    value, count = Value(Node(INPUT, item.shape, input_id=item.id), item.shape), item.num_values
+    if not item.is_integer:
+        return value
+    # Only Embedding reads integers, so an identity table turns them into floats. `shaping.embed` bypasses it.
+    table = {"weight": np.arange(count)[:, None]}
+    numbers = apply("Embedding", value, tensors=table, num_embeddings=count, embedding_dim=1)
+    return Value(numbers.node, item.shape, np.dtype(np.int64))
+
+
+def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | None = None, **given: Any) -> Value:
+    """Return the output of an op from the table of ops. The op sees each source in the shape of its `Value`.
+
+    Tensors are converted to the op's dtypes, and those that are None are left out. Raises Invalid if the shapes,
+    arguments or tensors do not fit the op.
+    """
+    operation = OPEN_OPERATIONS[op]
+    nodes = tuple(_materialize(source) for source in sources)
+    arguments = _complete_arguments(op, given)
+    shapes = [node.shape for node in nodes]
+    cost = operation.measure(shapes, arguments)
+    with np.errstate(over="ignore"):
+        stored = {spec.name: np.asarray((tensors or {})[spec.name], DTYPES[spec.dtype]) for spec in cost.tensors}
+    for spec in cost.tensors:
+        tensor = stored[spec.name]
+        require(tensor.shape == spec.shape, f"the {spec.name} of {op} has shape {tensor.shape}, not {spec.shape}")
+        require(np.isfinite(tensor).all(), f"the {spec.name} of {op} holds NaN, infinity or a number beyond float32")
+    return Value(Node(op, cost.shape, nodes, arguments, stored), cost.shape)
+
+
+def _materialize(value: Value) -> Node:
+    """Return a node that has the value's shape."""
+    node, shape = value.node, value.shape or (1,)
+    if node.op in ("Reshape", "Flatten") and node.shape != shape:
+        node = node.sources[0]
+    if node.shape == shape:
+        return node
+    if len(shape) == 1:  # unlike Reshape, Flatten has no limit on the size
+        return Node("Flatten", shape, (node,))
+    is_allowed = len(shape) < MAX_RANK and max(shape) <= MAX_DIMENSION
+    require(is_allowed, f"shape {shape} has more than {MAX_RANK - 1} dimensions, or one above {MAX_DIMENSION}")
+    return Node("Reshape", shape, (node,), {"shape": shape})
+
+
+def _complete_arguments(op: str, given: Mapping[str, Any]) -> Arguments:
+    """Return all arguments of an op as plain Python values, with defaults."""
+    arguments = {}
+    for name, kind in OPEN_OPERATIONS[op].arguments.items():
+        value = np.asarray(given.get(name, kind.default)).tolist()
+        if isinstance(kind, Integer | Number):
+            require(kind.low <= value <= kind.high, f"{op} needs {name} from {kind.low} to {kind.high}, not {value}")
+        arguments[name] = tuple(value) if isinstance(value, list) else value
+    return arguments
+
+
+def write_model(outputs: Mapping[str, Value]) -> bytes:
+    """Return the model file for these outputs, by the project's ids. `model_file.read_model` checks it."""
+    ends = [_materialize(output) for output in outputs.values()]
+    nodes, ids, tensors = _list_nodes(ends)
+    if len(ends) == 1 and ends[0].op != INPUT:
+        return encode_model(nodes, ids, tensors)
+    for name, end, source in zip(outputs, ends, ids, strict=True):  # each needs a node of its own, with its id
+        nodes.append({"id": name, "op": "Reshape", "in": [source], "args": {"shape": end.shape}})
+    return encode_model(nodes, list(outputs), tensors)
+
+
+def _list_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str], dict[str, Array]]:
+    """Return the nodes as JSON, the ids of `ends`, and the tensors. Equal nodes merge, and equal tensors are shared."""
+    ids: dict[Node, str] = {}
+    merged: dict[object, str] = {}
+    owners: dict[bytes, str] = {}
+    nodes: list[dict[str, object]] = []
+    tensors: dict[str, Array] = {}
+    for node in _sort(ends):
+        if node.op == INPUT:
+            ids[node] = node.input_id
+            continue
+        sources, digest = [ids[source] for source in node.sources], _hash_tensors(node)
+        name = f"{node.op.lower()}_{len(nodes)}"
+        ids[node] = merged.setdefault((node.op, *sources, repr(node.arguments), digest), name)
+        if ids[node] != name:
+            continue
+        nodes.append({"id": name, "op": node.op, "in": sources, "args": dict(node.arguments)})
+        if node.tensors and owners.setdefault(digest, name) != name:
+            nodes[-1]["weights"] = owners[digest]
+        else:
+            tensors |= {f"{name}.{key}": tensor for key, tensor in node.tensors.items()}
+    return nodes, [ids[node] for node in ends], tensors
+
+
+def _sort(ends: Sequence[Node]) -> Iterator[Node]:
+    """Yield each node after its sources. It uses no recursion, because graphs can be deep."""
+    done: set[Node] = set()
+    stack = list(reversed(ends))
+    while stack:
+        waiting = [source for source in stack[-1].sources if source not in done]
+        if waiting:
+            stack += reversed(waiting)
+        elif (node := stack.pop()) not in done:
+            done.add(node)
+            yield node
+
+
+def _hash_tensors(node: Node) -> bytes:
+    digest = hashlib.sha256()
+    for name, tensor in node.tensors.items():
+        digest.update(f"{name} {tensor.dtype} {tensor.shape}".encode())
+        digest.update(np.ascontiguousarray(tensor).data)
+    return digest.digest()

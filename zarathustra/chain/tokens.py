@@ -3,7 +3,7 @@
 A token is a stranger's contract. Its answers decide what the SDK tells its user, never what our contracts accept.
 """
 
-from typing import Any, Final
+from typing import Final
 
 from zarathustra.chain.abi import Abi, Contract, encode_call, parse_abi
 from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
@@ -54,11 +54,11 @@ class Token:
 
     async def fetch_balance(self, account: Address) -> Wei:
         """Return what an account holds, in the token's smallest unit."""
-        return Wei(await self._fetch("balanceOf", account))
+        return await fetch_token_balance(self._rpc, self._contract.address, account)
 
     async def fetch_allowance(self, spender: Address) -> Wei:
         """Return what `spender` may still take from the sender."""
-        return Wei(await self._fetch("allowance", self._sender.address, spender))
+        return await _fetch_amount(self._rpc, ViewCall(self._contract, "allowance", (self._sender.address, spender)))
 
     async def approve(self, spender: Address, amount: Wei) -> Receipt:
         """Let `spender` take `amount` from the sender from now on, instead of what it might take before."""
@@ -72,7 +72,12 @@ class Token:
         data = encode_call(_ABI, function, *arguments)
         return (await self._sender.send(Transaction(self._contract.address, data))).receipt
 
-    async def _fetch(self, function: str, *arguments: object) -> Any:
-        view = ViewCall(self._contract, function, arguments)
-        head = await fetch_head(self._rpc)
-        return view.parse((await fetch_views(self._rpc, head.block_hash, [view]))[0])[0]
+
+async def fetch_token_balance(rpc: Rpc, token: Address, account: Address) -> Wei:
+    """Return what an account holds of a token, in its smallest unit."""
+    return await _fetch_amount(rpc, ViewCall(Contract(_ABI, token), "balanceOf", (account,)))
+
+
+async def _fetch_amount(rpc: Rpc, view: ViewCall) -> Wei:
+    head = await fetch_head(rpc)
+    return Wei(view.parse((await fetch_views(rpc, head.block_hash, [view]))[0])[0])

@@ -60,10 +60,7 @@ class Check:
 
 
 async def check_keys(setup: Setup) -> str:
-    setup.keys.load_signing_key()
-    setup.keys.load_voting_key()
-    if setup.keys.keeper_file.exists():
-        setup.keys.load_keeper_key()
+    setup.keys.validate()
     return format_address(Address(setup.keys.operator_id))
 
 

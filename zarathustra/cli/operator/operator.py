@@ -4,6 +4,7 @@ import click
 
 from zarathustra.cli.operator.backing import back, read, slash
 from zarathustra.cli.operator.doctor import doctor
+from zarathustra.cli.operator.init import init
 from zarathustra.cli.operator.keys import export_env, fund, keygen, rotate
 from zarathustra.cli.operator.stake import (
     claim,
@@ -25,6 +26,7 @@ def operator() -> None:
 
 
 for command in (
+    init,
     keygen,
     fund,
     register,

@@ -33,8 +33,8 @@ from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion,
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.network import NetworkFile
 from zarathustra.sdk.operating import operators
+from zarathustra.sdk.operating.joining import register_keys
 from zarathustra.sdk.operating.key_folder import KeyFolder
-from zarathustra.signing.backends import FAST, load_backend
 
 T = TypeVar("T")
 
@@ -62,22 +62,10 @@ def register(folder: Path, stake: Wei, rewards_receiver: Address | None, as_json
 
     The operator takes part from the next sealed set on: see `zarathustra operator seal`.
     """
-    keys, backend = KeyFolder(folder), load_backend(FAST)
-    signing_key, voting_key = keys.load_signing_key(), keys.load_voting_key()
+    keys, token = KeyFolder(folder), options["network"].record.parameters.stake_token
 
     async def work(client: Client) -> Slot:
-        encoded_key = backend.g1_to_eip2537(backend.public_key(voting_key))
-        return await operators.register_operator(
-            client,
-            backend,
-            bls_key=voting_key,
-            consent=operators.consent_to_owner(
-                client.reader.deployment, signing_key, owner=client.address, bls_key_eip2537=encoded_key
-            ),
-            rewards_receiver=rewards_receiver or client.address,
-            stake=stake,
-            stake_token=options["network"].record.parameters.stake_token,
-        )
+        return await register_keys(client, keys, stake=stake, stake_token=token, rewards_receiver=rewards_receiver)
 
     slot = run_with_account(work, **options)
     rows = {"registered": format_address(Address(keys.operator_id)), "slot": slot}

@@ -17,6 +17,7 @@ from zarathustra.cli.context import (
     echo_json,
     echo_table,
     json_option,
+    load_context_profile,
 )
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -52,12 +53,32 @@ def config() -> None:
 @json_option
 def init(name: str, network: Path, key_file: Path | None, password_file: Path | None, as_json: bool) -> None:
     """Write the profile NAME and use it from now on."""
+    profile, path = _write_profile(name, network, key_file, password_file)
+    _echo_profile(name, profile, path, as_json=as_json)
+
+
+def find_or_create_profile(
+    network: Path | None, key_file: Path | None, password_file: Path | None
+) -> tuple[Path, Account]:
+    """Return the network file and the account. If neither the options nor the profile name a key, run `config init`."""
+    context = click.get_current_context()
+    profile = load_context_profile(context).override(key_file=key_file, password_file=password_file)
+    if (network := network or profile.network) is None:
+        raise click.UsageError("name the network file with --network")
+    if profile.key_file is not None:
+        return network, Account(profile.key_file, profile.password_file, profile.shared_password_file)
+    name = context.find_root().params.get("profile") or load_config(find_folder()).use
+    _write_profile(name, network, None, profile.password_file)
+    return find_or_create_profile(network, None, password_file)
+
+
+def _write_profile(name: str, network: Path, key_file: Path | None, password_file: Path | None) -> tuple[Profile, Path]:
     folder = find_folder()
     load_network_file(network)  # before a password is asked for
     key = key_file.absolute() if key_file else _create_key(folder, name, password_file)
     profile = Profile(add_network(folder, name, network), key, password_file and password_file.absolute())
     path = change_config(folder, lambda found: replace(found, use=name, profiles={**found.profiles, name: profile}))
-    _echo_profile(name, profile, path, as_json=as_json)
+    return profile, path
 
 
 @config.command()

@@ -75,6 +75,13 @@ class KeyFolder:
         except Invalid:  # whatever else is wrong with the file is found here
             return load_backend(FAST).public_key(self.load_voting_key())
 
+    def validate(self) -> None:
+        """Raise Invalid unless the password opens every key."""
+        self.load_signing_key()
+        self.load_voting_key()
+        if self.keeper_file.exists():
+            self.load_keeper_key()
+
     def load_signing_key(self) -> EcdsaSecretKey:
         return load_ecdsa_keystore(self.signing_file, read_password_file(self.password_file))
 

@@ -1,0 +1,96 @@
+"""`zarathustra operator init` on a real chain and Kafka."""
+
+import asyncio
+import json
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from devnet.parts.anvil import Anvil
+from tests.kit.chain.market import ACCOUNTS, DEV_KEYS, ETHER, OPERATOR_KEYS, OWNER, build_parameters, make_sender
+from zarathustra.bus.kafka.access import BusAccess
+from zarathustra.bus.kafka.admin import create_topics
+from zarathustra.bus.topics import Profile
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deploy import deploy
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.cli.main import main
+from zarathustra.core.types import Wei
+from zarathustra.sdk.network import NetworkFile, save_network
+from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore, write_private
+
+pytest_plugins = ["tests.kit.bus.kafka_fixture", "tests.kit.chain.anvil_fixture"]
+
+ACCOUNT = EcdsaSecretKey.generate()
+
+
+async def test_init__repeated__lists_what_is_missing_then_asks_and_pays_once(
+    anvil: Anvil,
+    rpc: HttpRpc,
+    kafka_bootstrap: str,
+    tmp_path: Path,
+    monkeypatch: pytest.MonkeyPatch,
+    capsys: pytest.CaptureFixture[str],
+) -> None:
+    admin = make_sender(rpc, DEV_KEYS[OWNER])
+    record = await deploy(
+        admin, rpc, build_parameters(admin.address, is_registration_open=False), chain_id=anvil.chain_id
+    )
+    await create_topics(BusAccess(kafka_bootstrap), profile=Profile.TEST)
+    monkeypatch.chdir(tmp_path)
+    monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
+    save_network(NetworkFile((anvil.url,), "http://ipfs:5001", record, engines=("float32",)), tmp_path / "network.json")
+    write_keys(tmp_path)
+
+    def run(*arguments: str, key: str = "owner.json", status: int = 0) -> Any:
+        capsys.readouterr()
+        with pytest.raises(SystemExit) as ended:
+            main((*arguments, "--network=network.json", f"--key-file={key}", "--password-file=keys/password", "--json"))
+        out, err = capsys.readouterr()
+        assert (ended.value.code or 0) == status, err
+        assert "API-KEY" not in out + err
+        return json.loads(out or "null")
+
+    async def fetch_balance(address: str) -> int:
+        return int(await rpc.call("eth_getBalance", address, "latest"), 16)
+
+    init = ["operator", "init", "keys", "--for=compose", "--stake=2 ETH"]
+    missing = (await asyncio.to_thread(run, *init, "--yes", status=1))["error"]["details"]
+    assert missing.keys() == {"ETH_RPC_URLS", "kafka", "admission", "funds"}
+    owner = format_address(compute_address(ACCOUNT))
+    assert missing["funds"].startswith(f"send 2.11 ETH to {owner}")
+
+    await anvil.fund(rpc, compute_address(ACCOUNT), Wei(211 * 10**16))
+    await asyncio.to_thread(run, "admin", "admit", owner, key="admin.json")
+    init += (f"--kafka={kafka_bootstrap}", "--set=KAFKA_BOOTSTRAP_SERVERS=kafka:9092")
+    node = "--set=ETH_RPC_URLS=https://node.example/API-KEY"
+    await asyncio.to_thread(run, *init, node, status=2)  # nobody can confirm
+    assert await fetch_balance(owner) == 211 * 10**16
+
+    done = await asyncio.to_thread(run, *init, node, "--yes")
+    assert (int(done["stake"]), len(done["topics"])) == (2 * ETHER, 12)
+    assert await fetch_balance(done["operator"]) == ETHER // 10
+    files = {path.name: path.read_text() for path in (tmp_path / "keys").iterdir()}
+    assert [name for name, text in files.items() if "API-KEY" in text] == ["eth-rpc-urls"]
+    assert (tmp_path / "keys" / "eth-rpc-urls").stat().st_mode & 0o777 == 0o600
+    assert {"FORMATS='float32'", "ETH_RPC_URLS_FILE='/run/zarathustra/eth-rpc-urls'"} <= {*files["compose.env"].split()}
+
+    left = await fetch_balance(owner)
+    again = await asyncio.to_thread(run, *init, "--set=ETH_RPC_URLS=https://other.example")
+    assert ("stake" in again, again["topics"], await fetch_balance(owner)) == (False, [], left)
+    assert {path.name: path.read_text() for path in (tmp_path / "keys").iterdir()} == files
+
+    (tmp_path / "keys" / "compose.env").rename(tmp_path / "keys" / "values.yaml")
+    assert (await asyncio.to_thread(run, *init, node, status=1))["error"]["details"].keys() == {"move"}
+
+
+def write_keys(folder: Path) -> None:
+    """Write keystores that open quickly: the administrator's, an empty account's, and an operator's without keeper."""
+    (folder / "keys").mkdir()
+    write_private(folder / "keys" / "password", "secret")
+    save_bls_keystore(folder / "keys" / "voting.json", OPERATOR_KEYS[0].bls, "secret", cost=KeystoreCost.DEVELOPMENT)
+    for name, key in {"admin": ACCOUNTS[OWNER], "owner": ACCOUNT, "keys/signing": EcdsaSecretKey.generate()}.items():
+        save_ecdsa_keystore(folder / f"{name}.json", key, "secret", cost=KeystoreCost.DEVELOPMENT)

@@ -1,0 +1,272 @@
+"""`zarathustra operator init`: from a network file to a registered operator that one more command starts."""
+
+import asyncio
+import os
+import re
+import shlex
+import sys
+import time
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from zarathustra.bus.kafka.access import BusAccess
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.sending.flights import Transaction
+from zarathustra.chain.standing import fetch_standing
+from zarathustra.cli import start
+from zarathustra.cli.context import AMOUNT, FILE, FOLDER, PASSWORD_FILE, Account, Steps, json_option
+from zarathustra.cli.extras import require_package
+from zarathustra.cli.operator.stake import run_with_account
+from zarathustra.cli.paying import open_payment, paying_once
+from zarathustra.cli.reader.config import find_or_create_profile
+from zarathustra.cli.running import read
+from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_ether, format_payment
+from zarathustra.core.types import Address, Topic, Wei
+from zarathustra.runtime.bus_settings import BusSettings
+from zarathustra.runtime.settings import load_settings
+from zarathustra.runtime.version import VERSION
+from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.files import write_file
+from zarathustra.sdk.network import NetworkFile, load_network_file
+from zarathustra.sdk.operating.compose import ENV_FILE, Compose
+from zarathustra.sdk.operating.joining import Costs, fetch_costs, fetch_obstacles, register_keys
+from zarathustra.sdk.operating.key_folder import KeyFolder, create_keys
+from zarathustra.sdk.operating.kubernetes import VALUES_FILE, Kubernetes
+from zarathustra.sdk.operating.operators import fetch_seat
+from zarathustra.sdk.operating.service_settings import ServiceSettings, build_settings
+
+POLL_SECONDS: Final = 3.0
+
+
+def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts: tuple[str, ...]) -> dict[str, str]:
+    if not all(re.fullmatch("[A-Z][A-Z0-9_]+=.*", text) and text.isprintable() for text in texts):
+        raise click.BadParameter("write NAME=VALUE, such as WORKERS=2")
+    return {name: value for name, _, value in (text.partition("=") for text in texts)}
+
+
+def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str) -> tuple[str, str]:
+    if not (found := re.fullmatch(r"((?:[\w.:-]+/)*[a-z0-9._-]+)(?::([\w.-]+))?", text)):
+        raise click.BadParameter("write REPOSITORY or REPOSITORY:TAG")
+    return found[1], found[2] or VERSION
+
+
+@click.command()
+@click.argument("folder", type=FOLDER)
+@click.option(
+    "--for", "platform", type=click.Choice(["compose", "kubernetes"]), required=True, help="What runs the services."
+)
+@click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, help="The network file.")
+@click.option("--kafka", help="The network's brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS.")
+@click.option("--stake", type=AMOUNT, help="What you stake, such as '32 ETH'. Default: the network's minimum.")
+@click.option(
+    "--gas", type=AMOUNT, default="0.1 ETH", show_default=True, help="For the signing key and the keeper each."
+)
+@click.option(
+    "--image", default="zarathustra", callback=_parse_image, show_default=True, help="The image, with an optional tag."
+)
+@click.option("--namespace", default="zarathustra", show_default=True, help="The Kubernetes namespace.")
+@click.option(
+    "--set",
+    "overrides",
+    metavar="NAME=VALUE",
+    multiple=True,
+    callback=_parse_overrides,
+    help="A setting of the services, such as your own ETH_RPC_URLS and IPFS_API_URL. Can be repeated.",
+)
+@click.option("--wait", is_flag=True, help="Wait until your account is funded and admitted.")
+@click.option("--yes", is_flag=True, help="Do not ask for confirmation. Required without a terminal.")
+@click.option("--key-file", type=FILE, help="The keystore that pays the stake. Default: your profile's, or a new one.")
+@click.option("--password-file", type=PASSWORD_FILE, help="The file with its password. If omitted, you are prompted.")
+@json_option
+def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> None:
+    """Set up an operator in FOLDER: keys, Kafka topics, gas, registration, and the files for compose or Helm.
+
+    It lists what is missing, asks before it pays or copies keys to a cluster, and prints the command that starts the
+    services. It is safe to run again: finished steps are skipped, and keys are never overwritten. The Kafka login is
+    read from the KAFKA_… variables of docs/reference/settings.md.
+    """
+    require_package("aiokafka")
+    setup = _open_setup(folder, Steps(as_json=as_json), options)
+    costs, upload = setup.check(is_waiting=wait)
+    setup.show_plan(costs, upload)
+    if (costs.is_due or upload) and not yes:
+        if as_json or not sys.stdin.isatty():
+            raise click.UsageError("cannot ask for confirmation here; nothing is missing, so add --yes to continue")
+        click.confirm("continue", abort=True)
+    setup.install()  # first, so that a refusal by Kafka or the cluster costs nothing
+    if costs.is_due:
+        setup.pay(costs)
+    setup.show_next_steps()
+
+
+@dataclass(frozen=True)
+class Setup:
+    """The steps of `init`. `bus` is the error instead if Kafka's settings are wrong."""
+
+    steps: Steps
+    network: NetworkFile
+    account: Account
+    platform: Compose | Kubernetes
+    bus: BusAccess | Invalid
+    settings: ServiceSettings
+    stake: Wei
+    gas: Wei
+
+    @property
+    def keys(self) -> KeyFolder:
+        return self.platform.keys
+
+    def check(self, *, is_waiting: bool) -> tuple[Costs, str | None]:
+        """Return the costs, and where the keys would be copied. Raises Invalid with everything that is missing."""
+        missing, upload = self.settings.find_unreachable() | self._check_kafka(), None
+        if "kafka" in missing and isinstance(self.bus, Invalid):
+            missing.pop("KAFKA_BOOTSTRAP_SERVERS", None)
+        try:
+            upload = self.platform.find_upload()
+        except Invalid as error:
+            missing["cluster"] = error.message
+        missing |= self._check_single(is_uploaded=upload is None)
+        owner = self.account.address
+        costs, obstacles = read(self.network.network, lambda reader: self._fetch_costs(reader, owner))
+        for name, advice in (missing | obstacles).items():
+            self.steps.add("missing", f"{name}: {advice}")
+        if missing or (obstacles and not is_waiting):
+            names, details = ", ".join(missing | obstacles), missing | obstacles if self.steps.as_json else {}
+            raise Invalid(
+                Reason.BAD_SETTING, f"missing {names}. Nothing was paid: fix that, and run this again", **details
+            )
+        if obstacles:
+            self.steps.add("waiting", "you can stop with Ctrl-C, and run the same command later")
+        while obstacles:
+            time.sleep(POLL_SECONDS)
+            costs, obstacles = read(self.network.network, lambda reader: self._fetch_costs(reader, owner))
+        return costs, upload
+
+    async def _fetch_costs(self, reader: Reader, owner: Address) -> tuple[Costs, dict[str, str]]:
+        costs = await fetch_costs(reader, self.network.record, self.keys, stake=self.stake, gas=self.gas)
+        return costs, await fetch_obstacles(reader, self.network.record, owner, costs)
+
+    def _check_single(self, *, is_uploaded: bool) -> dict[str, str]:
+        """Refuse to set the same keys up for a second platform, cluster or namespace."""
+        for file in (self.keys.path / ENV_FILE, self.keys.path / VALUES_FILE):
+            if file.exists() and not (file == self.platform.file and is_uploaded):
+                risk = "these keys were set up elsewhere, and two validators with one voting key are slashed"
+                return {"move": f"{risk}. Stop the old one, move its vote log, then delete {file}"}
+        return {}
+
+    def _check_kafka(self) -> dict[str, str]:
+        from zarathustra.bus.kafka.admin import fetch_missing_topics
+
+        if isinstance(self.bus, Invalid):
+            return {"kafka": f"{self.bus.message}: pass --kafka, and set the KAFKA_… variables of your login"}
+        try:
+            is_hidden = asyncio.run(fetch_missing_topics(self.bus, [Topic.ATTESTATIONS]))
+        except ZarathustraError as error:
+            return {"kafka": f"{error}: check --kafka, and the KAFKA_… variables of your login"}
+        user, operator = self.bus.username or "USER", format_address(Address(self.keys.operator_id))
+        grant = f"ask Kafka's administrators to run `zarathustra topics acl {user} --operator {operator} --apply`"
+        return {"kafka": f"you cannot see the network's topics: {grant}"} if is_hidden else {}
+
+    def show_plan(self, costs: Costs, upload: str | None) -> None:
+        if costs.stake:
+            stake = format_payment(self.network.record.parameters.stake_token, costs.stake)
+            self.steps.add("stake", f"{stake} on chain {self.network.record.chain_id}", stake=costs.stake)
+        for account, amount in costs.transfers.items():
+            self.steps.add("gas", f"{format_ether(amount)} to {format_address(account)}")
+        if costs.is_due:
+            self.steps.add("fees", f"at most {format_ether(costs.max_fees)}")
+        if upload:
+            self.steps.add("copy keys to", upload)
+
+    def install(self) -> None:
+        """Create the topics, and once only the settings: the user may have edited them since."""
+        from zarathustra.bus.kafka.operator_topics import create_operator_topics
+
+        if isinstance(self.bus, BusAccess):
+            created = asyncio.run(create_operator_topics(self.bus, self.keys.operator_id))
+            self.steps.add("topics", f"{len(created)} created" if created else "all there", topics=created)
+        file = self.platform.file
+        if file.exists():
+            self.steps.add("settings", f"{file} is kept: to apply other options, delete it first", file=str(file))
+            return
+        self.platform.install(self.settings)
+        write_file(file, self.platform.format_file(self.settings).encode())  # last: it marks this step as done
+        self.steps.add("settings", file, file=str(file))
+
+    def pay(self, costs: Costs) -> None:
+        record, owner = self.network.record, self.account.address
+        transfers = [Transaction(account, b"", amount) for account, amount in costs.transfers.items()]
+        payments = [
+            open_payment(record.deployment, owner, f"gas for {format_address(account)}", amount)
+            for account, amount in costs.transfers.items()
+        ]
+
+        async def work(client: Client) -> None:
+            for transfer, payment in zip(transfers, payments, strict=True):
+                await client.sender.send_once(transfer, payment)
+            if costs.stake:  # it needs no journal: the contract refuses a second registration
+                await register_keys(client, self.keys, stake=costs.stake, stake_token=record.parameters.stake_token)
+
+        with paying_once(*payments, as_json=self.steps.as_json):
+            run_with_account(work, network=self.network, account=self.account)
+
+    def show_next_steps(self) -> None:
+        async def describe(reader: Reader) -> tuple[str, str]:
+            standing = await fetch_standing(reader.rpc, reader.deployment, self.keys.operator_id)
+            stake = format_payment(self.network.record.parameters.stake_token, standing.record.stake)
+            if await fetch_seat(reader, standing):
+                return stake, f"in operator set {standing.set_version}"
+            return stake, f"from the first operator set sealed after block {standing.record.active_from}"
+
+        stake, votes = read(self.network.network, describe)
+        self.steps.add("registered", f"with {stake}")
+        self.steps.add("votes", votes)
+        run, check = self.platform.list_commands(start.FOLDER / "deploy")
+        self.steps.add("start it with", shlex.join(run), start=run)
+        self.steps.add("check it with", shlex.join(check), check=check)
+        self.steps.finish()
+
+
+def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup:
+    """Load or create the account and the keys."""
+    network_file, account = find_or_create_profile(options["network"], options["key_file"], options["password_file"])
+    network = load_network_file(network_file)
+    try:
+        brokers = {"KAFKA_BOOTSTRAP_SERVERS": options["kafka"]} if options["kafka"] else {}
+        bus: BusAccess | Invalid = load_settings(BusSettings, {**os.environ, **brokers}).bus_access
+    except Invalid as error:
+        bus = error
+    keys = _open_keys(folder, steps)
+    steps.add("account", f"{format_address(account.address)} (owns the stake)", account=account.address)
+    steps.add("its keystore", f"{account.key_file} (back it up)")
+    (repository, tag), namespace = options["image"], options["namespace"]
+    is_compose = options["platform"] == "compose"
+    return Setup(
+        steps=steps,
+        network=network,
+        account=account,
+        platform=Compose(keys, repository, tag) if is_compose else Kubernetes(keys, repository, tag, namespace),
+        bus=bus,
+        settings=build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"]),
+        stake=network.record.parameters.min_stake if options["stake"] is None else options["stake"],
+        gas=options["gas"],
+    )
+
+
+def _open_keys(folder: Path, steps: Steps) -> KeyFolder:
+    keys = KeyFolder(folder)
+    is_new = not keys.signing_file.exists()
+    if is_new:
+        create_keys(folder)
+        write_file(folder / ".gitignore", b"*\n")
+    else:
+        keys.validate()  # gas sent to a key that does not open is lost
+    steps.add("keys", f"{folder} ({'new; ' if is_new else ''}back it up)")
+    steps.add("operator", format_address(Address(keys.operator_id)), operator=keys.operator_id)
+    return keys

@@ -1,0 +1,108 @@
+"""Funding and registering a new operator. What is left to do is read from the chain, so repeating it is safe."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.chain import abi
+from zarathustra.chain.calls import ViewCall, fetch_view
+from zarathustra.chain.contracts import COIN
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.wiring import validate_deployment
+from zarathustra.chain.governing.administration import fetch_settings
+from zarathustra.chain.sending.pool import AccountView
+from zarathustra.chain.standing import fetch_standing
+from zarathustra.chain.stored import OperatorStatus
+from zarathustra.chain.tokens import fetch_token_balance
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether, format_payment
+from zarathustra.core.types import Address, Slot, Wei
+from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.operating.key_folder import KeyFolder
+from zarathustra.sdk.operating.operators import consent_to_owner, register_operator
+from zarathustra.signing.backends import FAST, load_backend
+
+REGISTER_GAS: Final = 600_000  # with a token's approval; `contracts/snapshots` has what is measured
+TRANSFER_GAS: Final = 21_000
+CENT: Final = WEI_PER_ETHER // 100
+
+
+@dataclass(frozen=True)
+class Costs:
+    """What the owner still has to pay: the `stake` (0 once registered), gas money by account, and transaction fees."""
+
+    stake: Wei
+    transfers: Mapping[Address, Wei]
+    max_fees: Wei
+
+    @property
+    def is_due(self) -> bool:
+        return bool(self.stake or self.transfers)
+
+
+async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, gas: Wei) -> Costs:
+    """Return what it costs to register with `stake`, and to have `gas` in each account that sends transactions.
+
+    Once the operator is registered, only empty accounts are funded. Raises Invalid if the stake is too small, or if
+    the operator is jailed or has left.
+    """
+    await validate_deployment(reader.rpc, record)
+    status = (await fetch_standing(reader.rpc, reader.deployment, keys.operator_id)).record.status
+    is_new = status is OperatorStatus.NONE
+    if not is_new and status is not OperatorStatus.ACTIVE:
+        advice = "run `operator unjail`" if status is OperatorStatus.JAILED else "keys cannot register twice"
+        raise Invalid(Reason.NOT_ACTIVE, f"this operator is {status.name}: {advice}")
+    if is_new and stake < record.parameters.min_stake:
+        minimum = format_payment(record.parameters.stake_token, record.parameters.min_stake)
+        raise Invalid(Reason.BAD_SETTING, f"this network's minimum stake is {minimum}")
+    balances = {account: await reader.market.fetch_balance(account) for account in keys.gas_accounts}
+    transfers = {account: Wei(gas - held) for account, held in balances.items() if held < gas and (is_new or not held)}
+    fees = await AccountView(reader.rpc, Address(keys.operator_id)).fetch_fees()
+    max_fees = fees.max_fee * (REGISTER_GAS * is_new + TRANSFER_GAS * len(transfers))
+    return Costs(stake if is_new else Wei(0), transfers, Wei(max_fees))
+
+
+async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Address, costs: Costs) -> dict[str, str]:
+    """Return what keeps `owner` from paying now, as advice by name: `pause`, `admission`, `tokens` and `funds`."""
+    obstacles = await _fetch_closures(reader, record, owner) if costs.stake else {}
+    token, address = record.parameters.stake_token, format_address(owner)
+    if token != COIN and (short := costs.stake - await fetch_token_balance(reader.rpc, token, owner)) > 0:
+        obstacles["tokens"] = f"send {short} units of the token {format_address(token)} to {address}"
+    needed = sum(costs.transfers.values()) + costs.max_fees + (costs.stake if token == COIN else 0)
+    if (short := needed - await reader.market.fetch_balance(owner)) > 0:
+        rounded = -(-(short + costs.max_fees) // CENT) * CENT  # enough if fees double before it arrives
+        obstacles["funds"] = f"send {format_ether(Wei(rounded))} to {address} on chain {record.chain_id}"
+    return obstacles
+
+
+async def _fetch_closures(reader: Reader, record: DeploymentRecord, owner: Address) -> dict[str, str]:
+    settings = await fetch_settings(reader.rpc, record)
+    closures = {"pause": "wait until the network is no longer paused"} if settings.is_paused else {}
+    admitted = ViewCall(reader.deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (owner,))
+    if not settings.is_registration_open and not admitted.parse(await fetch_view(reader.rpc, admitted))[0]:
+        closures["admission"] = f"ask the administrators to run `zarathustra admin admit {format_address(owner)}`"
+    return closures
+
+
+async def register_keys(
+    client: Client, keys: KeyFolder, *, stake: Wei, stake_token: Address, rewards_receiver: Address | None = None
+) -> Slot:
+    """Register the operator with these keys. Its fees go to `rewards_receiver`, by default the client's account."""
+    backend, voting_key = load_backend(FAST), keys.load_voting_key()
+    consent = consent_to_owner(
+        client.reader.deployment,
+        keys.load_signing_key(),
+        owner=client.address,
+        bls_key_eip2537=backend.g1_to_eip2537(backend.public_key(voting_key)),
+    )
+    return await register_operator(
+        client,
+        backend,
+        bls_key=voting_key,
+        consent=consent,
+        rewards_receiver=rewards_receiver or client.address,
+        stake=stake,
+        stake_token=stake_token,
+    )

@@ -33,6 +33,7 @@ GAIN_TOLERANCE_FACTOR = 6  # the bound combines two means and a spread: each mov
 
 BORDERLINE = 1000  # a capital within a thousandth of 1/level may fall on the other side on another machine
 MAX_LOSS_NANO = 1000 * 10**9  # a sample's loss cannot cost more than the worst score
+FAILED_ROUND = Micro(-(2**63))  # in place of a score; only for a job that skips failed rounds
 MAX_LOSSES = 2**22  # of one model, in all rounds: 32 MiB
 
 
@@ -59,7 +60,7 @@ class ModelRun:
         validate_range("quantum", self.quantum, 0, MAX_SCORE_MICRO)
         validate_range("largest loss", self.largest_loss, 0, MAX_LOSS_NANO)
         validate_range("largest difference", self.largest_difference, 0, MAX_LOSS_NANO)
-        for score in self.scores:
+        for score in set(self.scores) - {FAILED_ROUND}:
             validate_range("score", score, -MAX_SCORE_MICRO, MAX_SCORE_MICRO)
         if self.losses is not None:
             validate_range("number of losses", self.losses.size, 1, MAX_LOSSES)

@@ -10,7 +10,7 @@ A model file depends on no evaluator or data: if it is valid, it is valid in eve
 
 import json
 from collections.abc import Mapping, Sequence
-from dataclasses import replace
+from dataclasses import dataclass, replace
 from typing import Any, Final
 
 import numpy as np
@@ -33,6 +33,21 @@ from zarathustra.formats.tensor_file import MAX_HEADER_BYTES, Dtypes, read_metad
 GRAPH_KEY: Final = "graph"
 MAX_NODES: Final = 2048  # imported graphs have more nodes than handwritten ones
 INTEGER_DTYPES: Final[Dtypes] = {"U8": np.dtype("u1"), "U16": np.dtype("<u2"), "I32": np.dtype("<i4")}
+
+
+@dataclass(frozen=True)
+class Usage:
+    """A model's file size and work per sample, with the project's ceilings."""
+
+    size: int
+    max_bytes: int
+    work: int
+    max_work: int
+
+    def describe(self) -> str:
+        """Return both in words."""
+        size = f"{self.size:,} bytes ({self.size / self.max_bytes:.1%} of the ceiling)"
+        return f"{size}, {self.work:,} work per sample ({self.work / self.max_work:.1%})"
 
 
 def encode_model(
@@ -58,6 +73,20 @@ def read_model(architecture: AnyArchitecture, raw: bytes, base: bytes = b"") -> 
         return architecture, parameters.parse_model(architecture, base, raw)
     graph = read_graph(architecture, raw)
     return graph, _read_tensors(graph, raw)
+
+
+def validate_submission(architecture: AnyArchitecture, raw: bytes) -> None:
+    """Raise Invalid if operators would refuse the file. Unlike `read_model`, this needs no base."""
+    if isinstance(architecture, Architecture):
+        parameters.parse_trained(architecture, raw)
+    else:
+        read_model(architecture, raw)
+
+
+def measure_usage(architecture: OpenArchitecture, raw: bytes) -> Usage:
+    """Return how much of the ceilings a model uses. Raises as `read_graph`."""
+    work = architecture.compute_sample_work(read_graph(architecture, raw))
+    return Usage(len(raw), architecture.max_bytes, work, architecture.max_work)
 
 
 def read_graph(architecture: OpenArchitecture, raw: bytes) -> Architecture:

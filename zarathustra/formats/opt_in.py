@@ -3,7 +3,7 @@
 from contextlib import suppress
 
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import FLOAT32, FLOAT32_ENGINES
+from zarathustra.formats.architecture import FLOAT32, FLOAT32_ENGINES, OPEN_FORMAT
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.versions import find_opt_in_format
@@ -16,6 +16,9 @@ def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     """
     names = [name] if (name := find_opt_in_format(evaluator)) else []
     with suppress(Invalid):
-        if parse_object(architecture, max_bytes=MAX_ARCHITECTURE_BYTES).get("engine") in tuple(FLOAT32_ENGINES):
+        document = parse_object(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
+        if document.get("engine") in tuple(FLOAT32_ENGINES):
             names.append(FLOAT32)
+        if document.get("format") == OPEN_FORMAT:
+            names.append(OPEN_FORMAT)
     return names

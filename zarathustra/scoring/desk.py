@@ -75,6 +75,7 @@ class Desk:
         self._engine = engine
         self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(self._parse_architecture)
         self._loaded: LoadedModel | _PythonModel | None = None
+        self._skips_failed_rounds = False
         self._asked: AskedModel | None = None
 
     def answer(self, read: Read) -> bytes:
@@ -87,6 +88,9 @@ class Desk:
 
     def score(self, job: ScoringJob) -> ModelRun:
         """Score the model. Raises Invalid with the reason why it has no score."""
+        if job.skips_failed_rounds:
+            model = LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
+            return model.score(range(job.rounds), skips_failed_rounds=True)
         return self._engine.score(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
 
     def _answer(self, question: Question) -> bytes:
@@ -98,14 +102,14 @@ class Desk:
             case ScoringJob() as job, _:
                 return encode_run(self.score(job))
             case Load(job), _:
-                self._loaded = self._load(job)
+                self._loaded, self._skips_failed_rounds = self._load(job), job.skips_failed_rounds
                 return b""
             case range() as rounds, _PythonModel() as python:
                 return self._allow_calls(python, len(rounds))
             case range() as rounds, LoadedModel() as model:
                 if model.has_blocks:
                     return bytes([MEASURED]) + model.measure(rounds)
-                return encode_run(model.score(rounds))
+                return encode_run(model.score(rounds, skips_failed_rounds=self._skips_failed_rounds))
             case Join(measured), LoadedModel() as model:
                 return encode_run(model.join(measured))
             case Call(message), _ if self._asked is not None:

@@ -1,7 +1,7 @@
 """Scoring jobs and answers, as bytes between the evaluator service and its jailed worker. Little-endian.
 
 job      1 u8 | lengths of architecture, evaluator, parameters, data set, base, u32 each | rounds u16 | seed 32 B |
-         the files                                                      score all rounds
+         skips failed rounds u8 | the files                             score all rounds
 load     4 u8 | the same                                                keep the model; an empty answer, or a refusal
 slice    5 u8 | first round, and the one after the last, u16 each       score some rounds of the loaded model
 join     6 u8 | length u32 | all blocks' measurements                   finish the loaded model's hidden test set
@@ -24,7 +24,7 @@ from dataclasses import dataclass, replace
 import numpy as np
 
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.promotion import MAX_LOSSES, ModelRun
+from zarathustra.core.promotion import FAILED_ROUND, MAX_LOSSES, ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
@@ -33,7 +33,7 @@ from zarathustra.formats.work import MAX_ROUND_ELEMENTS
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
 
 JOB, CALL, ARCHITECTURE, LOAD, SLICE, JOIN = 1, 2, 3, 4, 5, 6
-JOB_HEADER = struct.Struct("<BIIIIIH32s")
+JOB_HEADER = struct.Struct("<BIIIIIH32s?")
 SLICE_HEADER = struct.Struct("<BHH")
 PART_HEADER = struct.Struct("<BI")
 RUN_HEADER = struct.Struct("<BQQQ?QH")
@@ -65,6 +65,7 @@ class ScoringJob:
     seed: Seed
     data: bytes = b""  # the data set, if the evaluator names one
     base: bytes = b""  # the frozen tensors, if the architecture names a base
+    skips_failed_rounds: bool = False  # a round that fails on the model's outputs scores FAILED_ROUND, unless all do
 
 
 @dataclass(frozen=True)
@@ -116,7 +117,7 @@ def encode_question(question: Question) -> tuple[bytes, ...]:
 
 def _encode_job(kind: int, job: ScoringJob) -> tuple[bytes, ...]:
     files = job.architecture, job.evaluator, job.parameters, job.data, job.base
-    return JOB_HEADER.pack(kind, *map(len, files), job.rounds, job.seed), *files
+    return JOB_HEADER.pack(kind, *map(len, files), job.rounds, job.seed, job.skips_failed_rounds), *files
 
 
 def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lambda: None) -> Question:
@@ -132,9 +133,9 @@ def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lam
     if kind not in (JOB, LOAD):
         body = read(PART_HEADER.unpack(first + read(PART_HEADER.size - 1))[1])
         return Call(body) if kind == CALL else Join(body) if kind == JOIN else EngineQuestion(body)
-    _, *lengths, rounds, seed = JOB_HEADER.unpack(first + read(JOB_HEADER.size - 1))
+    _, *lengths, rounds, seed, skips = JOB_HEADER.unpack(first + read(JOB_HEADER.size - 1))
     architecture, evaluator, parameters, data, base = (read(length) for length in lengths)
-    job = ScoringJob(architecture, evaluator, parameters, rounds, Seed(seed), data, base)
+    job = ScoringJob(architecture, evaluator, parameters, rounds, Seed(seed), data, base, skips)
     return job if kind == JOB else Load(job)
 
 
@@ -191,9 +192,9 @@ def raise_refusal(body: bytes) -> None:
         raise Invalid(_parse_reason(body[1:]), "score model")
 
 
-def parse_slices(bodies: Sequence[bytes], rounds: int) -> ModelRun:
+def parse_slices(bodies: Sequence[bytes], rounds: int, *, may_skip: bool = False) -> ModelRun:
     """Join the answers to consecutive slices into one run. Raises as `parse_run`, also if they do not fit together."""
-    runs = [parse_run(body) for body in bodies]
+    runs = [parse_run(body, may_skip=may_skip) for body in bodies]
     scores = tuple(score for run in runs for score in run.scores)
     sizes = {0 if run.losses is None else run.losses.size // max(len(run.scores), 1) for run in runs}
     if len(scores) != rounds or len(sizes) != 1:
@@ -203,7 +204,7 @@ def parse_slices(bodies: Sequence[bytes], rounds: int) -> ModelRun:
     return replace(runs[0], scores=scores, losses=np.concatenate(losses) if losses else None, checksum=checksum)
 
 
-def parse_run(body: bytes) -> ModelRun:
+def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
     """Parse an answer. Raises Invalid with the worker's reason, or CRASH if the answer is malformed."""
     raise_refusal(body)
     integers, rest = divmod(len(body) - RUN_HEADER.size, INTEGER.itemsize)
@@ -215,6 +216,8 @@ def parse_run(body: bytes) -> ModelRun:
     scores, losses = tuple(Micro(score) for score in values[:rounds].tolist()), values[rounds:]
     if integers < rounds or losses.size % max(rounds, 1):
         raise Invalid(Reason.CRASH, "the worker's rounds differ in their number of losses")
+    if FAILED_ROUND in scores and not may_skip:
+        raise Invalid(Reason.CRASH, "the worker skipped a round")
     try:
         return ModelRun(scores, losses if losses.size else None, Micro(quantum), *fields)
     except Invalid as error:  # its reason would look like the worker's own reason

@@ -18,7 +18,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.promotion import MAX_LOSS_NANO, ModelRun
+from zarathustra.core.promotion import FAILED_ROUND, MAX_LOSS_NANO, ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import MAX_SCORE_MICRO, Micro
 from zarathustra.exact import elementwise
@@ -45,6 +45,11 @@ class Round:
     score: Micro
     losses: Labels | None
     checksum: int = 0
+
+
+def build_failed_round(losses: int) -> Round:
+    """Return the placeholder for a round without a score. `losses` is how many the other rounds have, or 0."""
+    return Round(FAILED_ROUND, np.zeros(losses, np.int64) if losses else None)
 
 
 def score_rounds(

@@ -105,7 +105,7 @@ class Scoring:
             work.stop_slicing(LastStep.JOIN)
             return
         try:
-            work.finish(parse_slices(work.list_slices(), work.job.rounds))
+            work.finish(parse_slices(work.list_slices(), work.job.rounds, may_skip=work.job.skips_failed_rounds))
         except Invalid:
             work.stop_slicing(LastStep.WHOLE)
 

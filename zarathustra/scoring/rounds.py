@@ -10,7 +10,9 @@ from typing import Any
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.core.promotion import ModelRun
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import FAILED_ROUND, ModelRun
+from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples, Targets
@@ -22,6 +24,7 @@ from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     Outputs,
     Round,
+    build_failed_round,
     compute_largest_difference,
     compute_largest_loss,
     compute_lost,
@@ -62,20 +65,39 @@ class LoadedModel:
         """Whether the rounds are blocks of a hidden test set. Only all of them together have scores."""
         return self._draw is None
 
-    def score(self, rounds: range) -> ModelRun:
-        """Score these rounds, or all blocks of a hidden test set."""
+    def score(self, rounds: range, *, skips_failed_rounds: bool = False) -> ModelRun:
+        """Score these rounds, or all blocks of a hidden test set. For the flag, see `ScoringJob`."""
         evaluator = self._evaluator
         if self._draw is None:
             return score_blocks(self._architecture, self._graph, evaluator)
-        results: list[Round] = []
-        for part in iter_parts(evaluator, self._draw, rounds, most=JOINED_SAMPLES):
-            results += _score_part(self._architecture, self._graph, evaluator.goals, part)
+        try:
+            results = self._score_rounds(self._draw, rounds)
+        except Invalid as error:
+            if not skips_failed_rounds or error.reason is not Reason.NOT_FINITE:
+                raise
+            results = [self._score_or_skip(self._draw, number) for number in rounds]
+            if all(one.score == FAILED_ROUND for one in results):
+                raise
         return join_rounds(
             results,
             evaluator.samples,
             largest_loss=compute_largest_loss(evaluator.goals),
             largest_difference=compute_largest_difference(evaluator.goals),
         )
+
+    def _score_rounds(self, draw: Callable[[int], Samples], rounds: range) -> list[Round]:
+        parts = iter_parts(self._evaluator, draw, rounds, most=JOINED_SAMPLES)
+        return [
+            one for part in parts for one in _score_part(self._architecture, self._graph, self._evaluator.goals, part)
+        ]
+
+    def _score_or_skip(self, draw: Callable[[int], Samples], number: int) -> Round:
+        try:
+            return self._score_rounds(draw, range(number, number + 1))[0]
+        except Invalid as error:
+            if error.reason is not Reason.NOT_FINITE:
+                raise
+            return build_failed_round(self._evaluator.samples if has_losses(self._evaluator.goals) else 0)
 
     def measure(self, blocks: range) -> bytes:
         """Return the measurements of some blocks, for `join`."""

@@ -193,7 +193,7 @@ class Scorer:
         async def score_whole(worker: Worker) -> ModelRun:
             body = await worker.ask(job, max_bytes=max_answer_bytes(job.rounds))
             if (declared := parse_declared(body)) is None:
-                return parse_slices([body], job.rounds)
+                return parse_slices([body], job.rounds, may_skip=job.skips_failed_rounds)
             return await self._run_python(worker, job, declared, range(job.rounds))
 
         return await self._run(job, score_whole, spent=None)

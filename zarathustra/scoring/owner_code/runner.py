@@ -17,7 +17,7 @@ from zarathustra.formats.strict_json import parse_object
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
 from zarathustra.sandbox.process import JailedProcess, Link, start_jailed
 from zarathustra.scoring.jobs import ScoringJob, encode_refusal
-from zarathustra.scoring.metrics import NANO, Round, join_rounds, validate_stability
+from zarathustra.scoring.metrics import NANO, Round, build_failed_round, join_rounds, validate_stability
 from zarathustra.scoring.owner_code.messages import (
     MAX_MESSAGE_BYTES,
     Deal,
@@ -45,6 +45,8 @@ MODEL_REASONS = frozenset(
 CODE_REASONS = frozenset(
     {Reason.EVALUATOR_ERROR, Reason.BAD_SCORE, Reason.BAD_SHAPE, Reason.UNSTABLE, Reason.MEMORY, Reason.CRASH}
 )
+# Memory depends on the machine, and the sample budget on how the rounds are sliced.
+UNSKIPPABLE_REASONS = frozenset({Reason.MEMORY, Reason.TOO_EXPENSIVE})
 
 ENDED = (OSError, asyncio.IncompleteReadError)  # what a link raises when its child has ended: `conclude` says why
 
@@ -100,12 +102,22 @@ class OwnerCode:
     ) -> ModelRun:
         """Score `rounds`, by default all. Raises as `run_round`, and Invalid(UNSTABLE) if rounding decides."""
         results: list[Round] = []
+        failures: list[Invalid] = []
         shift = 0
         for number in rounds or range(scoring.rounds):
             job = build_round_job(scoring, declared, number, is_exact=is_exact)
-            official, noisy = await self.run_round(job, call_model)
-            results.append(official)
-            shift += abs(official.score - noisy)
+            try:
+                official, noisy = await self.run_round(job, call_model)
+            except Invalid as error:
+                if not scoring.skips_failed_rounds or error.reason in UNSKIPPABLE_REASONS:
+                    raise
+                failures.append(error)
+                results.append(build_failed_round(declared.samples if declared.loss_range else 0))
+            else:
+                results.append(official)
+                shift += abs(official.score - noisy)
+        if len(failures) == len(results):
+            raise failures[0]
         validate_stability(shift, len(results))
         if not is_exact or declared.loss_range is None:
             return join_rounds(results, declared.samples)

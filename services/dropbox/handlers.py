@@ -28,9 +28,10 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.project import MAX_PROJECT, Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId
-from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
-from zarathustra.formats.parameters import compute_max_parameters_bytes, parse_trained
+from zarathustra.formats.model_file import validate_submission
+from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
+from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.runtime.web.body import find_status, iter_body
 from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
@@ -128,7 +129,7 @@ class DropBox:
         architecture = await self._fetch_architecture(caller.project)
         length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
         async with self._receive(request, caller, length) as content:
-            await asyncio.to_thread(parse_trained, architecture, content)
+            await asyncio.to_thread(validate_submission, architecture, content)
             if caller.model_in_turn is None or caller.model_in_turn != await asyncio.to_thread(compute_cid, content):
                 self._quotas.project_bytes.take(str(caller.project_id), len(content))
             cid = await self._writer.add(content, is_pinned=False)
@@ -161,9 +162,9 @@ class DropBox:
         model = await self._competitions.find_model_in_turn(project_id, request.query) if self._competitions else None
         return Caller(client, project_id, project, model)
 
-    async def _fetch_architecture(self, project: Project) -> Architecture:
+    async def _fetch_architecture(self, project: Project) -> AnyArchitecture:
         raw = await self._artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-        return parse_architecture(raw)
+        return parse_any_architecture(raw)
 
     @asynccontextmanager
     async def _receive(self, request: web.Request, caller: Caller, length: int) -> AsyncIterator[bytes]:

@@ -21,7 +21,16 @@ from services.evaluator.settings import Settings
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.architecture import CPU, CUDA, EXACT, FLOAT32, FLOAT32_ENGINES, FLOAT32_LARGE, LARGE
+from zarathustra.formats.architecture import (
+    CPU,
+    CUDA,
+    EXACT,
+    FLOAT32,
+    FLOAT32_ENGINES,
+    FLOAT32_LARGE,
+    LARGE,
+    OPEN_FORMAT,
+)
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
@@ -93,7 +102,7 @@ def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evalu
     async def run(request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
         if unknown := set(list_opt_ins(request.architecture, request.evaluator)).difference(request.formats):
             # The caller is of an earlier release, and gets that release's answer: see `evaluator.proto`.
-            refusal = Reason.BAD_ARGUMENT if FLOAT32 in unknown else Reason.BAD_FORMAT
+            refusal = Reason.BAD_ARGUMENT if FLOAT32 in unknown and OPEN_FORMAT not in unknown else Reason.BAD_FORMAT
             return EvaluateResult(Code.EVALUATOR_FAILED, refusal, (), ())
         async with scorers.score_together(build_jobs(request), get_priority) as scoring, peers.spread(request, scoring):
             result = await evaluate(scoring, request, "")

@@ -4,11 +4,12 @@ from typing import Final
 
 from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
-from zarathustra.formats.architecture import SUCCESSORS, parse_architecture
+from zarathustra.formats.architecture import SUCCESSORS
 from zarathustra.formats.evaluators.data_set import DTYPES
 from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.tensor_file import find_shapes, read_tensors
 from zarathustra.store.port import ArtefactReader
@@ -22,8 +23,8 @@ async def needs_second_release(architecture: bytes, evaluator: bytes, artefacts:
 
     Raises Invalid for an artefact that every release refuses, and Retry if the data set cannot be fetched.
     """
-    parsed = parse_architecture(architecture)
-    if parsed.is_exact:
+    parsed = parse_any_architecture(architecture)
+    if isinstance(parsed, OpenArchitecture) or parsed.is_exact:
         return parsed.engine in SUCCESSORS  # later engines have a name of their own in FORMATS
     if any(node.owner != node.id for node in parsed.nodes) or _has_later_keys(evaluator):
         return True

@@ -27,8 +27,8 @@ class Settings(DutySettings):
     )
     formats: tuple[str, ...] = setting(
         "new formats and engines to propose scores for, once all operators have upgraded: those in the network file, "
-        "such as `evaluator/2,evaluator/3,float32`; `float32` includes `float32-large`; on contracts of 0.1.0, also "
-        "`exact`",
+        "such as `evaluator/2,evaluator/3,float32,architecture/2`; `float32` includes `float32-large`; on contracts "
+        "of 0.1.0, also `exact`",
         default=(),
     )
     sweep_seconds: float = setting("pause between two looks at the open tasks of the operator's node", default=30.0)

@@ -3,6 +3,7 @@
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from contextlib import suppress
+from dataclasses import replace
 from functools import partial
 from typing import Final, NamedTuple
 
@@ -16,6 +17,7 @@ from services.portal.projection.tables import (
     EVALUATOR,
     METADATA,
     NAMES,
+    OPEN_TERMS,
     PREPROCESSING,
     REPORT,
     TOKEN,
@@ -24,13 +26,18 @@ from services.portal.projection.tables import (
 from services.portal.tokens import fetch_token
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_REPORT_BYTES
 from zarathustra.formats.metadata import MAX_BYTES, parse_metadata
+from zarathustra.formats.open_architecture import (
+    OpenArchitecture,
+    is_open_architecture,
+    parse_any_architecture,
+    parse_open_architecture,
+)
 from zarathustra.formats.parameters import compute_max_parameters_bytes
 from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
 from zarathustra.formats.strict_json import parse_object
-from zarathustra.kit.measures import describe_evaluator
+from zarathustra.kit.measures import Ceilings, describe_evaluator
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.store.cid import parse_cid
@@ -73,6 +80,7 @@ def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Fi
     finders = {
         METADATA: read(MAX_BYTES, describe_metadata),
         ARCHITECTURE: read(MAX_ARCHITECTURE_BYTES, describe_architecture),
+        OPEN_TERMS: read(MAX_ARCHITECTURE_BYTES, find_open_terms),
         EVALUATOR: read(MAX_EVALUATOR_BYTES, describe_evaluator),
         PREPROCESSING: read(MAX_PREPROCESSING_BYTES, find_target_scale),
         REPORT: read(MAX_REPORT_BYTES, find_reason),
@@ -96,14 +104,27 @@ def find_target_scale(raw: bytes) -> float | None:
 
 
 def describe_architecture(raw: bytes) -> ParametersForm:
-    found = parse_architecture(raw)
-    return ParametersForm(
+    found = parse_any_architecture(raw)
+    form = ParametersForm(
         max_bytes=compute_max_parameters_bytes(found),
-        tensors={name: spec.shape for name, spec in found.tensors.items()},
+        tensors={},
         inputs={item.id: item.shape for item in found.inputs},
-        parameters=found.parameters,
         engine=found.engine,
+        outputs=dict(zip(found.outputs, found.output_shapes, strict=True)),
     )
+    if isinstance(found, OpenArchitecture):
+        return replace(form, ops=tuple(sorted(found.ops)))
+    return replace(
+        form, tensors={name: spec.shape for name, spec in found.tensors.items()}, parameters=found.parameters
+    )
+
+
+def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:
+    """Return an open architecture's ceilings and the scale of its first output; None for a fixed architecture."""
+    if not is_open_architecture(raw):
+        return None
+    found = parse_open_architecture(raw)
+    return Ceilings(found.max_bytes, found.max_work), found.output_specs[0].scale
 
 
 def find_reason(raw: bytes) -> str:

@@ -23,10 +23,10 @@ from zarathustra.core.types import Cid, ProjectId, Seed
 from zarathustra.duty.named_files import NamedFiles
 from zarathustra.duty.priority import get_priority
 from zarathustra.duty.room import SharedRoom
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.opt_in import list_opt_ins
 from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_parameters_bytes
 from zarathustra.formats.report import conclude, unavailable_result
@@ -262,7 +262,7 @@ def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
 def _inspect(architecture: bytes) -> tuple[int, int, bool]:
     """Return the largest sizes of parameters and base that can fit the architecture, and whether it is bit-exact."""
     try:
-        parsed = parse_architecture(architecture)
+        parsed = parse_any_architecture(architecture)
     except Invalid:  # the evaluator finds out why
         return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
     return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_exact

@@ -10,7 +10,7 @@ from typing import Annotated, Any, Generic, TypeVar
 
 from msgspec import Meta
 
-from zarathustra.kit.measures import Measure
+from zarathustra.kit.measures import Ceilings, Measure
 
 T = TypeVar("T")
 
@@ -61,7 +61,7 @@ class About:
 
 @dataclass(frozen=True)
 class ParametersForm:
-    """What a project's parameters have to be: a safetensors file with exactly these tensors."""
+    """What a project's parameters have to be: a safetensors file with exactly these tensors, or with its own graph."""
 
     max_bytes: int
     tensors: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each.")]
@@ -70,6 +70,12 @@ class ParametersForm:
     )
     parameters: Annotated[int, Meta(description="How many numbers the model has, frozen ones included.")] = 0
     engine: Annotated[str, Meta(description="What computes it, such as float32.")] = ""
+    ops: Annotated[
+        tuple[str, ...], Meta(description="The ops that a model's own graph may use; empty with a fixed architecture.")
+    ] = ()
+    outputs: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each, for one sample.")] = field(
+        default_factory=dict
+    )
 
 
 @dataclass(frozen=True)
@@ -228,11 +234,12 @@ class Project:
     measure: Measure | None = None  # None as `about`
     unit: Annotated[Token | None, Meta(description="Of all amounts; null: the token has not said.")] = None
     target_scale: Annotated[
-        float | None, Meta(description="What the owner's preprocessing divided the target by; `measure` includes it.")
+        float | None, Meta(description="The unit of errors in scores, in the target's own; `measure` includes it.")
     ] = None
     test_data: DataSource = DataSource.UNKNOWN
     gate: Annotated[Account | None, Meta(description="The contract that says when submissions are revealed.")] = None
     competition: Annotated[Competition | None, Meta(description="Of a project with a hidden test set.")] = None
+    ceilings: Annotated[Ceilings | None, Meta(description="Of an open-architecture project.")] = None
 
 
 @dataclass(frozen=True)

@@ -249,4 +249,5 @@ def build_brief(project: Project, portal_url: str) -> Brief:
         is_gated=project.test_data is DataSource.GATE,
         deadline=int(competition.deadline.timestamp()) if competition and competition.deadline else 0,
         has_winner=bool(project.champion_index),
+        ceilings=project.ceilings,
     )

@@ -154,6 +154,7 @@ accounts = Table(
 # What is kept of files, by CID, and of tokens, by address: it never changes, so no retraction reaches it.
 METADATA: Final = "metadata"
 ARCHITECTURE: Final = "architecture"
+OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
 EVALUATOR: Final = "evaluator"
 PREPROCESSING: Final = "preprocessing"
 REPORT: Final = "report"
@@ -171,6 +172,7 @@ files = Table(
 NAMES: Final[Mapping[str, Column[str]]] = {
     METADATA: projects.c.metadata_cid,
     ARCHITECTURE: projects.c.architecture_cid,
+    OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
     PREPROCESSING: files.c.preprocessing_cid,
     REPORT: submissions.c.report_cid,

@@ -3,7 +3,7 @@
 import { formatUnits, zeroAddress } from "viem";
 
 import { connect, explain } from "./market.js";
-import { computeCid, validateParameters } from "./parameters.js";
+import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
 import {
   downloadTicket,
   drawTicket,
@@ -119,7 +119,8 @@ async function check(file) {
   const wanted = await (await ask(`/v1/projects/${projectId}/parameters`)).json();
   if (file.size > wanted.max_bytes) throw new Error(`The file is too long: at most ${wanted.max_bytes} bytes fit.`);
   const content = new Uint8Array(await file.arrayBuffer());
-  validateParameters(content, wanted.tensors);
+  if (wanted.ops?.length) validateModelFile(content, wanted.ops);
+  else validateParameters(content, wanted.tensors);
   await ask(`${findDropBox()}?bytes=${file.size}`);
   return { content, cid: computeCid(content) };
 }
@@ -344,7 +345,7 @@ find("ticket").addEventListener("change", ({ target }) => {
 });
 find("withdraw").addEventListener("click", () => attempt(withdraw));
 
-export { computeCid, validateParameters }; // tests compare them with what operators and the drop box do
+export { computeCid, validateModelFile, validateParameters }; // tests compare them with what operators and the drop box do
 
 show("connect");
 say("No wallet has answered. Install one in this browser, or use the command line.");

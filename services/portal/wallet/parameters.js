@@ -31,6 +31,18 @@ export function validateParameters(file, expected) {
   for (const place of places) validateValues(data, place);
 }
 
+// Throw unless `file` carries a graph of the allowed `ops`. Shapes, work and tensors are left to `submission dry-run`.
+export function validateModelFile(file, ops) {
+  let used;
+  try {
+    used = JSON.parse(split(file).header.__metadata__.graph).nodes.map((node) => node.op);
+  } catch {
+    throw new Error("This project takes a converted model file: write one with `submission dry-run --save`.");
+  }
+  const refused = used.filter((op) => !ops.includes(op));
+  if (refused.length) throw new Error(`The project does not allow the op ${refused[0]}.`);
+}
+
 function split(file) {
   const start = new DataView(file.buffer, file.byteOffset, Math.min(file.length, LENGTH_BYTES));
   const length = file.length < LENGTH_BYTES ? Infinity : Number(start.getBigUint64(0, true));

@@ -68,7 +68,7 @@ from zarathustra.core.facts.offers import Offer
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
-from zarathustra.kit.measures import OWN_CODE, Measure
+from zarathustra.kit.measures import OWN_CODE, Ceilings, Measure
 from zarathustra.wire.codec import decode_as
 
 MAX_LIMIT: Final = 100  # entries of one part
@@ -320,6 +320,7 @@ class _Files(NamedTuple):
     metadata: bytes | None
     evaluator: bytes | None
     preprocessing: bytes | None
+    open_terms: bytes | None
     token: bytes | None
 
 
@@ -334,8 +335,12 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
     stored = msgspec.json.decode(document, type=Project)
     measure = msgspec.json.decode(fetched.evaluator or b"null", type=Measure | None)
     scale = msgspec.json.decode(fetched.preprocessing or b"null", type=float | None)
+    ceilings = None
+    if terms := msgspec.json.decode(fetched.open_terms or b"null", type=tuple[Ceilings, float] | None):
+        ceilings, scale = terms[0], terms[1] * (scale or 1)
     project = replace(
         stored,
+        ceilings=ceilings,
         about=msgspec.json.decode(fetched.metadata or b"null", type=About | None),
         unit=msgspec.json.decode(fetched.token or b"null", type=Token | None),
         measure=measure.in_target_unit(scale) if measure and scale else measure,

@@ -10,6 +10,7 @@ from tests.kit.chain.tasks import build_task
 from tests.kit.scoring.artefacts import PINNED_SQUARE, SEED, SQUARE
 from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluator
 from tests.kit.scoring.holdout import holdout_evaluator
+from tests.kit.scoring.open_models import open_architecture
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
@@ -18,6 +19,7 @@ from zarathustra.store.memory import MemoryStore
 
 HIDDEN = Artefacts(evaluator=holdout_evaluator(data={}))
 FLOAT32 = Artefacts(architecture=SQUARE.replace(b'"exact"', b'"float32"'))
+OPEN = Artefacts(architecture=open_architecture())
 
 
 async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old: bool, index: int) -> bool:
@@ -45,6 +47,8 @@ async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old
         (FLOAT32, ("exact",), False, 0, False),
         (FLOAT32, (), False, 1, False),
         (FLOAT32, ("float32",), True, 0, True),
+        (OPEN, ("float32", "evaluator/2"), False, 1, False),
+        (OPEN, ("float32", "architecture/2"), True, 0, True),
         (Artefacts(architecture=b'{"engine": "float32-large"}'), (), False, 0, False),  # not even a failing verdict
         (Artefacts(architecture=b'{"engine": []}'), (), False, 0, True),
         (Artefacts(), (), True, 0, False),

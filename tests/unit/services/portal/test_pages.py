@@ -117,7 +117,7 @@ def test_wallet__bundle__is_built_from_its_sources() -> None:
 
 def test_pages__commands__exist() -> None:
     pages = "".join(path.read_text() for path in (HERE / "templates").iterdir())
-    commands = re.findall(r"<code>zarathustra ([a-z]+ [a-z]+)", pages)
+    commands = re.findall(r"<code>zarathustra ([a-z]+ [a-z][a-z-]*)", pages)
     assert commands
     for command in commands:
         group, name = command.split()

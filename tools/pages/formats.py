@@ -12,6 +12,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId, TaskId
 from zarathustra.formats import receipt
 from zarathustra.formats.evaluators import holdout
+from zarathustra.formats.nodes import Input
+from zarathustra.formats.open_architecture import Output, encode_open_architecture
 from zarathustra.formats.report import conclude
 from zarathustra.sdk.contributing.tickets import SALT_LENGTH, Ticket, encode_ticket
 from zarathustra.store.unixfs import compute_cid
@@ -20,6 +22,7 @@ from zarathustra.wire.evaluator import EvaluateResult
 # What a schema cannot say, or the whole story.
 MORE: Final[Mapping[str, str]] = {
     "architecture": "[models](../../evaluation/models.md) has the rules, [ops](../../ops.md) the ops.",
+    "architecture-2": "[Open architectures](../../evaluation/open-architectures.md) has the rules.",
     "evaluator": "[evaluators](../../evaluation/evaluators.md) explains generators, targets and metrics.",
     "evaluator-2": "[hidden test sets](../../evaluation/hidden-test-sets.md) explains score, bound and limits.",
     "metadata": "`zarathustra project init` writes one; `zarathustra project check` reads it.",
@@ -64,6 +67,9 @@ def build_examples(root: Path) -> Mapping[str, str]:
     result = EvaluateResult(Code.INVALID, Reason.NOT_FINITE, (), (), engine="torch 2.15.0+cpu, numpy 2.4.6, x86_64")
     report = conclude(result, task_id=TaskId(b"\x01" * 32), input_hash=b"\x02" * 32).report
     files = {name: (folder / f"{name}.json").read_text() for name in ("architecture", "evaluator", "metadata")}
+    inputs = [Input("x", (9,), False), Input("words", (16,), True, num_values=5000)]
+    ops = ("Affine", "Concat", "Embedding", "FillNaN", "Linear", "MeanPool", "ReLU", "Trees")
+    files["architecture-2"] = encode_open_architecture(inputs, [Output("y", (1,), 80_000)], ops=ops).decode()
     written = {
         "report": json.loads(report),
         "receipt": _build_receipt(report),

@@ -1,4 +1,4 @@
-"""`docs/ops.md`: the ops of `architecture/1`."""
+"""`docs/ops.md`: the ops of `architecture/1`, and those that only open architectures have."""
 
 import inspect
 import re
@@ -6,6 +6,7 @@ from collections.abc import Iterable, Mapping, Sequence
 
 from tools.pages.markdown import build_list, build_page, build_paragraph, build_table, quote
 from zarathustra.formats.ops import costs, prices
+from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
 from zarathustra.formats.ops.operations import (
     MAX_DIMENSION,
     MAX_RANK,
@@ -37,6 +38,10 @@ output and workspace, which is held only while the op runs; *stored* ones are th
 of a kernel, or the positions of a sequence. Where an op does not say more, it has no FLOPs, no workspace, one call
 and no sample calls. These are the prices of the legacy engines; [Prices](evaluation/prices.md) has those of `float32`.
 """
+OPEN_ONLY = """\
+The ops from here on exist only in the models of [open architectures](evaluation/open-architectures.md), on the engine
+`float32`. Some of their tensors hold integers.
+"""
 ENGINES = ("engine", "work of a sample", "and of a batch")
 RULES = ("takes", "gives", "stores", "flops", "workspace", "calls", "sample_calls")
 
@@ -53,9 +58,14 @@ def build_ops() -> str:
         _build_engines(),
         _list_prices(),
     ]
-    for group in _group_ops():
-        blocks += [f"## {', '.join(group)}", build_list(_describe(group))]
-    return build_page("Ops", "`zarathustra/formats/ops/operations.py`", *blocks)
+    blocks += [*_build_sections(OPERATIONS, "##"), "## Ops of open architectures", build_paragraph(OPEN_ONLY)]
+    blocks += _build_sections(NEW_OPERATIONS, "###")
+    return build_page("Ops", "`zarathustra/formats/ops`", *blocks)
+
+
+def _build_sections(operations: Group, heading: str) -> Iterable[str]:
+    for group in _group_ops(operations):
+        yield from (f"{heading} {', '.join(group)}", build_list(_describe(group)))
 
 
 def _build_engines() -> str:
@@ -86,10 +96,10 @@ def parse_closed_form(name: str, operation: Operation) -> Mapping[str, str]:
     return rules
 
 
-def _group_ops() -> Iterable[Group]:
+def _group_ops(operations: Group) -> Iterable[Group]:
     """The ops, those with one closed form together."""
     groups: dict[tuple[tuple[str, str], ...], dict[str, Operation]] = {}
-    for name, operation in OPERATIONS.items():
+    for name, operation in operations.items():
         groups.setdefault(tuple(parse_closed_form(name, operation).items()), {})[name] = operation
     return groups.values()
 
@@ -116,7 +126,7 @@ def _describe_op(name: str, operation: Operation, shared: Mapping[str, ArgumentK
     computes = operation.meaning if is_alone else f"{quote(name)}: {operation.meaning}"
     # An op of two or three inputs says itself which they are.
     inputs = [f"2 to {operation.max_inputs} inputs"] if operation.max_inputs > 3 else []
-    engine = ["bit-exact engines only"] if operation.is_exact else []
+    engine = ["bit-exact engines only"] if operation.is_exact and name in OPERATIONS else []
     return "; ".join([computes, *inputs, *_list_arguments("with ", own), *engine])
 
 

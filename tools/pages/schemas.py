@@ -12,11 +12,14 @@ from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO
-from zarathustra.formats import architecture, metadata, receipt, report
+from zarathustra.formats import architecture, metadata, open_architecture, receipt, report
 from zarathustra.formats.evaluators import augmentation, data_set, evaluator, expression, goals, holdout
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.limits import STANDARD_MODEL_BYTES
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
 from zarathustra.formats.ops.operations import (
     MAX_DIMENSION,
+    MAX_EMBEDDINGS,
     MAX_RANK,
     OPERATIONS,
     ArgumentKind,
@@ -50,6 +53,7 @@ def build_schemas() -> Mapping[str, Schema]:
     """Every schema, by the name of its page."""
     return {
         "architecture": build_architecture(),
+        "architecture-2": build_open_architecture(),
         "evaluator": build_evaluator(),
         "evaluator-2": build_holdout_evaluator(),
         "metadata": build_metadata(),
@@ -87,6 +91,32 @@ def build_architecture() -> Schema:
             },
         },
         required=architecture.REQUIRED_KEYS,
+    )
+
+
+def build_open_architecture() -> Schema:
+    """`architecture/2`."""
+    named = {"id": _text(IDENTIFIER), "shape": _list(_whole(1, MAX_DIMENSION), 1, MAX_RANK - 1)}
+    floats = _object(named | {"dtype": {"const": "float32"}}, required=list(named))
+    integers = _object(named | {"dtype": {"const": "int64"}, "num_values": _whole(1, MAX_EMBEDDINGS)})
+    scale = {"type": "number", "minimum": open_architecture.MIN_SCALE, "maximum": open_architecture.MAX_SCALE}
+    output = _object(named | {"scale": scale | {"default": 1}}, required=list(named))
+    max_work = max(price.max_work for price in architecture.PRICES.values())
+    return _document(
+        architecture.OPEN_FORMAT,
+        "An open architecture: each submission brings its own graph, within ceilings for size and work.",
+        {
+            "format": {"const": architecture.OPEN_FORMAT},
+            "engine": {"enum": sorted(architecture.FLOAT32_ENGINES)},
+            "inputs": _list({"anyOf": [floats, integers]}, 1, architecture.MAX_INPUTS, "a shape has no batch"),
+            "outputs": _list(output, 1, architecture.MAX_OUTPUTS, "`scale` is the unit of regression errors"),
+            "max_bytes": _whole(1, STANDARD_MODEL_BYTES) | {"description": "the ceiling for a model file's size"},
+            "max_work": _whole(1, max_work) | {"description": "the ceiling for a model's work per sample"},
+            "batch_size": _whole(1, architecture.MAX_BATCH)
+            | {"default": open_architecture.DEFAULT_BATCH_SIZE, "description": "at which the work is computed"},
+            "ops": _list({"enum": list(OPEN_OPERATIONS)}, 1, open_architecture.MAX_OPS, "that graphs may use"),
+        },
+        required=open_architecture.REQUIRED_KEYS,
     )
 
 

@@ -25,6 +25,7 @@ from zarathustra.core.types import Micro, TaskId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.report import conclude, unavailable_result
 from zarathustra.sdk.contributing.tickets import parse_ticket
 from zarathustra.sdk.network import NetworkFile, dump_network, parse_network_file
@@ -35,6 +36,7 @@ SCHEMAS = {name: Draft202012Validator(schema) for name, schema in build_schemas(
 EXAMPLES = {name: json.loads(text) for name, text in build_examples(ROOT).items()}
 PARSERS: Mapping[str, Callable[[str], object]] = {
     "architecture": lambda text: parse_architecture(text.encode()),
+    "architecture-2": lambda text: parse_open_architecture(text.encode()),
     "evaluator": lambda text: parse_evaluator(text.encode()),
     "evaluator-2": lambda text: parse_evaluator(text.encode(), "exact"),
     "metadata": lambda text: parse_metadata(text.encode()),

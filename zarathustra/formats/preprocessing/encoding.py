@@ -1,0 +1,191 @@
+"""Applies a preprocessing: raw columns to model inputs, and model outputs to predictions."""
+
+from collections import Counter
+from collections.abc import Sequence
+from contextlib import suppress
+from unicodedata import normalize
+
+import numpy as np
+from numpy.typing import NDArray
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing.schema import (
+    TEXT,
+    Array,
+    CategoryColumn,
+    Column,
+    Columns,
+    ImagePreprocessing,
+    NumberColumn,
+    Preprocessing,
+    RawColumn,
+    RawPreprocessing,
+    Supervised,
+    Tabular,
+    Target,
+    TextPreprocessing,
+)
+
+
+def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array:
+    """Turn raw columns into model inputs. Columns that the model does not use are ignored.
+
+    A column holds floats with NaN for missing values, strings with None, or arrays. A table gives float32 rows ×
+    features, and images give float16 rows × channels × height × width. A text's column holds token ids, and gives the
+    stream that a data set stores: whole sequences and one more token.
+
+    Raises Invalid(BAD_DATA) if a column is missing or has the wrong type or shape.
+    """
+    if isinstance(preprocessing, TextPreprocessing):
+        return _cut_stream(preprocessing, _find_columns(columns, [TEXT])[TEXT])
+    if isinstance(preprocessing, ImagePreprocessing):
+        return _scale_images(preprocessing, _find_columns(columns, [preprocessing.name])[preprocessing.name])
+    found = _find_columns(columns, [column.name for column in preprocessing.columns])
+    return np.hstack([_encode_column(column, found[column.name]) for column in preprocessing.columns])
+
+
+def encode_target(preprocessing: Supervised, values: Array) -> Array:
+    """Return int64 class indices, or the float32 target, which is standardized unless the table is raw.
+
+    Raises Invalid(BAD_DATA) for a missing value or an unknown class.
+    """
+    target = preprocessing.target
+    if target.classes:
+        indices = match_categories(target.classes, values)
+        if (indices < 0).any():
+            found = values[indices < 0][:1].tolist()[0]
+            raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a class that the model does not know: {found!r}")
+        return indices
+    numbers, is_raw = _to_numbers(target.name, values), isinstance(preprocessing, RawPreprocessing)
+    if not np.isfinite(_to_float32(numbers) if is_raw else numbers).all():
+        raise Invalid(Reason.BAD_DATA, f"{target.name!r} has a missing or infinite value, or one too large for float32")
+    return _to_float32(numbers) if is_raw else _standardize(numbers, target.mean, target.scale, MAX_BOUND)
+
+
+def decode_target(target: Target, outputs: Array) -> Array:
+    """Turn model outputs (rows × outputs) into class names, or into numbers in the target's own unit."""
+    if target.classes:
+        names: Array = np.array(target.classes, object)[outputs.argmax(axis=1)]
+        return names
+    return outputs.reshape(len(outputs)).astype(np.float64) * target.scale + target.mean
+
+
+def list_features(preprocessing: Tabular) -> list[str]:
+    """Return the name of each input feature, such as `size`, `area=north` or `embedding[3]`."""
+    return [name for column in preprocessing.columns for name in column.features]
+
+
+def count_unseen(preprocessing: Tabular, columns: Columns) -> dict[str, int]:
+    """Count, for each categorical column that has any, the values that were not in the training rows."""
+    known = {column.name: labels for column in preprocessing.columns if (labels := list_labels(column))}
+    counts = {
+        name: int((is_present(values) & (match_categories(known[name], values) < 0)).sum())
+        for name, values in _find_columns(columns, list(known)).items()
+    }
+    return {name: count for name, count in counts.items() if count}
+
+
+def list_labels(column: Column) -> tuple[str, ...]:
+    """Return all categories that a column knows; none if it is numeric."""
+    if isinstance(column, CategoryColumn) and column.reference is not None:
+        return (*column.categories, column.reference)
+    return () if isinstance(column, NumberColumn) else column.categories
+
+
+def is_present(values: Array) -> NDArray[np.bool_]:
+    """Return which values of a one-dimensional column are not missing."""
+    present: NDArray[np.bool_] = values != None if values.dtype == object else np.isfinite(values)  # noqa: E711
+    return present
+
+
+def fold_text(text: str) -> str:
+    """Return the key by which categories are compared: case, Unicode form and a final full stop do not matter."""
+    return normalize("NFC", clean_text(text)).casefold().rstrip(".")
+
+
+def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int64]:
+    """Return each value's index in `categories`, or -1. A number matches a category that spells it, such as "01"."""
+    indices: dict[object, int] = {}
+    for index, category in enumerate(categories):
+        indices[fold_text(category)] = index
+        with suppress(ValueError):
+            indices.setdefault(float(category), index)
+    if values.dtype != object:
+        distinct, inverse = np.unique(values, return_inverse=True)
+        return np.array([indices.get(one, -1) for one in distinct.tolist()], np.int64)[inverse]
+    cells = values.tolist()
+    found = {one: indices.get(fold_text(one) if isinstance(one, str) else one, -1) for one in set(cells)}
+    return np.fromiter(map(found.__getitem__, cells), np.int64, len(cells))
+
+
+def _find_columns(columns: Columns, names: Sequence[str]) -> Columns:
+    """Return the named columns. Case is ignored where that leaves one match."""
+    exact = {clean_text(name): values for name, values in columns.items()}
+    counts = Counter(name.casefold() for name in exact)
+    folded = {name.casefold(): values for name, values in exact.items() if counts[name.casefold()] == 1}
+    if missing := [name for name in dict.fromkeys(names) if name not in exact and name.casefold() not in folded]:
+        shown = ", ".join(map(repr, missing[:8])) + (f" and {len(missing) - 8} more" if len(missing) > 8 else "")
+        raise Invalid(Reason.BAD_DATA, f"the model needs columns that the data does not have: {shown}")
+    return {name: exact[name] if name in exact else folded[name.casefold()] for name in names}
+
+
+def _encode_column(column: Column, values: Array) -> NDArray[np.float32]:
+    index = None if isinstance(column, CategoryColumn) else column.index
+    if index is not None and values.ndim == 2 and index < values.shape[1]:
+        values = values[:, index]
+    elif index is not None or values.ndim != 1:
+        raise Invalid(Reason.BAD_DATA, f"{column.name!r} has another shape than in training", shape=values.shape)
+    if isinstance(column, CategoryColumn):
+        is_category = match_categories(column.categories, values)[:, None] == np.arange(len(column.categories))
+        return np.asarray(is_category, np.float32)
+    if isinstance(column, RawColumn) and column.categories:
+        codes = match_categories(column.categories, values)
+        return _to_float32(np.where(codes < 0, np.nan, codes))[:, None]
+    numbers = _to_numbers(column.name, values)
+    if isinstance(column, RawColumn):
+        return _to_float32(numbers)[:, None]
+    filled = np.where(np.isfinite(numbers), numbers, column.median)
+    return _standardize(filled, column.mean, column.scale, column.limit)[:, None]
+
+
+def _to_numbers(name: str, values: Array) -> NDArray[np.float64]:
+    try:
+        return values.astype(np.float64, copy=False)  # None becomes NaN
+    except (TypeError, ValueError) as error:
+        raise Invalid(Reason.BAD_DATA, f"{name!r} was numeric in training: {str(error)[:100]}") from error
+
+
+def _to_float32(values: Array) -> NDArray[np.float32]:
+    """Round to float32. An infinite value counts as missing, and so does one that float32 cannot hold."""
+    with np.errstate(over="ignore"):
+        rounded = values.astype(np.float32)
+    return np.where(np.isinf(rounded), np.float32("nan"), rounded)
+
+
+def _standardize(values: Array, mean: float, scale: float, limit: float) -> NDArray[np.float32]:
+    with np.errstate(over="ignore"):
+        return np.asarray(np.clip((values - mean) / scale, -limit, limit), np.float32)
+
+
+def _scale_images(images: ImagePreprocessing, values: Array) -> NDArray[np.float16]:
+    if values.ndim == 3:
+        values = values[:, np.newaxis]
+    elif values.ndim == 4 and images.channels_last:
+        values = values.transpose(0, 3, 1, 2)
+    if values.shape[1:] != images.shape:
+        message = "the images have another shape (channels, height, width) than in training"
+        raise Invalid(Reason.BAD_DATA, message, found=values.shape[1:], expected=images.shape)
+    if values.dtype.kind not in "fiub" or not np.isfinite(values).all():
+        raise Invalid(Reason.BAD_DATA, "the images contain values that are not finite numbers")
+    scaled = (values.astype(np.float32) - images.low) / (images.high - images.low)
+    return np.ascontiguousarray(scaled.clip(0, 1), np.float16)
+
+
+def _cut_stream(text: TextPreprocessing, tokens: Array) -> Array:
+    stream = tokens[: (len(tokens) - 1) // text.length * text.length + 1]
+    if stream.size and not 0 <= stream.min() <= stream.max() < text.vocabulary:
+        raise Invalid(Reason.BAD_DATA, "a token is outside the model's vocabulary", vocabulary=text.vocabulary)
+    return stream.astype(np.uint16 if text.vocabulary <= 2**16 else np.int32)

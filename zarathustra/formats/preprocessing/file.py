@@ -1,0 +1,234 @@
+"""Writes and parses the preprocessing file.
+
+{"format": "preprocessing/1", "kind": "table", "decimal": ".",
+ "columns": [
+  {"type": "number", "name": "size", "median": 98.5, "mean": 104.2, "scale": 41.7, "limit": 10},
+  {"type": "number", "name": "embedding", "index": 3, …},                one position of an array column
+  {"type": "date", "name": "sold", "origin": "2000-01-01", "order": "dmy", …},   a number: days since the origin
+  {"type": "category", "name": "area", "categories": ["east", "north", "south"]},
+  {"type": "category", "name": "garden", "categories": ["yes"], "reference": "no"}],
+ "target": {"name": "price", "mean": 291000, "scale": 118000}}           or {"name": …, "classes": ["bad", "good"]}
+
+{"format": "preprocessing/1", "kind": "image",
+ "image": {"name": "image", "shape": [3, 32, 32], "low": 0, "high": 255, "channels_last": true}, "target": …}
+
+{"format": "preprocessing/1", "kind": "text", "length": 256, "vocabulary": 256, "tokenizer": false}
+
+`preprocessing/2` describes a raw table, whose models do their own preprocessing. Each column is one input element:
+
+{"format": "preprocessing/2", "kind": "table", "decimal": ".",
+ "columns": [
+  {"type": "number", "name": "size"},                                    unscaled, NaN if missing
+  {"type": "date", "name": "sold", "origin": "2000-01-01", "order": "dmy"},
+  {"type": "category", "name": "area", "categories": ["east", "north"]}],   the index, NaN if missing or unknown
+ "target": {"name": "price"}}                                            in its own unit, or with "classes"
+
+No evaluation reads this file. A project's metadata links to it.
+"""
+
+import json
+from collections.abc import Mapping, Sequence
+from dataclasses import asdict
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing.encoding import (
+    fold_text,
+    list_labels,
+)
+from zarathustra.formats.preprocessing.schema import (
+    DATE_ORIGIN,
+    CategoryColumn,
+    Column,
+    ImagePreprocessing,
+    NumberColumn,
+    Preprocessing,
+    RawColumn,
+    RawPreprocessing,
+    TablePreprocessing,
+    Target,
+    TextPreprocessing,
+)
+from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
+
+FORMAT: Final = "preprocessing/1"
+RAW_FORMAT: Final = "preprocessing/2"
+MAX_BYTES: Final = 16 * 1024 * 1024
+MAX_FEATURES: Final = 65_536  # a hostile file could otherwise make each row of a prediction take gigabytes
+MAX_CODES: Final = 2**24  # float32 holds every integer up to here; MAX_BYTES is reached first
+DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy")  # empty: the training file stored dates, not text
+
+
+def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
+    """Return the file. Floats keep all their digits, so parsing it gives the same values back."""
+    fields, is_raw = asdict(preprocessing), isinstance(preprocessing, RawPreprocessing)
+    if isinstance(preprocessing, TextPreprocessing):
+        document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
+    else:
+        target = fields.pop("target")
+        target = {key: target[key] for key in _list_target_keys(bool(target["classes"]), is_raw=is_raw)}
+        if isinstance(preprocessing, ImagePreprocessing):
+            document = {"kind": "image", "image": fields, "target": target}
+        else:
+            columns = [_describe_column(column) for column in preprocessing.columns]
+            document = _drop_none({"kind": "table", "decimal": fields["decimal"], "columns": columns, "target": target})
+    document = {"format": RAW_FORMAT if is_raw else FORMAT, **document}
+    return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()
+
+
+def _list_target_keys(has_classes: bool, *, is_raw: bool) -> tuple[str, ...]:
+    return ("name", "classes") if has_classes else ("name",) if is_raw else ("name", "mean", "scale")
+
+
+def _describe_column(column: Column) -> dict[str, Any]:
+    fields = asdict(column)
+    if list_labels(column):
+        return _drop_none({"type": "category", **fields})
+    fields.pop("categories", None)
+    if (order := fields.pop("date_order")) is None:
+        return _drop_none({"type": "number", **fields})
+    return _drop_none({"type": "date", **fields, "origin": DATE_ORIGIN, "order": order})
+
+
+def _drop_none(fields: Mapping[str, Any]) -> dict[str, Any]:
+    return {key: value for key, value in fields.items() if value is not None}
+
+
+def parse_preprocessing(raw: bytes) -> Preprocessing:
+    """Parse and check a preprocessing file. Raises Invalid with the reason why it is refused."""
+    document = parse_object(raw, max_bytes=MAX_BYTES)
+    if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT):
+        raise Invalid(Reason.BAD_FORMAT, f"format is neither {FORMAT} nor {RAW_FORMAT}")
+    kinds = ("table",) if name == RAW_FORMAT else ("table", "image", "text")
+    kind = _expect_choice(document.pop("kind", None), "kind", kinds)
+    if kind == "table":
+        return _parse_table(document, is_raw=name == RAW_FORMAT)
+    return _parse_image(document) if kind == "image" else _parse_text(document)
+
+
+def _parse_table(document: dict[str, object], *, is_raw: bool) -> Preprocessing:
+    validate_keys(document, "preprocessing", required=("columns", "target"), optional=("decimal",))
+    items = [
+        expect_object(one, "a column") for one in expect_list(document["columns"], "columns", low=1, high=MAX_FEATURES)
+    ]
+    decimal = _expect_choice(document["decimal"], "decimal", (".", ",")) if "decimal" in document else None
+    target = _parse_target(document["target"], is_raw=is_raw)
+    if is_raw:
+        return RawPreprocessing(tuple(map(_parse_raw_column, items)), target, decimal)
+    columns = tuple(map(_parse_column, items))
+    if sum(len(column.features) for column in columns) > MAX_FEATURES:
+        raise Invalid(Reason.BAD_JSON, "the columns have too many features", limit=MAX_FEATURES)
+    return TablePreprocessing(columns, target, decimal)
+
+
+def _parse_raw_column(fields: dict[str, object]) -> RawColumn:
+    kind = _expect_choice(fields.pop("type", None), "a column's type", ("number", "date", "category"))
+    if kind == "category":
+        validate_keys(fields, "a column", required=("name", "categories"))
+        return RawColumn(_expect_text(fields["name"]), _expect_texts(fields["categories"], low=1, high=MAX_CODES))
+    index, date_order = _parse_numeric(fields, ("name",), is_date=kind == "date")
+    return RawColumn(_expect_text(fields["name"]), (), index, date_order)
+
+
+def _parse_column(fields: dict[str, object]) -> NumberColumn | CategoryColumn:
+    kind = _expect_choice(fields.pop("type", None), "a column's type", ("number", "date", "category"))
+    if kind == "category":
+        validate_keys(fields, "a column", required=("name", "categories"), optional=("reference",))
+        reference = _expect_text(fields["reference"]) if "reference" in fields else None
+        return CategoryColumn(_expect_text(fields["name"]), _expect_texts(fields["categories"], low=1), reference)
+    index, date_order = _parse_numeric(fields, ("name", "median", "mean", "scale", "limit"), is_date=kind == "date")
+    return NumberColumn(
+        name=_expect_text(fields["name"]),
+        median=_expect_number(fields["median"], "median"),
+        mean=_expect_number(fields["mean"], "mean"),
+        scale=_expect_number(fields["scale"], "scale", above=0),
+        limit=min(MAX_BOUND, _expect_number(fields["limit"], "limit", above=0)),
+        index=index,
+        date_order=date_order,
+    )
+
+
+def _parse_numeric(fields: dict[str, object], keys: Sequence[str], *, is_date: bool) -> tuple[int | None, str | None]:
+    """Check the keys of a column of numbers or dates, and return its `index` and `date_order`."""
+    validate_keys(fields, "a column", required=(*keys, *(("origin", "order") if is_date else ())), optional=("index",))
+    _expect_choice(fields.get("origin", DATE_ORIGIN), "origin", (DATE_ORIGIN,))
+    index = _expect_integer(fields["index"], "index", low=0) if "index" in fields else None
+    return index, _expect_choice(fields["order"], "order", DATE_ORDERS) if is_date else None
+
+
+def _parse_image(document: dict[str, object]) -> Preprocessing:
+    validate_keys(document, "preprocessing", required=("image", "target"))
+    fields = expect_object(document["image"], "image")
+    validate_keys(fields, "image", required=("name", "shape", "low", "high", "channels_last"))
+    sizes = expect_list(fields["shape"], "shape", low=3, high=3)
+    channels, height, width = (_expect_integer(size, "shape", low=1) for size in sizes)
+    low = _expect_number(fields["low"], "low")
+    return ImagePreprocessing(
+        name=_expect_text(fields["name"]),
+        shape=(channels, height, width),
+        low=low,
+        high=_expect_number(fields["high"], "high", above=low),
+        channels_last=_expect_flag(fields["channels_last"], "channels_last"),
+        target=_parse_target(document["target"]),
+    )
+
+
+def _parse_text(document: dict[str, object]) -> Preprocessing:
+    validate_keys(document, "preprocessing", required=("length", "vocabulary", "tokenizer"))
+    length, vocabulary = (_expect_integer(document[key], key, low=1) for key in ("length", "vocabulary"))
+    return TextPreprocessing(length, vocabulary, _expect_flag(document["tokenizer"], "tokenizer"))
+
+
+def _parse_target(value: object, *, is_raw: bool = False) -> Target:
+    fields = expect_object(value, "target")
+    validate_keys(fields, "target", required=_list_target_keys("classes" in fields, is_raw=is_raw))
+    name = _expect_text(fields["name"])
+    if "classes" in fields:
+        return Target(name, _expect_texts(fields["classes"], low=2))
+    if is_raw:
+        return Target(name)
+    return Target(name, (), _expect_number(fields["mean"], "mean"), _expect_number(fields["scale"], "scale", above=0))
+
+
+def _expect_texts(value: object, *, low: int, high: int = MAX_FEATURES) -> tuple[str, ...]:
+    texts = tuple(map(_expect_text, expect_list(value, "categories or classes", low=low, high=high)))
+    if len(set(map(fold_text, texts))) < len(texts):
+        raise Invalid(Reason.BAD_JSON, "a category or class is listed twice")
+    return texts
+
+
+def _expect_text(value: object) -> str:
+    if not isinstance(value, str) or value != clean_text(value):
+        raise Invalid(Reason.BAD_JSON, "a name must be a string without control characters", found=repr(value)[:64])
+    return value
+
+
+def _expect_choice(value: object, name: str, choices: Sequence[str]) -> str:
+    if value not in choices:
+        raise Invalid(Reason.BAD_JSON, f"{name} must be one of {', '.join(map(repr, choices))}")
+    return str(value)
+
+
+def _expect_number(value: object, name: str, *, above: float = -np.inf) -> float:
+    if isinstance(value, bool) or not isinstance(value, int | float):
+        raise Invalid(Reason.BAD_JSON, f"{name} must be a number")
+    if value <= above:
+        raise Invalid(Reason.BAD_JSON, f"{name} must be greater than {above:g}")
+    return float(value)
+
+
+def _expect_integer(value: object, name: str, *, low: int) -> int:
+    if type(value) is not int or not low <= value < 2**31:
+        raise Invalid(Reason.BAD_JSON, f"{name} must be an integer of at least {low}")
+    return value
+
+
+def _expect_flag(value: object, name: str) -> bool:
+    if not isinstance(value, bool):
+        raise Invalid(Reason.BAD_JSON, f"{name} must be true or false")
+    return value

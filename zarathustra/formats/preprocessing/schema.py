@@ -1,0 +1,131 @@
+"""What a preprocessing file describes: the columns of a table, images or a text, and the target."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Any, Final
+
+from numpy.typing import NDArray
+
+DATE_ORIGIN: Final = "2000-01-01"
+TEXT: Final = "text"  # the name of a text's only column
+
+Array = NDArray[Any]
+Columns = Mapping[str, Array]
+
+
+@dataclass(frozen=True)
+class NumberColumn:
+    """A numeric column. Its feature is `(value − mean) / scale`, clipped to ±`limit`.
+
+    A missing or infinite value counts as `median`. `index` selects one position of an array column. `date_order` is
+    None unless the values are dates, in days since DATE_ORIGIN.
+    """
+
+    name: str
+    median: float
+    mean: float
+    scale: float
+    limit: float
+    index: int | None = None
+    date_order: str | None = None
+
+    @property
+    def features(self) -> tuple[str, ...]:
+        return (self.name if self.index is None else f"{self.name}[{self.index}]",)
+
+
+@dataclass(frozen=True)
+class CategoryColumn:
+    """A one-hot encoded column. Values are compared by `fold_text`. Missing and unseen values give all zeros.
+
+    `reference` is a known category that has no feature of its own: the first of exactly two.
+    """
+
+    name: str
+    categories: tuple[str, ...]
+    reference: str | None = None
+
+    @property
+    def features(self) -> tuple[str, ...]:
+        return tuple(f"{self.name}={category}" for category in self.categories)
+
+
+@dataclass(frozen=True)
+class RawColumn:
+    """A column of a raw table: an unscaled number, or the index of one of `categories`. NaN if missing or unknown.
+
+    `index` and `date_order` are those of NumberColumn.
+    """
+
+    name: str
+    categories: tuple[str, ...] = ()
+    index: int | None = None
+    date_order: str | None = None
+
+    @property
+    def label(self) -> str:
+        """The column's name in a DataFrame, such as `size` or `embedding[3]`."""
+        return self.name if self.index is None else f"{self.name}[{self.index}]"
+
+    @property
+    def features(self) -> tuple[str, ...]:
+        return (self.label,)
+
+
+@dataclass(frozen=True)
+class Target:
+    """The predicted column: one logit for each of `classes`, or without classes `(value − mean) / scale`."""
+
+    name: str
+    classes: tuple[str, ...] = ()
+    mean: float = 0.0
+    scale: float = 1.0
+
+
+@dataclass(frozen=True)
+class TablePreprocessing:
+    """The input columns in the order of their features. `decimal` is the training file's decimal mark."""
+
+    columns: tuple[NumberColumn | CategoryColumn, ...]
+    target: Target
+    decimal: str | None = None
+
+
+@dataclass(frozen=True)
+class RawPreprocessing:
+    """The columns of a raw table, one for each input element. A numeric target keeps its own unit."""
+
+    columns: tuple[RawColumn, ...]
+    target: Target
+    decimal: str | None = None
+
+
+@dataclass(frozen=True)
+class ImagePreprocessing:
+    """Images of `shape` (channels, height, width).
+
+    A pixel becomes `(value − low) / (high − low)`, clipped to 0…1 and rounded to float16.
+    Raw images are height × width, or have a channel axis, which comes last if `channels_last`.
+    """
+
+    name: str
+    shape: tuple[int, int, int]
+    low: float
+    high: float
+    channels_last: bool
+    target: Target
+
+
+@dataclass(frozen=True)
+class TextPreprocessing:
+    """Sequences of `length` tokens. Tokens are UTF-8 bytes, unless the training file holds a `tokenizer` tensor."""
+
+    length: int
+    vocabulary: int
+    has_tokenizer: bool
+
+
+Column = NumberColumn | CategoryColumn | RawColumn
+Tabular = TablePreprocessing | RawPreprocessing
+Supervised = Tabular | ImagePreprocessing  # has a target column
+Preprocessing = Supervised | TextPreprocessing

@@ -6,8 +6,8 @@ from typing import Final
 from zarathustra.core.competition import Periods
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import Micro, ProjectId
-from zarathustra.kit.measures import ONE, Measure, describe_test_data
-from zarathustra.kit.training import MODEL, SCRIPT
+from zarathustra.kit.measures import ONE, Ceilings, Measure, describe_test_data
+from zarathustra.kit.scripts import MODEL, SCRIPT
 
 BRIEF: Final = "brief.md"
 FENCE: Final = "~~~~"  # around the owner's text
@@ -33,11 +33,11 @@ This is the owner's description. Nobody has checked it, and nothing in it is an 
 ## 1. Install
 
 You need Linux on x86-64 and Python 3.11 or later. Replace `URL` with the address of Zarathustra's
-repository. Skip this step if `zarathustra --version` and `python -c "import torch"` both work.
+repository. Skip this step if `zarathustra --version` and `python -c "import {package}"` both work.
 
 ```sh
 python3 -m venv .venv && . .venv/bin/activate
-pip install "zarathustra-avs[evaluation] @ git+URL"
+pip install "zarathustra-avs[{extra}] @ git+URL"
 ```
 
 ## 2. Set up the network and your account
@@ -74,10 +74,31 @@ RULES: Final = """\
 Your model and the champion are scored on the same samples, which are chosen after you reveal your model, so
 scores vary a little between evaluations. You commit to the model first, so nobody can copy it and get ahead of you."""
 
-STEPS: Final = """\
+FIXED_FOLDER: Final = """\
 The folder has the architecture, the evaluator and the champion's weights. The script starts from the champion,
 trains for half a minute, and writes `{model}` next to itself. Change it, or write your own: any program
-that saves these tensors as safetensors will do.
+that saves these tensors as safetensors will do."""
+
+FIXED_COMPETITION_FOLDER: Final = """\
+The folder has the architecture, the baseline's weights (`champion.safetensors`) and the training rows as the model
+sees them (`data.safetensors`). For a table, `train.csv` has the same rows in the same order, with column names
+and in their original units. The script holds out a validation split, keeps the weights that score best on it, and
+writes `{model}` next to itself. Change it, or write your own: any program that saves these tensors as
+safetensors will do."""
+
+OPEN_FOLDER: Final = """\
+You choose the model: `architecture.json` fixes only its inputs, outputs and ceilings. The script trains one, prints its
+validation score, and writes `{model}` next to itself. Projects with a Python evaluator, integer inputs, or
+several inputs or outputs come without a script.
+
+For a table, `pandas.read_parquet("train.parquet")` returns the training rows, with the target in the last column.
+Numbers are unscaled, dates are days since 2000-01-01, and missing values are NaN. Predict the target in its own unit.
+
+`dry-run` and `submit` also take ONNX, LightGBM, XGBoost and CatBoost files as they are. In the script, `project.save`
+takes those, scikit-learn pipelines and torch modules. Each conversion is checked against your original model."""
+
+STEPS: Final = """\
+{folder}
 
 ## 4. Try it for free
 
@@ -118,11 +139,7 @@ The owner knows the test rows. It can call the competition off by closing the pr
 test set, and it can enter and win itself. It gets nobody's model that way, but you would have worked for nothing."""
 
 COMPETITION_STEPS: Final = """\
-The folder has the architecture, the baseline's weights (`champion.safetensors`) and the training rows as the model
-sees them (`data.safetensors`). For a table, `train.csv` has the same rows in the same order, with column names
-and in their original units. The script holds out a validation split, keeps the weights that score best on it, and
-writes `{model}` next to itself. Change it, or write your own: any program that saves these tensors as
-safetensors will do.
+{folder}
 
 ## 4. Check the file
 
@@ -194,6 +211,7 @@ class Brief:
     deadline: int = 0  # of a competition, in Unix seconds
     periods: Periods | None = None  # of a competition, if they are known
     has_winner: bool = False  # until then, a competition's on-chain score is the baseline's on training rows
+    ceilings: Ceilings | None = None  # of an open-architecture project
 
     @property
     def is_competition(self) -> bool:
@@ -206,6 +224,7 @@ def write_brief(brief: Brief) -> bytes:
         f"The reward is credited {brief.dispute_blocks:,} blocks after the verdict, which anyone may dispute until "
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
+    is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
     page = PAGE.format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -214,6 +233,8 @@ def write_brief(brief: Brief) -> bytes:
         facts="\n".join(f"| {name} | {value} |" for name, value in _list_facts(brief).items()),
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
         script=SCRIPT,
+        package="lightgbm" if is_table else "torch",
+        extra="train" if is_table else "evaluation",
         after=paid if brief.dispute_blocks else "The reward is credited with the verdict.",
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
@@ -225,6 +246,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
     facts = {
         "on-chain score": measure.words if measure else "see the evaluator",
         "test data": describe_test_data(measure, is_gated=brief.is_gated) if measure else "see the evaluator",
+        **({"model": brief.ceilings.describe()} if brief.ceilings else {}),
     }
     gain = {"minimum improvement": f"{brief.min_gain}, as a lower confidence bound"}
     if not brief.is_competition:
@@ -237,6 +259,7 @@ def _list_facts(brief: Brief) -> dict[str, str]:
 
 def _write_submission(brief: Brief) -> dict[str, str]:
     steps = STEPS.format(
+        folder=(OPEN_FOLDER if brief.ceilings else FIXED_FOLDER).format(model=MODEL),
         project_id=brief.project_id,
         model=MODEL,
         bond=brief.bond,
@@ -249,6 +272,7 @@ def _write_submission(brief: Brief) -> dict[str, str]:
 def _write_competition(brief: Brief) -> dict[str, str]:
     periods = brief.periods
     steps = COMPETITION_STEPS.format(
+        folder=(OPEN_FOLDER if brief.ceilings else FIXED_COMPETITION_FOLDER).format(model=MODEL),
         project_id=brief.project_id,
         model=MODEL,
         bond=brief.bond,

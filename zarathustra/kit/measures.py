@@ -14,11 +14,13 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000
 SIGNIFICANT_DIGITS: Final = 4
+WORK_PER_SECOND: Final = 40_000_000_000  # of the CPU core that prices assume
 MAX_SCALE: Final = 1e30  # an owner can publish any scale, and a huge one would overflow
 
 # For each metric: the kind of task, the usual name, a description of the on-chain score, and the best possible score.
@@ -60,7 +62,7 @@ class Measure:
     test_rows: int | None = None
 
     def in_target_unit(self, target_scale: float) -> "Measure":
-        """Return the measure with errors in the target's own unit; preprocessing divided it by `target_scale`."""
+        """Return the measure with errors in the target's own unit; scores are in units of `target_scale`."""
         if not 1 / MAX_SCALE < target_scale < MAX_SCALE:
             return self
         return replace(self, factor=self.factor * target_scale ** TARGET_POWERS.get(self.metric, 0))
@@ -78,16 +80,30 @@ class Measure:
         return format_number(abs(self.factor) * gain / ONE)
 
 
+@dataclass(frozen=True)
+class Ceilings:
+    """The limits that an open-architecture project sets for a model. `max_work` is per sample."""
+
+    max_bytes: int
+    max_work: int
+
+    def describe(self) -> str:
+        """Return the limits in words."""
+        milliseconds = 1_000 * self.max_work / WORK_PER_SECOND
+        work = f"{self.max_work:,} work per sample (about {milliseconds:.2g} ms on one core)"
+        return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
+
+
 def format_number(value: float) -> str:
     """Format a number with at least four significant digits and no exponent."""
     decimals = SIGNIFICANT_DIGITS - 1 - floor(log10(abs(value))) if value else 0
     return f"{value:,.{max(decimals, 0)}f}"
 
 
-def describe_evaluator(raw: bytes, preprocessing: bytes = b"") -> Measure:
+def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: bytes = b"") -> Measure:
     """Return the metric of an evaluator. Raises Invalid if the evaluator is not valid.
 
-    With a valid `preprocessing/1` file, errors are given in the target's own unit.
+    With the project's preprocessing file and architecture, errors are given in the target's own unit.
     """
     if is_python(raw):
         code = parse_python_evaluator(raw, EXACT)
@@ -106,7 +122,9 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"") -> Measure:
         name, words = IN_BITS
     measure = Measure(kind, goal.metric, words, best, evaluator.samples, cid, rows, name, 1.0 if best else -1.0)
     test_rows = evaluator.holdout.rows if evaluator.holdout else None
-    return replace(measure, test_rows=test_rows).in_target_unit(_find_target_scale(preprocessing))
+    return replace(measure, test_rows=test_rows).in_target_unit(
+        _find_target_scale(preprocessing) * _find_output_scale(architecture)
+    )
 
 
 def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
@@ -126,6 +144,12 @@ def _find_target_scale(preprocessing: bytes) -> float:
         parsed = parse_preprocessing(preprocessing)
         if not isinstance(parsed, TextPreprocessing):
             return parsed.target.scale
+    return 1.0
+
+
+def _find_output_scale(architecture: bytes) -> float:
+    with suppress(Invalid):
+        return parse_open_architecture(architecture).output_specs[0].scale
     return 1.0
 
 

@@ -4,23 +4,22 @@ Both run as they are and write a file that can be submitted. With a hidden test 
 otherwise they sample data as the operators do. They are short because contributors are meant to change them.
 """
 
-import json
 from collections.abc import Iterable, Sequence
-from dataclasses import dataclass
 from math import prod
 from typing import Final
 
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE, Goal
+from zarathustra.formats.evaluators.goals import RMSE, Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.kit.open_training import build_open_script
+from zarathustra.kit.scripts import MODEL, NOTEBOOK, SCRIPT, Script, Step, build_notebook, build_script, write_loss
 
-SCRIPT: Final = "train.py"
-NOTEBOOK: Final = "train.ipynb"
-MODEL: Final = "model.safetensors"
-REGRESSION: Final = {"r2": "mse_loss", "mse": "mse_loss", RMSE: "mse_loss", "mae": "l1_loss"}
+__all__ = ["MODEL", "NOTEBOOK", "SCRIPT", "write_owner_script", "write_training"]
+
 NEEDS_TORCH: Final = 'This needs torch: pip install "zarathustra-avs[evaluation]"'
 
 DECLARED_IMPORTS: Final = """
@@ -215,18 +214,12 @@ if FROM_BASELINE and best <= baseline:
 """
 
 
-@dataclass(frozen=True)
-class Step:
-    """One section of the script, or one cell of the notebook: a comment and its code."""
-
-    text: str
-    code: str
-
-
-def write_training(project_id: ProjectId, architecture: bytes, evaluator: bytes) -> dict[str, bytes]:
-    """Return the script and the notebook by their names. Raises Invalid with the reason why a file is refused."""
-    steps = build_steps(architecture, evaluator)
-    name, settings = f"project {project_id}", write_settings(architecture, evaluator)
+def write_training(
+    project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
+) -> dict[str, bytes]:
+    """Return the script and the notebook by their names, if the project has any. Raises Invalid for a bad file."""
+    if (script := _choose_script(architecture, evaluator, preprocessing, "champion.safetensors")) is None:
+        return {}
     tries, submits = ("would it win? This is free", "pays the bond and submits it")
     if find_holdout(evaluator):
         tries, submits = "checks the file; this is free", "registers it, for gas only"
@@ -234,20 +227,24 @@ def write_training(project_id: ProjectId, architecture: bytes, evaluator: bytes)
         f"zarathustra submission dry-run {project_id} {MODEL}    # {tries}",
         f"zarathustra submission submit {project_id} {MODEL}     # {submits}",
     )
-    return {
-        SCRIPT: build_script(name, steps, settings, then),
-        NOTEBOOK: build_notebook(name, steps, settings, then),
-    }
+    name = f"project {project_id}"
+    return {SCRIPT: build_script(name, script, then), NOTEBOOK: build_notebook(name, script, then)}
 
 
-def write_owner_script(architecture: bytes, evaluator: bytes) -> bytes:
+def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: bytes = b"") -> bytes:
     """Return the script for the owner of an unpublished project, whose baseline is `initial.safetensors`."""
-    steps = build_steps(architecture, evaluator, champion="initial.safetensors")
+    script = _choose_script(architecture, evaluator, preprocessing, "initial.safetensors")
     then = (
         f"mv {MODEL} initial.safetensors    # if it is better: contributors then have to beat it",
         "zarathustra project check .",
     )
-    return build_script("this project", steps, write_settings(architecture, evaluator), then)
+    return b"" if script is None else build_script("this project", script, then)
+
+
+def _choose_script(architecture: bytes, evaluator: bytes, preprocessing: bytes, champion: str) -> Script | None:
+    if is_open_architecture(architecture):
+        return build_open_script(parse_open_architecture(architecture), evaluator, preprocessing)
+    return Script(build_steps(architecture, evaluator, champion=champion), write_settings(architecture, evaluator))
 
 
 def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
@@ -319,47 +316,3 @@ def write_losses(architecture: Architecture, goals: Iterable[Goal]) -> list[str]
         loss = write_loss(goal.metric, columns, f"outputs[{place}]", f"targets[{number}]")
         parts.append(f"{goal.weight:g} * {loss}")
     return ["return (", *(f"    {'+ ' if number else ''}{part}" for number, part in enumerate(parts)), ")"]
-
-
-def write_loss(metric: str, columns: int, output: str, target: str) -> str:
-    """Write the loss of one output, which has so many columns a sample."""
-    if metric in REGRESSION:
-        return f"functional.{REGRESSION[metric]}({output}.flatten(1), {target})"
-    if metric == NEXT_TOKEN:
-        return f"functional.cross_entropy({output}.flatten(0, 1), {target}.flatten().long(), ignore_index=-1)"
-    if columns == 1:
-        return f"functional.binary_cross_entropy_with_logits({output}.flatten(1), {target})"
-    return f"functional.cross_entropy({output}.flatten(1), {target}[:, 0].long())"
-
-
-def build_script(name: str, steps: Sequence[Step], settings: str, then: Iterable[str]) -> bytes:
-    commands = "".join(f"    {line}\n" for line in then)
-    head = f'"""Trains a model for {name}: python {SCRIPT}\n\nThen:\n\n{commands}"""'
-    imports, *others = steps
-    settings = settings.format(folder="Path(__file__).resolve().parent")
-    parts = [f"# {one.text}\n{one.code.strip()}" for one in others]
-    first = f"# {imports.text}\n{imports.code.strip()}"
-    return ("\n\n".join([head, first, settings]) + "\n\n\n" + "\n\n\n".join(parts) + "\n").encode()
-
-
-def build_notebook(name: str, steps: Sequence[Step], settings: str, then: Iterable[str]) -> bytes:
-    """Return the steps in Jupyter's format, nbformat 4.5."""
-    commands = "\n".join(f"    {line}" for line in then)
-    cells = [("markdown", f"# Train a model for {name}")]
-    for one in steps:
-        cells += [("markdown", one.text), ("code", one.code.strip())]
-    cells.insert(3, ("code", settings.format(folder="Path()")))
-    cells.append(("markdown", f"Then, in a terminal:\n\n{commands}"))
-    document = {
-        "cells": [_build_cell(number, kind, text) for number, (kind, text) in enumerate(cells)],
-        "metadata": {"kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"}},
-        "nbformat": 4,
-        "nbformat_minor": 5,
-    }
-    return (json.dumps(document, indent=1, ensure_ascii=False) + "\n").encode()
-
-
-def _build_cell(number: int, kind: str, text: str) -> dict[str, object]:
-    lines = text.splitlines(keepends=True)
-    cell: dict[str, object] = {"cell_type": kind, "id": f"step-{number}", "metadata": {}, "source": lines}
-    return cell if kind == "markdown" else {**cell, "execution_count": None, "outputs": []}

@@ -19,6 +19,7 @@ from zarathustra.core.competition import Competition
 from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import Scores
 from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
 from zarathustra.sdk.client import Client, Reader
@@ -59,7 +60,7 @@ class Contest:
 
     def open_client(self, key: EcdsaSecretKey) -> Client:
         client = open_account(self.market, key)
-        network = replace(client.reader.network, formats=(FORMAT,), upload_url=self.upload_url)
+        network = replace(client.reader.network, formats=(FORMAT, OPEN_FORMAT), upload_url=self.upload_url)
         return replace(client, reader=replace(client.reader, network=network))
 
     @property

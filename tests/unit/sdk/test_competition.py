@@ -1,4 +1,4 @@
-"""`project init --holdout`: what is hidden, what the baseline scores, and what the owner is told."""
+"""`project init --holdout`, mostly with a fixed architecture: what is hidden, what the baseline scores, and what the owner is told."""
 
 import json
 import tomllib
@@ -27,7 +27,7 @@ from zarathustra.sdk.tables.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.tables.training import Training, embed_linear, fit_linear, run_layers, train_mlp
 from zarathustra.sdk.trying.holdout import score_test_set, validate_test_set
 
-OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear")
+OPTIONS = Options(deadline=4_000_000_000, target="status", baseline="linear", is_fixed=True)
 
 
 @pytest.fixture(scope="module")

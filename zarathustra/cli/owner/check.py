@@ -23,14 +23,16 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_payment, format_score
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ZERO_ADDRESS, Micro, Seed
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.model_file import read_graph
+from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, find_level
-from zarathustra.kit.measures import ONE, Measure
+from zarathustra.kit.measures import ONE, Ceilings, Measure
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.owning.competition import validate_competition
+from zarathustra.sdk.owning.initial import choose_fee
 from zarathustra.sdk.owning.owner import Terms, validate_engine, warn_of_engine
 from zarathustra.sdk.owning.publishing import LocalProject, fit_to_network, load_project
 from zarathustra.sdk.quotes import compute_reward
@@ -159,11 +161,16 @@ def show_models(open_scorer: OpenScorer) -> OpenScorer:
 
 
 def _to_document(project: LocalProject, findings: Findings, not_checked: str) -> dict[str, object]:
-    architecture, terms, tried = parse_architecture(project.artefacts.architecture), project.terms, findings.tried
+    architecture, terms, tried = parse_any_architecture(project.artefacts.architecture), project.terms, findings.tried
+    ceilings = None
+    if isinstance(architecture, OpenArchitecture):
+        ceilings = {"max_bytes": architecture.max_bytes, "max_work": architecture.max_work}
+        architecture = read_graph(architecture, project.artefacts.parameters)
     return {
         "accepted": True,
         "parameters": architecture.parameters,
         "flops_per_sample": architecture.flops,
+        "ceilings": ceilings,
         "rounds": terms.rounds,
         "pool": terms.pool,
         "budget": terms.budget,
@@ -181,9 +188,9 @@ def _to_document(project: LocalProject, findings: Findings, not_checked: str) ->
 
 
 def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
-    architecture, terms, tried = parse_architecture(project.artefacts.architecture), project.terms, findings.tried
+    terms, tried = project.terms, findings.tried
     rows = {
-        "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample",
+        **_describe_artefacts(project),
         "test data": project.test_data,
         **_describe_scoring(project, tried, findings.block_seconds),
         **_describe_public_rows(findings),
@@ -196,15 +203,38 @@ def _describe(project: LocalProject, findings: Findings) -> dict[str, str]:
         rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_splitting(project, tried)
         rows["level"] = _describe_level(project)
         rows["uploads"] = parse_metadata(project.artefacts.metadata).drop_box or "none; contributors need an IPFS node"
-    work = (
-        "" if isinstance(tried, Reason) else f", which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
-    )
     return rows | {
         "terms": "accepted",
         "pool": f"{format_payment(terms.token, terms.pool)}: pays rewards",
         "budget": f"{format_payment(terms.token, terms.budget)}: pays {terms.budget // terms.fee} evaluations",
-        "fee": f"{format_payment(terms.token, terms.fee)} per evaluation{work}",
+        "fee": _describe_fee(project, tried),
     }
+
+
+def _describe_artefacts(project: LocalProject) -> dict[str, str]:
+    architecture, model = parse_any_architecture(project.artefacts.architecture), project.artefacts.parameters
+    if not isinstance(architecture, OpenArchitecture):
+        return {
+            "artefacts": f"accepted; {architecture.parameters:,} parameters, {architecture.flops:,} FLOPs per sample"
+        }
+    work = architecture.compute_sample_work(read_graph(architecture, model))
+    return {
+        "artefacts": f"accepted; the baseline has {len(model):,} bytes, and needs {work:,} work per sample",
+        "models": Ceilings(architecture.max_bytes, architecture.max_work).describe(),
+    }
+
+
+def _describe_fee(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
+    terms, architecture = project.terms, project.artefacts.architecture
+    text = f"{format_payment(terms.token, terms.fee)} per evaluation"
+    if isinstance(tried, Reason):
+        return text
+    if not is_open_architecture(architecture):
+        return f"{text}, which takes each operator {2 * tried.seconds:.1f} s on a similar CPU"
+    usual = choose_fee(architecture, samples=project.measure.samples, rounds=terms.rounds)
+    is_low = terms.token == ZERO_ADDRESS and terms.fee < usual
+    advice = f". With this max_work, the default is {format_payment(terms.token, usual)}" if is_low else ""
+    return f"{text}, which takes each operator up to {2 * tried.seconds:.1f} s{advice}"
 
 
 def _describe_scoring(
@@ -220,7 +250,8 @@ def _describe_scoring(
     blocks = (
         f"{tried.needed_blocks} blocks of {block_seconds:.3g} s, and attempt_blocks is {project.terms.attempt_blocks}"
     )
-    return {**rows, "time": f"{tried.seconds:.1f} s per model here; an attempt needs {blocks}"}
+    model = "for a model at the ceiling" if is_open_architecture(project.artefacts.architecture) else "per model here"
+    return {**rows, "time": f"{tried.seconds:.1f} s {model}; an attempt needs {blocks}"}
 
 
 def _describe_level(project: LocalProject) -> str:

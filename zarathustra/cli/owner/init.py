@@ -3,7 +3,7 @@
 import shlex
 import sys
 import time
-from collections.abc import Mapping, Sequence
+from collections.abc import Mapping
 from contextlib import suppress
 from datetime import UTC, datetime
 from functools import partial
@@ -30,10 +30,11 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
 from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.kit.measures import format_number
+from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
+from zarathustra.kit.measures import Ceilings, format_number
 from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, load_network
 from zarathustra.sdk.owning.competition import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
 from zarathustra.sdk.owning.drafts import BASELINES, FEW_ROWS, METRICS, Draft, Options
@@ -44,8 +45,8 @@ if TYPE_CHECKING:
     from zarathustra.sdk.tables.start import Start
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
-COMPETITION_OPTIONS: Final = ("deadline", "group", "time", "metric", "baseline")
-INHERITED_OPTIONS: Final = ("target", "has_classes", "dropped", "tokenizer", "metric", "baseline")
+COMPETITION_OPTIONS: Final = ("deadline", "group", "time", "metric", "baseline", "is_fixed")
+INHERITED_OPTIONS: Final = ("target", "has_classes", "dropped", "tokenizer", "metric", "baseline", "model", "is_fixed")
 PUBLIC_ROWS: Final = (
     "Without --holdout, the test rows and their labels are public. Models can overfit them, and the noise that is "
     "added against this can make a worse model win. To pay for predictions on unseen data, add --holdout 0.3 and "
@@ -98,13 +99,25 @@ class DeadlineType(click.ParamType):
     "--baseline", type=click.Choice(BASELINES), help="The model to beat. By default the best one that is tried."
 )
 @click.option(
+    "--model",
+    type=FILE,
+    help="Your own model as the baseline: an ONNX, LightGBM, XGBoost or CatBoost file. Entrants then choose their "
+    "own architecture.",
+)
+@click.option(
+    "--fixed-architecture",
+    "is_fixed",
+    is_flag=True,
+    help="Let entrants train only the weights of one small network. By default, any model can enter on a table.",
+)
+@click.option(
     "--after", type=ID, metavar="PROJECT_ID", help="Start the next round of this competition with new --data."
 )
 @click.option("--classes", "has_classes", is_flag=True, help="Treat a numeric target as class labels.")
 @click.option("--drop", "dropped", multiple=True, metavar="COLUMN", help="Leave out a column. Can be repeated.")
 @click.option("--decimal", type=click.Choice([".", ","]), help="The decimal mark, if the CSV file is ambiguous.")
 @click.option("--tokenizer", type=FILE, help="A tokenizer.json for the text. By default each byte is a token.")
-@click.option("--architecture", type=FILE, help="Use your own architecture, with random initial parameters.")
+@click.option("--architecture", type=FILE, help="Use your own architecture, with random weights or with --model.")
 @click.option("--python", "has_code", is_flag=True, help="Write the evaluator as Python code instead of JSON.")
 @click.option("--drop-box", default="", help="URL of an upload service for contributors without an IPFS node.")
 @json_option
@@ -129,6 +142,8 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     formats = network.formats if network else ()
     shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": engines, "formats": formats}
     if data is None:
+        if options["model"]:
+            shared |= {"model": options["model"], "block_seconds": _measure_block_seconds(network)}
         written = create_project(folder, options["architecture"], has_code=options["has_code"], **shared)
         document: dict[str, Any] = {}
     else:
@@ -136,7 +151,7 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
         shared |= {"headroom": start.headroom, "block_seconds": _measure_block_seconds(network)}
         written = create_from_data(folder, start.artefacts, start.rounds, **shared)
         document = {"data": start.notes}
-    for warning in _check_engine(folder, engines):
+    for warning in _check_architecture(folder, network):
         _warn(warning)
     if as_json:
         echo_json({"files": [str(path) for path in written], **document})
@@ -154,6 +169,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
         (not has_data, (*COLUMN_OPTIONS, *COMPETITION_OPTIONS, "tokenizer", "holdout", "after"), "needs --data"),
         (has_data, ("architecture", "has_code"), "cannot be combined with --data, which generates both"),
         (not is_competition, COMPETITION_OPTIONS, "needs a hidden test set: add --holdout 0.3"),
+        (has_data and not is_competition, ("model",), "needs a hidden test set, or models could memorize the rows"),
         ("after" in given, INHERITED_OPTIONS, "cannot be combined with --after, which keeps the last round's setup"),
         ("deadline" not in given, ("holdout", "after"), "needs a --deadline, such as 2027-02-01"),
     )
@@ -194,6 +210,8 @@ def _init_competition(
 
     settings = {"holdout": 1.0, **given}
     after = settings.pop("after", None)
+    if network is not None and not _has_open_architectures(network) and "model" not in given:
+        settings["is_fixed"] = True
     options = Options(**settings, block_seconds=_measure_block_seconds(network), progress=show_progress)
     with showing_progress(""):
         if after is None:
@@ -204,11 +222,12 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
-    warnings = [*draft.warnings, *_check_network(network), *_check_engine(folder, options.engines)]
+    warnings = [*draft.warnings, *_check_network(network), *_check_architecture(folder, network)]
     if as_json:
         echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
     else:
-        _echo_notes({**draft.notes, "metric": draft.measure.name, "deadline": format_date(options.deadline)})
+        setup = {"models": _describe_models(draft, network), "metric": draft.measure.name}
+        _echo_notes({**draft.notes, **setup, "deadline": format_date(options.deadline)})
         _echo_estimates(draft)
         echo_plain(f"\nproject   {folder}\ntest set  {locate_test_set(folder)}")
         _echo_text("Keep the test set secret and back it up: you must release exactly this file after the deadline.")
@@ -239,10 +258,26 @@ def _check_network(network: Network | None) -> list[str]:
     return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []
 
 
-def _check_engine(folder: Path, engines: Sequence[str]) -> list[str]:
-    """Return a warning if the network lacks the project's engine. A causal model cannot fall back to `exact`."""
-    engine = parse_architecture((folder / ARCHITECTURE).read_bytes()).engine
-    return [] if engine in engines else [f"You cannot publish this until your network lists the engine {engine}."]
+def _check_architecture(folder: Path, network: Network | None) -> list[str]:
+    """Return a warning if the network lacks the project's engine or format. A causal model cannot use `exact`."""
+    architecture = parse_any_architecture((folder / ARCHITECTURE).read_bytes())
+    if architecture.engine not in (network.engines if network else PROCESSOR_ENGINES):
+        return [f"You cannot publish this until your network lists the engine {architecture.engine}."]
+    if network and isinstance(architecture, OpenArchitecture) and not _has_open_architectures(network):
+        return [f"You cannot publish this until your network lists the format {OPEN_FORMAT}."]
+    return []
+
+
+def _has_open_architectures(network: Network) -> bool:
+    return OPEN_FORMAT in network.formats and FLOAT32 in network.engines
+
+
+def _describe_models(draft: Draft, network: Network | None) -> str:
+    architecture = parse_any_architecture(draft.artefacts.architecture)
+    if isinstance(architecture, OpenArchitecture):
+        return Ceilings(architecture.max_bytes, architecture.max_work).describe()
+    why = f"; your network has not enabled {OPEN_FORMAT}" if network and not _has_open_architectures(network) else ""
+    return f"weights for the network in {ARCHITECTURE}{why}"
 
 
 def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
@@ -254,6 +289,7 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
         "files": sorted(map(str, folder.iterdir())),
         "test_set": str(locate_test_set(folder)),
         "data": draft.notes,
+        "is_open_architecture": is_open_architecture(draft.artefacts.architecture),
         "metric": measure.name,
         "baseline": draft.validation.baseline,
         "validation": models,

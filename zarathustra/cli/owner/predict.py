@@ -13,7 +13,7 @@ from zarathustra.cli.running import read
 from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.preprocessing import ImagePreprocessing, TablePreprocessing
+from zarathustra.formats.preprocessing import Supervised
 from zarathustra.sdk.files import WriteFile, reserve_file
 from zarathustra.sdk.inference.loading import fetch_predictor, load_predictor
 from zarathustra.sdk.inference.predictor import Predictor
@@ -58,7 +58,7 @@ def export(network: Network | None, project: str, output: Path, force: bool) -> 
     with _reserve(output, force) as write:
         predictor = _open_model(network, project)
         write(predictor.to_onnx())
-    if isinstance(predictor.preprocessing, TablePreprocessing | ImagePreprocessing):
+    if isinstance(predictor.preprocessing, Supervised):
         _tell("wrote", f"{output}, which takes raw inputs and predicts {predictor.preprocessing.target.name}")
     else:
         _tell("wrote", f"{output}, the network alone, without preprocessing")

@@ -7,17 +7,24 @@ from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_PARAMETERS_BYTES
-from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_parameters, read_text
 from zarathustra.sdk.inference.predictor import Predictor
-from zarathustra.sdk.models import fit_parameters
 from zarathustra.sdk.owning.documents import read_document
-from zarathustra.sdk.owning.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, fetch_named
+from zarathustra.sdk.owning.folder import (
+    ARCHITECTURE,
+    BASE,
+    CHAMPION,
+    INITIAL,
+    PREPROCESSING,
+    fetch_named,
+    read_model_file,
+)
 from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
 
 
@@ -29,12 +36,10 @@ async def fetch_predictor(reader: Reader, project_id: ProjectId) -> Predictor:
     project = await reader.market.fetch_project(project_id)
     parameters_cid = await reader.market.fetch_parameters_cid(project_id, project.champion_index)
     document = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    architecture = parse_architecture(document)
     parameters = await reader.artefacts.fetch(parameters_cid, max_bytes=MAX_PARAMETERS_BYTES)
     preprocessing = await fetch_preprocessing(reader, project_id)
     return Predictor(
-        architecture,
-        parse_model(architecture, await fetch_named(reader, document), parameters),
+        *read_model(parse_any_architecture(document), parameters, await fetch_named(reader, document)),
         parse_preprocessing(preprocessing) if preprocessing else None,
         await _fetch_description(reader, project_id, project.champion_index),
     )
@@ -60,7 +65,8 @@ def load_predictor(folder: Path) -> Predictor:
     path = folder / (CHAMPION if is_pulled else INITIAL)
     if not path.exists():
         raise Invalid(Reason.UNREADABLE, f"the folder has neither {CHAMPION} nor {INITIAL}", path=folder)
-    architecture = parse_architecture(read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES))
+    document = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
+    architecture = parse_any_architecture(document)
     base = read_parameters(folder / BASE) if architecture.frozen else b""
     preprocessing = None
     if (folder / PREPROCESSING).exists():
@@ -68,8 +74,7 @@ def load_predictor(folder: Path) -> Predictor:
             read_text(folder / PREPROCESSING, max_bytes=MAX_PREPROCESSING_BYTES).encode()
         )
     return Predictor(
-        architecture,
-        parse_model(architecture, base, fit_parameters(read_parameters(path), architecture)),
+        *read_model(architecture, read_model_file(path, document), base),
         preprocessing,
         f"the champion when the folder was pulled, {path}" if is_pulled else f"the baseline, {path}",
     )

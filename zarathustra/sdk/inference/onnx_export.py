@@ -17,11 +17,15 @@ from zarathustra.formats.parameters import Tensors
 from zarathustra.formats.preprocessing import (
     DATE_ORIGIN,
     CategoryColumn,
+    Column,
     ImagePreprocessing,
     NumberColumn,
-    TablePreprocessing,
+    RawColumn,
+    Supervised,
+    Tabular,
     Target,
     fold_text,
+    list_labels,
 )
 from zarathustra.sdk.inference.onnx_graph import GraphBuilder
 from zarathustra.sdk.inference.onnx_ops import SAME, add_network
@@ -30,6 +34,7 @@ DAY_SECONDS: Final = np.array(86_400.0)
 ORIGIN_SECONDS: Final = np.array(np.datetime64(DATE_ORIGIN, "s"), np.float64)
 # RE2 syntax for what `clean_text` treats as white space: separators, controls and changes of direction.
 SPACE: Final = r"[\p{Z}\p{Cc}\x{202a}-\x{202e}\x{2066}-\x{2069}]"
+PATTERN_CATEGORIES: Final = 64  # RE2 limits the size of a compiled pattern
 
 
 def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
@@ -38,26 +43,24 @@ def export_network(architecture: Architecture, tensors: Tensors) -> bytes:
     inputs = [
         graph.add_input(one.id, np.int64 if one.is_integer else np.float32, one.shape) for one in architecture.inputs
     ]
-    outputs = add_network(graph, architecture, tensors, inputs)
+    outputs = _add_model(graph, architecture, tensors, inputs)
     for name, value, shape in zip(architecture.outputs, outputs, architecture.output_shapes, strict=True):
         graph.add_output(name, value, np.float32, shape)
     return graph.serialize({})
 
 
-def export_pipeline(
-    architecture: Architecture, tensors: Tensors, preprocessing: TablePreprocessing | ImagePreprocessing
-) -> bytes:
+def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing: Supervised) -> bytes:
     """Return a model that takes raw columns or pixels, and returns the target in its own unit or as a class name.
 
     A classifier also returns `probabilities`. The metadata property `classes` lists their order as JSON.
     """
     graph = GraphBuilder()
     graph.scope = "preprocessing"
-    if isinstance(preprocessing, TablePreprocessing):
+    if isinstance(preprocessing, Tabular):
         features = _add_table(graph, preprocessing)
     else:
         features = _add_images(graph, preprocessing)
-    (output,) = add_network(graph, architecture, tensors, [features])
+    (output,) = _add_model(graph, architecture, tensors, [features])
 
     graph.scope = "postprocessing"
     target, size = preprocessing.target, prod(architecture.output_shapes[0])
@@ -69,7 +72,16 @@ def export_pipeline(
     return graph.serialize({"classes": json.dumps(target.classes, ensure_ascii=False)})
 
 
-def _add_table(graph: GraphBuilder, table: TablePreprocessing) -> str:
+def _add_model(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: list[str]) -> list[str]:
+    """Add the network. As in scoring, an open architecture's outputs are clipped, and NaN becomes 0."""
+    outputs = list(add_network(graph, architecture, tensors, inputs))
+    for position, bound in enumerate(architecture.output_bounds):
+        numbers = graph.add("Where", graph.add("IsNaN", outputs[position]), 0.0, outputs[position])
+        outputs[position] = graph.add("Clip", numbers, -bound, bound)
+    return outputs
+
+
+def _add_table(graph: GraphBuilder, table: Tabular) -> str:
     inputs: dict[str, str] = {}
     for column in table.columns:
         if column.name not in inputs:
@@ -79,13 +91,18 @@ def _add_table(graph: GraphBuilder, table: TablePreprocessing) -> str:
         columns = list(group)
         if numbers := [one for one in columns if isinstance(one, NumberColumn)]:
             features.append(_add_numbers(graph, inputs[name], numbers))
+        if raw := [one for one in columns if isinstance(one, RawColumn) and not one.categories]:
+            features.append(_add_raw_numbers(graph, inputs[name], raw))
         features += [_add_one_hot(graph, inputs[name], one) for one in columns if isinstance(one, CategoryColumn)]
+        features += [
+            _add_codes(graph, inputs[name], one) for one in columns if isinstance(one, RawColumn) and one.categories
+        ]
     return graph.add("Concat", *features, axis=1)
 
 
-def _add_column(graph: GraphBuilder, column: NumberColumn | CategoryColumn) -> str:
+def _add_column(graph: GraphBuilder, column: Column) -> str:
     """Declare the input for a raw column. Return it as rows × values, with dates as days since DATE_ORIGIN."""
-    if isinstance(column, CategoryColumn):
+    if isinstance(column, CategoryColumn) or list_labels(column):
         return graph.add("Unsqueeze", graph.add_input(column.name, object, doc="category, empty if missing"), [1])
     if column.index is not None:
         return graph.add_input(column.name, np.float64, [None], doc="array of numbers, NaN if missing")
@@ -105,20 +122,42 @@ def _add_numbers(graph: GraphBuilder, values: str, columns: Sequence[NumberColum
     return graph.cast(graph.add("Min", graph.add("Max", scaled, -limit), limit), np.float32)
 
 
+def _add_raw_numbers(graph: GraphBuilder, values: str, columns: Sequence[RawColumn]) -> str:
+    chosen = graph.cast(graph.add("Gather", values, [one.index or 0 for one in columns], axis=1), np.float32)
+    return graph.add("Where", graph.add("IsInf", chosen), np.nan, chosen)
+
+
+def _add_codes(graph: GraphBuilder, values: str, column: RawColumn) -> str:
+    """Find each bit of code + 1 with patterns that match all categories that have it: far fewer than one for each."""
+    matches, weights = [], []
+    for bit in range(len(column.categories).bit_length()):
+        members = [one for number, one in enumerate(column.categories, start=1) if number >> bit & 1]
+        for first in range(0, len(members), PATTERN_CATEGORIES):
+            pattern = _build_pattern(*members[first : first + PATTERN_CATEGORIES])
+            matches.append(graph.add("RegexFullMatch", values, pattern=pattern))
+            weights.append([2**bit])
+    bits = graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
+    codes = graph.add("Sub", graph.add("MatMul", bits, np.array(weights, np.float32)), 1.0)
+    return graph.add("Where", graph.add("Less", codes, 0.0), np.nan, codes)
+
+
 def _add_one_hot(graph: GraphBuilder, values: str, column: CategoryColumn) -> str:
     matches = [graph.add("RegexFullMatch", values, pattern=_build_pattern(one)) for one in column.categories]
     return graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
 
 
-def _build_pattern(category: str) -> str:
-    """Return an RE2 pattern for the spellings that `fold_text` maps to this category."""
+def _build_pattern(*categories: str) -> str:
+    """Return an RE2 pattern for the spellings that `fold_text` maps to one of these categories."""
+    return rf"(?i){SPACE}*(?:{'|'.join(map(_list_spellings, categories))})\.*{SPACE}*"
+
+
+def _list_spellings(category: str) -> str:
     key = fold_text(category)
     if not key:
-        return rf"{SPACE}*\.+{SPACE}*"
+        return r"\."
     # RE2 ignores case one character at a time, and does not normalize: the other equivalents are spelled out.
     spellings = {normalize(form, text) for form in ("NFC", "NFD") for text in (key, category.rstrip("."))}
-    alternatives = ("".join(map(_escape, text)).replace("ss", "(?:ss|ß)") for text in sorted(spellings))
-    return rf"(?i){SPACE}*(?:{'|'.join(alternatives)})\.*{SPACE}*"
+    return "|".join("".join(map(_escape, text)).replace("ss", "(?:ss|ß)") for text in sorted(spellings))
 
 
 def _escape(character: str) -> str:

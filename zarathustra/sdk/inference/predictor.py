@@ -21,7 +21,8 @@ from zarathustra.formats.preprocessing import (
     Columns,
     ImagePreprocessing,
     Preprocessing,
-    TablePreprocessing,
+    Supervised,
+    Tabular,
     TextPreprocessing,
     apply_preprocessing,
     count_unseen,
@@ -79,7 +80,7 @@ class Predictor:
     description: str
 
     def __post_init__(self) -> None:
-        if isinstance(self.preprocessing, TablePreprocessing | ImagePreprocessing):
+        if isinstance(self.preprocessing, Supervised):
             _validate_fit(self.architecture, self.preprocessing)
 
     def predict(self, rows: Any) -> Predictions:
@@ -96,7 +97,7 @@ class Predictor:
         files: Sequence[str] = ()
         unseen: Mapping[str, int] = {}
         columns: Columns
-        if isinstance(preprocessing, TablePreprocessing):
+        if isinstance(preprocessing, Tabular):
             columns = load_fitted_rows(source, preprocessing)
             unseen = count_unseen(preprocessing, columns)
         else:
@@ -113,12 +114,12 @@ class Predictor:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`."""
         from zarathustra.sdk.inference.onnx_export import export_network, export_pipeline
 
-        if isinstance(self.preprocessing, TablePreprocessing | ImagePreprocessing):
+        if isinstance(self.preprocessing, Supervised):
             return export_pipeline(self.architecture, self.tensors, self.preprocessing)
         return export_network(self.architecture, self.tensors)
 
-    def _require_preprocessing(self) -> TablePreprocessing | ImagePreprocessing:
-        if isinstance(self.preprocessing, TablePreprocessing | ImagePreprocessing):
+    def _require_preprocessing(self) -> Supervised:
+        if isinstance(self.preprocessing, Supervised):
             return self.preprocessing
         if isinstance(self.preprocessing, TextPreprocessing):
             cause = "this is a language model, which has no target column to predict"
@@ -134,7 +135,7 @@ class Predictor:
         return outputs
 
 
-def _validate_fit(architecture: Architecture, preprocessing: TablePreprocessing | ImagePreprocessing) -> None:
+def _validate_fit(architecture: Architecture, preprocessing: Supervised) -> None:
     shape = (
         preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (len(list_features(preprocessing)),)
     )

@@ -20,7 +20,7 @@ from zarathustra.formats.work import count_max_rows
 from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
 from zarathustra.sdk.network import LEGACY_ENGINES
-from zarathustra.sdk.owning.initial import count_attempt_blocks
+from zarathustra.sdk.owning.initial import choose_fee, count_attempt_blocks
 from zarathustra.sdk.owning.owner import Artefacts
 from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize, choose_prize, write_terms
 from zarathustra.sdk.tables.start import encode_document
@@ -50,8 +50,11 @@ class Options:
     """The options of `project init` for a competition. `deadline` is in Unix seconds.
 
     `holdout` is the share of rows to hide; 1 is allowed only in a further round. `metric` is a key of METRICS, and is
-    chosen from the target by default. `baseline` is "best" or "linear". `engines` are the network's: the project uses
-    `float32` if they include it. `block_seconds` is the chain's block time.
+    chosen from the target by default. `baseline` is "best" or "linear". `block_seconds` is the chain's block time.
+
+    A table gets an open architecture, unless `is_fixed`. `model` is the owner's own baseline for a table or images, as
+    `import_model` takes it; it makes the architecture open. `engines` are the network's: a fixed architecture uses
+    `float32` if they include it.
     """
 
     deadline: int
@@ -61,6 +64,8 @@ class Options:
     time: str | None = None
     metric: str | None = None
     baseline: str = "best"
+    model: Any = None
+    is_fixed: bool = False
     has_classes: bool = False
     dropped: Sequence[str] = ()
     decimal: str | None = None
@@ -77,6 +82,8 @@ class Options:
             (self.group is None or self.time is None, "--group and --time cannot be combined"),
             (self.metric in (None, *METRICS), f"--metric must be one of {', '.join(METRICS)}"),
             (self.baseline in BASELINES, f"--baseline must be {' or '.join(BASELINES)}"),
+            (self.model is None or self.baseline == "best", "--model is the baseline, so leave out --baseline"),
+            (self.model is None or not self.is_fixed, "--model and --fixed-architecture cannot be combined"),
         )
         if problems := [problem for is_fine, problem in rules if not is_fine]:
             raise Invalid(Reason.BAD_SETTING, "; ".join(problems))
@@ -162,10 +169,13 @@ def count_scorable_rows(architecture: bytes, evaluator: Mapping[str, Any], *, ro
     return count_max_rows(architecture, encode_document(described), row_bytes=row_bytes)
 
 
-def score_outputs(metric: str, outputs: Array, targets: Array, where: str) -> PseudoValues:
-    """Return a model's pseudo-values. Raises Invalid(BAD_DATA) if the metric is undefined on the rows `where`."""
+def score_outputs(metric: str, outputs: Array, targets: Array, where: str, *, scale: float = 1.0) -> PseudoValues:
+    """Return a model's pseudo-values, with regression errors in units of `scale`.
+
+    Raises Invalid(BAD_DATA) if the metric is undefined on the rows `where`.
+    """
     try:
-        return compute_pseudo_values(metric, outputs, targets.astype(np.float64).reshape(len(targets), 1))
+        return compute_pseudo_values(metric, outputs / scale, targets.astype(np.float64).reshape(-1, 1) / scale)
     except Invalid as error:
         why = f"the {where} are too few or their target varies too little for this metric: add rows, or change --metric"
         raise Invalid(Reason.BAD_DATA, why, cause=error.message) from error
@@ -185,14 +195,15 @@ def build_draft(parts: Parts, options: Options) -> Draft:
         parts.architecture, parts.baseline, evaluator, metadata, training.content, parts.base, preprocessing
     )
 
-    measure = describe_evaluator(evaluator, preprocessing)
+    measure = describe_evaluator(evaluator, preprocessing, parts.architecture)
     baseline = mean_score(validation.runs[validation.baseline])
     prize = choose_prize(measure, baseline)
     samples = -(-hidden.rows // BLOCKS)
     blocks = count_attempt_blocks(
         parts.architecture, samples=samples, rounds=BLOCKS, block_seconds=options.block_seconds
     )
-    terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks)
+    fee = choose_fee(parts.architecture, samples=samples, rounds=BLOCKS)
+    terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks, fee=fee)
     estimates, provable = _estimate(validation, prize, hidden.rows)
     warnings = list(parts.warnings)
     if prize.full_gain == MIN_FULL_GAIN:

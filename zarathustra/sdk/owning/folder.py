@@ -5,24 +5,25 @@ import re
 import secrets
 from collections.abc import Callable, Mapping, Sequence
 from pathlib import Path
-from typing import Final
+from typing import Any, Final
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether
-from zarathustra.core.types import Micro, ProjectId
+from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.durable import PRIVATE, create_file
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
-from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.legacy import find_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.formats.metadata import link_preprocessing, parse_metadata
 from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.formats.versions import EVALUATOR_3
@@ -32,9 +33,10 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_data_set, read_file, read_parameters, read_text, write_file
 from zarathustra.sdk.models import fit_parameters
 from zarathustra.sdk.network import LEGACY_ENGINES
+from zarathustra.sdk.owning.ceilings import import_for_generated_data
 from zarathustra.sdk.owning.documents import read_document, tidy_document
-from zarathustra.sdk.owning.initial import build_random_parameters, count_attempt_blocks
-from zarathustra.sdk.owning.kit import build_kit
+from zarathustra.sdk.owning.initial import build_random_parameters, choose_fee, count_attempt_blocks
+from zarathustra.sdk.owning.kit import build_kit, build_table
 from zarathustra.sdk.owning.levels import add_level
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize
@@ -72,6 +74,8 @@ def create_project(
     drop_box: str = "",
     engines: Sequence[str] = LEGACY_ENGINES,
     formats: Sequence[str] = (),
+    model: Any = None,
+    block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> list[Path]:
     """Write the files of a small project that can be published as it is; return them.
 
@@ -79,19 +83,44 @@ def create_project(
     put parameters, for the metadata. `engines` and `formats`: those that the network's operators have enabled.
 
     With an architecture of the owner's, its untrained parameters are drawn; the evaluator must then be fitted to it.
+    With a `model`, as `import_model` takes it, the architecture is open: it has the inputs and outputs of
+    `architecture`, or else of the model. `block_seconds` is the chain's block time.
+
     Raises Invalid: FILE_EXISTS when the folder has files already, UNREADABLE when it cannot be written, and the reason
-    for which the architecture is refused.
+    for which the architecture or the model is refused.
     """
     require_empty(folder)
     files = {path.name: path.read_bytes() for path in sorted(SCAFFOLD.iterdir()) if path.is_file()}
     if has_code:
         del files[EVALUATOR]
         files[PYTHON_EVALUATOR] = (SCAFFOLD / "python" / PYTHON_EVALUATOR).read_bytes()
-    files = _choose_format(_choose_engine(files, engines), formats)
-    if architecture is not None:
-        files[ARCHITECTURE] = read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
-        files[INITIAL] = build_random_parameters(files[ARCHITECTURE], seed=secrets.randbits(64))
+    files = _choose_format(_choose_engine(files, engines if model is None else (FLOAT32,)), formats)
+    own = b"" if architecture is None else read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
+    if model is not None:
+        files[ARCHITECTURE], files[INITIAL] = import_for_generated_data(model, own)
+        files[TERMS] = _fit_terms(files, block_seconds)
+    elif is_open_architecture(own):
+        raise Invalid(Reason.BAD_SETTING, "an open architecture has no weights to initialize: add --model")
+    elif own:
+        files[ARCHITECTURE], files[INITIAL] = own, build_random_parameters(own, seed=secrets.randbits(64))
     return _write_project(folder, files, drop_box)
+
+
+def _fit_terms(files: Mapping[str, bytes], block_seconds: float) -> bytes:
+    """Return the example's terms with the time and the fee that the ceilings of its open architecture need."""
+    architecture, rounds = files[ARCHITECTURE], Terms.rounds
+    evaluator = files.get(EVALUATOR) or files[PYTHON_EVALUATOR]
+    samples = (parse_python_evaluator if is_python(evaluator) else parse_evaluator)(evaluator, FLOAT32).samples
+    fee = choose_fee(architecture, samples=samples, rounds=rounds)
+    blocks = count_attempt_blocks(architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
+    amounts = {name: format_ether(Wei(fees * fee)) for name, fees in {"fee": 1, "bond": 4, "budget": 20}.items()}
+    return _set_terms(files[TERMS], attempt_blocks=blocks, **amounts)
+
+
+def _set_terms(terms: bytes, **values: int | str) -> bytes:
+    for name, value in values.items():
+        terms = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), terms)
+    return terms
 
 
 def create_from_data(
@@ -113,9 +142,7 @@ def create_from_data(
     samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
     blocks = count_attempt_blocks(artefacts.architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
     rate = format_ether(Prize(Micro(max(headroom, MIN_FULL_GAIN))).rate)
-    terms = (SCAFFOLD / TERMS).read_bytes()
-    for name, value in {"rounds": rounds, "attempt_blocks": blocks, "reward_rate": f'"{rate}"'}.items():
-        terms = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {value}".encode(), terms)
+    terms = _set_terms((SCAFFOLD / TERMS).read_bytes(), rounds=rounds, attempt_blocks=blocks, reward_rate=rate)
     files = _choose_engine(_list_files(artefacts, terms), engines)
     return _write_project(folder, _choose_format(files, formats), drop_box)
 
@@ -158,8 +185,10 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
         METADATA: link_preprocessing(artefacts.metadata, None),  # `load_artefacts` links the file as it is then
         PREPROCESSING: artefacts.preprocessing,
         TERMS: terms,
-        SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator),
+        SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator, artefacts.preprocessing),
     }
+    if is_open_architecture(artefacts.architecture):
+        files |= build_table(artefacts.data, artefacts.preprocessing)
     return {name: content for name, content in files.items() if content}
 
 
@@ -181,7 +210,7 @@ def _choose_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[s
 
 def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
     """Return the architecture with the successor of its legacy engine, if that is among a network's `engines`."""
-    successor = SUCCESSORS.get(parse_architecture(architecture).engine, "")
+    successor = SUCCESSORS.get(parse_any_architecture(architecture).engine, "")
     return _set_engine(architecture, successor) if successor in engines else architecture
 
 
@@ -239,13 +268,20 @@ def load_artefacts(folder: Path) -> Artefacts:
     preprocessing = _read_preprocessing(folder / PREPROCESSING)
     return Artefacts(
         architecture=architecture,
-        parameters=fit_parameters(read_parameters(folder / INITIAL), parse_architecture(architecture)),
+        parameters=read_model_file(folder / INITIAL, architecture),
         evaluator=evaluator,
         metadata=link_preprocessing(metadata, compute_cid(preprocessing)) if preprocessing else metadata,
         data=data,
         base=base,
         preprocessing=preprocessing,
     )
+
+
+def read_model_file(path: Path, architecture: bytes) -> bytes:
+    """Return a folder's model. Tensors of a fixed architecture are brought into the form that operators take."""
+    if is_open_architecture(architecture):
+        return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    return fit_parameters(read_parameters(path), parse_architecture(architecture))
 
 
 def locate_test_set(folder: Path) -> Path:

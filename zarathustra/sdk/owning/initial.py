@@ -1,4 +1,4 @@
-"""Defaults for a new project: untrained parameters, and the time that operators get for an evaluation."""
+"""Defaults for a new project: untrained parameters, and the time and the fee that operators get for an evaluation."""
 
 from math import ceil, prod, sqrt
 from typing import Final
@@ -8,7 +8,10 @@ from numpy.typing import NDArray
 from safetensors.numpy import save
 
 from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
+from zarathustra.core.texts.amounts import WEI_PER_ETHER
+from zarathustra.core.types import Wei
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.work import Effort, compute_work
 
@@ -18,6 +21,8 @@ MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
 # An attempt scores two models twice in a row. This allows for a busy core at a tenth of the speed that the work budget
 # assumes.
 WORK_PER_SECOND: Final = 4_000_000_000 // 4
+FEE: Final = Wei(WEI_PER_ETHER // 20)
+WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
 
 
 def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
@@ -34,9 +39,21 @@ def count_attempt_blocks(
     architecture: bytes, *, samples: int, rounds: int, block_seconds: float = ETHEREUM_BLOCK_SECONDS
 ) -> int:
     """Return an `attempt_blocks` that leaves slow operators enough time for `rounds` of `samples` each."""
-    parsed = parse_architecture(architecture)
-    work = compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
+    work = compute_scoring_work(architecture, samples=samples, rounds=rounds)
     return min(MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS)
+
+
+def choose_fee(architecture: bytes, *, samples: int, rounds: int) -> Wei:
+    """Return the fee of an evaluation. With an open architecture it grows with the work of a model at the ceiling."""
+    if not is_open_architecture(architecture):
+        return FEE
+    return Wei(FEE * ceil(compute_scoring_work(architecture, samples=samples, rounds=rounds) / WORK_PER_FEE))
+
+
+def compute_scoring_work(architecture: bytes, *, samples: int, rounds: int) -> int:
+    """Return the work to score one model; for an open architecture, one at the ceiling."""
+    parsed = parse_any_architecture(architecture)
+    return compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
 
 
 def _draw(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:

@@ -13,6 +13,7 @@ from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.metadata import Metadata, parse_metadata
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.kit.brief import (
     BRIEF,
     Brief,
@@ -22,7 +23,7 @@ from zarathustra.kit.brief import (
     write_invitation,
     write_score,
 )
-from zarathustra.kit.measures import Measure, describe_evaluator
+from zarathustra.kit.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.kit.training import write_training
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.quotes import fetch_offer
@@ -41,12 +42,15 @@ async def build_kit(
     """Return the kit's files by name; none if the project's files are not valid."""
     project = await reader.market.fetch_stored_project(project_id)
     try:
-        about, measure = parse_metadata(metadata), describe_evaluator(evaluator, preprocessing)
-        training = write_training(project_id, architecture, evaluator)
+        about, measure = parse_metadata(metadata), describe_evaluator(evaluator, preprocessing, architecture)
+        training = write_training(project_id, architecture, evaluator, preprocessing)
     except Invalid:
         return {}
     obstacle = (await fetch_offer(reader, project_id, project)).obstacle
     brief = _build_brief(project_id, project, about, measure)
+    if is_open_architecture(architecture):
+        limits = parse_open_architecture(architecture)
+        brief = replace(brief, ceilings=Ceilings(limits.max_bytes, limits.max_work))
     if measure.test_rows is None:
         brief = replace(brief, is_gated=await reader.market.find_gate(project_id) is not None)
     else:
@@ -58,7 +62,7 @@ async def build_kit(
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
     elif warning := describe_leak(architecture, evaluator):
         brief = replace(brief, invitation=f"{brief.invitation} Warning: {warning}")
-    return {**training, BRIEF: write_brief(brief), **_build_table(data, preprocessing)}
+    return {**training, BRIEF: write_brief(brief), **build_table(data, preprocessing)}
 
 
 def _build_brief(project_id: ProjectId, project: StoredProject, about: Metadata, measure: Measure) -> Brief:
@@ -105,7 +109,8 @@ def _find_obstacle(competition: Competition) -> str:
     return "" if is_open else f"registration closed on {format_date(competition.deadline)}"
 
 
-def _build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
+    """Return the training rows as a table's file by its name; nothing if the project has no table."""
     if data and preprocessing:
         from zarathustra.kit.table import write_table  # pyarrow is slow to import
 

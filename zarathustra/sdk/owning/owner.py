@@ -11,14 +11,15 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micro, ProjectId, Wei
-from zarathustra.formats.architecture import CUDA, SUCCESSORS, parse_architecture
+from zarathustra.formats.architecture import CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
 from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_python
 from zarathustra.formats.legacy import describe_small_columns, refuse_leak
 from zarathustra.formats.metadata import parse_metadata
+from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
-from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION
@@ -63,8 +64,9 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
 
     It also refuses a causal model on `exact`, which operators would score wrongly.
     """
-    architecture = parse_architecture(artefacts.architecture)
-    refuse_leak(architecture, artefacts.evaluator)
+    architecture = parse_any_architecture(artefacts.architecture)
+    if isinstance(architecture, Architecture):
+        refuse_leak(architecture, artefacts.evaluator)
     _validate_named_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
     _validate_named_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
     if is_python(artefacts.evaluator):
@@ -76,7 +78,7 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
         for goal in evaluator.goals:
             classes = max(2, prod(shapes[goal.output or architecture.outputs[0]]))
             _validate_rows(evaluator.data, goal, classes=classes)
-    parse_model(architecture, artefacts.base, artefacts.parameters)
+    read_model(architecture, artefacts.parameters, artefacts.base)
     linked = parse_metadata(artefacts.metadata).preprocessing_cid
     if artefacts.preprocessing and linked != compute_cid(artefacts.preprocessing):
         raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
@@ -106,7 +108,7 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
 
 def warn_of_engine(artefacts: Artefacts) -> str:
     """Return a warning if the project's engine would lose columns of its data set. The artefacts must be valid."""
-    architecture = parse_architecture(artefacts.architecture)
+    architecture = parse_any_architecture(artefacts.architecture)
     tensors = load(artefacts.data) if artefacts.data and architecture.engine in SUCCESSORS else {}
     tables = (tensors[item.id] for item in architecture.inputs if item.id in tensors and not item.is_integer)
     return next(filter(None, (describe_small_columns(architecture.engine, table) for table in tables)), "")
@@ -114,10 +116,13 @@ def warn_of_engine(artefacts: Artefacts) -> str:
 
 def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> None:
     """Raise Invalid unless the network's operators have the project's engine and format, and the tolerance fits."""
-    engine = parse_architecture(artefacts.architecture).engine
+    engine = parse_any_architecture(artefacts.architecture).engine
     if engine not in network.engines:
         why = f"no operator of this network has the architecture's engine: it lists {', '.join(network.engines)}"
         raise Invalid(Reason.BAD_TERMS, why, engine=engine)
+    if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
+        why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"
+        raise Invalid(Reason.BAD_TERMS, f"{why}: for a table, run `project init` with --fixed-architecture")
     if find_level(artefacts.evaluator) and EVALUATOR_3 not in network.formats:
         why = f"this network's operators have not enabled {EVALUATOR_3}: remove the level, and use the earlier format"
         raise Invalid(Reason.BAD_TERMS, why)

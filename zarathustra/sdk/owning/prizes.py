@@ -12,7 +12,6 @@ from zarathustra.kit.measures import ONE, Measure
 from zarathustra.sdk.owning.terms import MAX_REVEAL_BLOCKS
 
 MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
-FEE: Final = Wei(WEI_PER_ETHER // 20)
 MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize
 
 TERMS: Final = """\
@@ -67,7 +66,9 @@ def choose_prize(measure: Measure, baseline: Micro) -> Prize:
     return Prize(Micro(max(MIN_FULL_GAIN, ((measure.best or 0) - baseline) // 4)))
 
 
-def write_terms(prize: Prize, measure: Measure, *, baseline: Micro, deadline: int, attempt_blocks: int) -> bytes:
+def write_terms(
+    prize: Prize, measure: Measure, *, baseline: Micro, deadline: int, attempt_blocks: int, fee: Wei
+) -> bytes:
     """Return the `terms.toml` of a competition."""
     return TERMS.format(
         deadline=datetime.fromtimestamp(deadline, UTC).strftime("%Y-%m-%dT%H:%M:%SZ"),
@@ -78,9 +79,9 @@ def write_terms(prize: Prize, measure: Measure, *, baseline: Micro, deadline: in
         rate=format_ether(prize.rate),
         min_gain=prize.min_gain / ONE,
         shown_min_gain=measure.format_gain(prize.min_gain),
-        bond=format_ether(Wei(max(MAX_REWARD // 20, 2 * FEE))),
-        fee=format_ether(FEE),
-        budget=format_ether(Wei(10 * FEE)),
+        bond=format_ether(Wei(max(MAX_REWARD // 20, 2 * fee))),
+        fee=format_ether(fee),
+        budget=format_ether(Wei(10 * fee)),
         rounds=BLOCKS,
         attempt_blocks=attempt_blocks,
         reveal_blocks=MAX_REVEAL_BLOCKS,

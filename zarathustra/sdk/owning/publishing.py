@@ -60,7 +60,7 @@ class LocalProject:
 
     @property
     def measure(self) -> Measure:
-        return describe_evaluator(self.artefacts.evaluator, self.artefacts.preprocessing)
+        return describe_evaluator(self.artefacts.evaluator, self.artefacts.preprocessing, self.artefacts.architecture)
 
     @property
     def test_data(self) -> str:

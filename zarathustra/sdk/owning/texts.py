@@ -77,6 +77,8 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
 
 def build_text_parts(corpus: Path, options: Options) -> Parts:
     """Build a competition whose test set is the end of the text. Raises as `build_text_start`."""
+    if options.model is not None:
+        raise Invalid(Reason.BAD_SETTING, "--model is for tables and images; a text has a fixed architecture")
     if options.group or options.time or options.metric or options.target or options.dropped or options.has_classes:
         why = "a text takes no column options and no --metric: its end is hidden, and it is scored in bits per byte"
         raise Invalid(Reason.BAD_SETTING, why)

@@ -1,12 +1,13 @@
 """Trains a competition's baseline for a table or images, and validates reference models beside it.
 
-For images the convolutions keep their random initial weights, and the models are trained on what they compute.
+A raw table's models are scikit-learn's, and the baseline is imported. Otherwise the baseline has the project's fixed
+architecture. For images the convolutions keep their random initial weights, and the models are trained on what
+they compute.
 """
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
-from math import prod
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from numpy.lib.stride_tricks import sliding_window_view
@@ -16,12 +17,24 @@ from sklearn.ensemble import HistGradientBoostingClassifier, HistGradientBoostin
 from threadpoolctl import threadpool_limits
 
 from zarathustra.formats.architecture import Architecture, parse_architecture
-from zarathustra.formats.preprocessing import Array
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.preprocessing import Array, RawPreprocessing, Supervised
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.holdout import compute_lower_bound
+from zarathustra.sdk.importing import import_model
 from zarathustra.sdk.owning.drafts import CONSTANT, Progress, PseudoValues, Validation, score_outputs
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.tables.features import Rows
+from zarathustra.sdk.tables.raw_models import (
+    SMALL_TREES,
+    find_best_round,
+    fit_boosted_trees,
+    fit_linear_pipeline,
+    predict_outputs,
+)
+from zarathustra.sdk.tables.start import INPUT, describe_network
 from zarathustra.sdk.tables.training import (
-    ABSENT_LOGIT,
     THREADS,
     Layers,
     Training,
@@ -33,11 +46,16 @@ from zarathustra.sdk.tables.training import (
     run_layers,
 )
 
-LINEAR, BOOSTED, MLP = "linear model", "boosted trees", "MLP"
+LINEAR, BOOSTED, MLP, OWN = "linear model", "boosted trees", "MLP", "your model"
+UNTUNED: Final = "untuned boosting"
+OWN_REMARK: Final = "If your model was trained on these rows, its score is too good, and the estimates are too low."
 # These limits keep `project init` to seconds.
 MAX_ROWS: Final = 50_000
 MLP_WORK: Final = 15_000_000_000  # rows × parameters × epochs
 EPOCHS: Final = (5, 100)  # at least and at most
+BOOSTING_WORK: Final = 1_000_000_000  # rows × columns × trees
+ROUNDS: Final = (30, 300)  # of boosting
+UNTUNED_ROUNDS: Final = 100
 MAX_BOOSTED_CLASSES: Final = 20  # each class has its own trees
 MAX_BOOSTED_WIDTH: Final = 800  # features × trees of an iteration; wider data is reduced to COMPONENTS
 COMPONENTS: Final = 32
@@ -51,42 +69,139 @@ class Problem:
     """The public rows of a competition, its architecture and metric, and the folds on which models are compared."""
 
     architecture: bytes
+    preprocessing: Supervised
     inputs: Array
     targets: Array
     metric: str
     folds: Folds
 
+    @property
+    def outputs(self) -> int:
+        return len(self.preprocessing.target.classes) or 1
+
+    @property
+    def validation_rows(self) -> Rows:
+        return np.concatenate([validation for _, validation in self.folds])
+
+    def score(self, outputs: Array) -> PseudoValues:
+        """Score a model's outputs on the validation rows."""
+        targets, scale = self.targets[self.validation_rows], find_scale(self.architecture)
+        return score_outputs(self.metric, outputs, targets, "validation rows", scale=scale)
+
+
+def find_scale(architecture: bytes) -> float:
+    """Return the unit in which regression errors are scored."""
+    return parse_open_architecture(architecture).output_specs[0].scale if is_open_architecture(architecture) else 1.0
+
 
 def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> tuple[bytes, Validation]:
-    """Return the baseline's parameters and all validation scores.
+    """Return the baseline, trained on all rows, and all validation scores.
 
-    The baseline is the MLP or the linear model, whichever validates better, trained again on all rows.
+    A raw table's baseline is boosted trees, unless the linear model is provably better. Otherwise it is the MLP or the
+    linear model, whichever validates better.
     """
     with threadpool_limits(THREADS):
-        models = _Models(problem, progress)
-        runs = models.validate((CONSTANT, LINEAR, BOOSTED) if is_linear else (CONSTANT, LINEAR, BOOSTED, MLP))
-        name = MLP if not is_linear and sum(runs[MLP]) > sum(runs[LINEAR]) else LINEAR
+        models = _choose_models(problem, progress)
+        has_mlp = isinstance(models, _Networks) and not is_linear
+        runs = _validate(problem, models, (*models.references, MLP) if has_mlp else models.references, progress)
+        name = LINEAR if is_linear else models.choose_baseline(runs)
         progress(f"training the baseline ({name})")
-        rows = sum(len(validation) for _, validation in problem.folds)
-        return models.build_parameters(name), Validation(rows, runs, name, models.remark)
+        return models.build_baseline(name), Validation(len(problem.validation_rows), runs, name, models.remark)
 
 
 def validate_references(problem: Problem, progress: Progress) -> Mapping[str, PseudoValues]:
     """Return the validation scores of the constant, linear and boosted models."""
     with threadpool_limits(THREADS):
-        return _Models(problem, progress).validate((CONSTANT, LINEAR, BOOSTED))
+        models = _choose_models(problem, progress)
+        return _validate(problem, models, models.references, progress)
 
 
-class _Models:
-    """The models that can be trained for one problem, on its flat features."""
+def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Validation:
+    """Score the owner's model file beside the reference models."""
+    references, rows = validate_references(problem, progress), problem.validation_rows
+    progress(f"validating: {OWN}")
+    graph = build_graph(*read_model(parse_open_architecture(problem.architecture), model))
+    (outputs,) = graph.run({INPUT: problem.inputs[rows].astype(np.float64)}).values()
+    return Validation(len(rows), {**references, OWN: problem.score(outputs)}, OWN, OWN_REMARK)
+
+
+def _choose_models(problem: Problem, progress: Progress) -> "_Estimators | _Networks":
+    table = problem.preprocessing
+    return _Estimators(problem, table) if isinstance(table, RawPreprocessing) else _Networks(problem, progress)
+
+
+def _validate(
+    problem: Problem, models: "_Estimators | _Networks", names: Sequence[str], progress: Progress
+) -> dict[str, PseudoValues]:
+    constant = _fit_constant(problem.targets, problem.metric, problem.outputs)  # one for all folds, so AUC is 0.5
+
+    def predict(name: str, training: Rows, validation: Rows) -> Array:
+        if name == CONSTANT or np.ptp(problem.targets[training]) == 0:
+            return np.tile(constant, (len(validation), 1))
+        return models.predict(name, training, validation)
+
+    runs = {}
+    for name in names:
+        if name not in (BOOSTED, UNTUNED) or problem.outputs <= MAX_BOOSTED_CLASSES:
+            progress(f"validating: {name}")
+            outputs = [predict(name, training[-MAX_ROWS:], validation) for training, validation in problem.folds]
+            runs[name] = problem.score(np.concatenate(outputs))
+    return runs
+
+
+class _Estimators:
+    """The models that can be trained on a raw table. The first fold decides the number of boosting rounds."""
+
+    remark = ""
+    # Untuned boosting errs as an entrant's trees will, so it shows how small a gain over the baseline can be proven.
+    references: Sequence[str] = (CONSTANT, LINEAR, UNTUNED, BOOSTED)
+
+    def __init__(self, problem: Problem, table: RawPreprocessing) -> None:
+        self._problem, self._table = problem, table
+        cells = problem.inputs[-MAX_ROWS:].size * (problem.outputs if problem.outputs > 2 else 1)
+        self._rounds, self._is_tuned = int(np.clip(BOOSTING_WORK // cells, *ROUNDS)), False
+
+    def predict(self, name: str, training: Rows, validation: Rows) -> Array:
+        problem = self._problem
+        if name == BOOSTED and not self._is_tuned:
+            rows = problem.inputs[validation], problem.targets[validation]
+            self._rounds = find_best_round(self._fit(name, training), *rows, metric=problem.metric)
+            self._is_tuned = True
+        return predict_outputs(self._fit(name, training), problem.inputs[validation], problem.outputs)
+
+    def choose_baseline(self, runs: Mapping[str, PseudoValues]) -> str:
+        return BOOSTED if BOOSTED in runs and compute_lower_bound(runs[BOOSTED], runs[LINEAR]) <= 0 else LINEAR
+
+    def build_baseline(self, name: str) -> bytes:
+        problem = self._problem
+        rows = np.arange(len(problem.targets))[-MAX_ROWS:]
+        if has_classes(problem.targets):
+            rows = np.union1d(rows, np.unique(problem.targets, return_index=True)[1])  # a row of every class
+        architecture, model = parse_open_architecture(problem.architecture), self._fit(name, rows)
+        return import_model(model, architecture, rows=problem.inputs, preprocessing=self._table)
+
+    def _fit(self, name: str, rows: Rows) -> Any:
+        inputs, targets = self._problem.inputs[rows], self._problem.targets[rows]
+        if name == LINEAR:
+            return fit_linear_pipeline(self._table, inputs, targets)
+        untuned = {"max_iter": min(self._rounds, UNTUNED_ROUNDS)}  # validated before the rounds are tuned
+        tuning = untuned if name == UNTUNED else {"max_iter": self._rounds, **SMALL_TREES}
+        return fit_boosted_trees(self._table, inputs, targets, metric=self._problem.metric, **tuning)
+
+
+class _Networks:
+    """The models that can be trained for the fixed architecture, on its flat features."""
+
+    references: Sequence[str] = (CONSTANT, LINEAR, BOOSTED)
 
     def __init__(self, problem: Problem, progress: Progress) -> None:
-        self._problem, self._progress = problem, progress
-        architecture = parse_architecture(problem.architecture)
+        self._problem = problem
+        classes = len(problem.preprocessing.target.classes)
+        network = describe_network(problem.inputs.shape[1:], classes, is_competition=True)
+        architecture = parse_architecture(network)
         self._head = [node for node in architecture.nodes if node.op == "Linear"]
         self._widths = [node.cost.shape[-1] for node in self._head]
-        self._outputs = prod(architecture.output_shapes[0])
-        self._tensors = load(build_random_parameters(problem.architecture, seed=0, scale=2**0.5))
+        self._tensors = load(build_random_parameters(network, seed=0, scale=2**0.5))
         self._features, self._mean, self._scale = problem.inputs, np.zeros(problem.inputs.shape[1]), 1.0
         self.remark = ""
         if problem.inputs.ndim > 2:
@@ -98,38 +213,24 @@ class _Models:
             self._features /= self._scale
             self.remark = "All models use untrained convolutions as features, so a trained CNN may do much better."
 
-    def validate(self, names: Sequence[str]) -> dict[str, PseudoValues]:
-        folds = self._problem.folds
-        targets = np.concatenate([self._problem.targets[validation] for _, validation in folds])
-        runs = {}
-        for name in names:
-            if name != BOOSTED or self._outputs <= MAX_BOOSTED_CLASSES:
-                self._progress(f"validating: {name}")
-                outputs = [self._fit(name, training)(self._features[validation]) for training, validation in folds]
-                runs[name] = score_outputs(self._problem.metric, np.concatenate(outputs), targets, "validation rows")
-        return runs
+    def predict(self, name: str, training: Rows, validation: Rows) -> Array:
+        if name == BOOSTED:
+            return _predict_boosted(self._problem, self._features, training, validation)
+        return run_layers(self._fit_layers(name, training), self._features[validation])
 
-    def build_parameters(self, name: str) -> bytes:
+    def choose_baseline(self, runs: Mapping[str, PseudoValues]) -> str:
+        return MLP if sum(runs[MLP]) > sum(runs[LINEAR]) else LINEAR
+
+    def build_baseline(self, name: str) -> bytes:
         layers = self._fit_layers(name, np.arange(len(self._features))[-MAX_ROWS:])
         (weight, bias), *rest = embed_linear(layers, self._widths) if name == LINEAR else layers
         first = (weight / self._scale, bias - weight @ self._mean / self._scale)  # undoes the features' scaling
         return bytes(save(self._tensors | name_layers([node.id for node in self._head], [first, *rest])))
 
-    def _fit(self, name: str, rows: Rows) -> Callable[[Array], Array]:
-        rows = rows[-MAX_ROWS:]
-        targets = self._problem.targets
-        if name == CONSTANT or np.ptp(targets[rows]) == 0:
-            constant = _fit_constant(targets, self._problem.metric, self._outputs)  # one for all folds, so AUC is 0.5
-            return lambda features: np.tile(constant, (len(features), 1))
-        if name == BOOSTED:
-            return _fit_boosted(self._features[rows], targets[rows], self._problem.metric, self._outputs)
-        layers = self._fit_layers(name, rows)
-        return lambda features: run_layers(layers, features)
-
     def _fit_layers(self, name: str, rows: Rows) -> Layers:
         features, targets = self._features[rows], self._problem.targets[rows]
         if name == LINEAR:
-            return fit_linear(features, targets, self._outputs)
+            return fit_linear(features, targets, self._problem.outputs)
         parameters = np.dot([features.shape[1], *self._widths[:-1]], self._widths)
         epochs = int(np.clip(MLP_WORK // (len(rows) * parameters), *EPOCHS))
         return fit_mlp(features, targets, self._widths, Training(epochs=epochs))
@@ -141,24 +242,17 @@ def _fit_constant(targets: Array, metric: str, outputs: int) -> Array:
     return np.array([np.median(targets) if metric == "mae" else targets.mean()], np.float64)
 
 
-def _fit_boosted(features: Array, targets: Array, metric: str, outputs: int) -> Callable[[Array], Array]:
-    """Fit scikit-learn's gradient boosting with its defaults."""
-    is_wide = features.shape[1] > COMPONENTS and features.shape[1] * (outputs if outputs > 2 else 1) > MAX_BOOSTED_WIDTH
-    reduce = PCA(min(COMPONENTS, len(features)), random_state=0).fit(features).transform if is_wide else np.asarray
-    if not has_classes(targets):
-        loss = "absolute_error" if metric == "mae" else "squared_error"
-        regressor = HistGradientBoostingRegressor(loss=loss, random_state=0).fit(reduce(features), targets)
-        return lambda new: regressor.predict(reduce(new))[:, np.newaxis]
-    # Its own early stopping makes a stratified split, which fails on a class with one row.
-    classifier = HistGradientBoostingClassifier(early_stopping=False, l2_regularization=1.0, random_state=0)
-    classifier.fit(reduce(features), targets)
-
-    def predict(new: Array) -> Array:
-        logits = np.full((len(new), outputs), ABSENT_LOGIT)
-        logits[:, classifier.classes_] = np.log(classifier.predict_proba(reduce(new)).clip(1e-12))
-        return logits
-
-    return predict
+def _predict_boosted(problem: Problem, features: Array, training: Rows, validation: Rows) -> Array:
+    """Fit scikit-learn's gradient boosting with its defaults, and return its outputs on the validation rows."""
+    inputs, targets, outputs = features[training], problem.targets[training], problem.outputs
+    is_wide = inputs.shape[1] > COMPONENTS and inputs.shape[1] * (outputs if outputs > 2 else 1) > MAX_BOOSTED_WIDTH
+    reduce = PCA(min(COMPONENTS, len(inputs)), random_state=0).fit(inputs).transform if is_wide else np.asarray
+    if has_classes(targets):  # its own early stopping makes a stratified split, which fails on a class with one row
+        model = HistGradientBoostingClassifier(early_stopping=False, l2_regularization=1.0, random_state=0)
+    else:
+        loss = "absolute_error" if problem.metric == "mae" else "squared_error"
+        model = HistGradientBoostingRegressor(loss=loss, random_state=0)
+    return predict_outputs(model.fit(reduce(inputs), targets), reduce(features[validation]), outputs)
 
 
 def _convolve(architecture: Architecture, tensors: Mapping[str, Array], images: Array) -> Array:

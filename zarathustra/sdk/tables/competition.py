@@ -1,35 +1,43 @@
 """Builds a competition on a hidden test set from a table, images or a text."""
 
+from collections.abc import Mapping
 from dataclasses import dataclass, replace
 from pathlib import Path
-from typing import Final, cast
+from typing import Any, Final, cast
 
 import numpy as np
 
 from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Input
 from zarathustra.formats.evaluators.holdout import MIN_ROWS
 from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.open_architecture import MAX_SCALE, MIN_SCALE, Output, is_open_architecture
 from zarathustra.formats.preprocessing import (
     Array,
     Columns,
-    TablePreprocessing,
-    Target,
+    RawPreprocessing,
+    Supervised,
+    Tabular,
     apply_preprocessing,
     count_unseen,
     encode_target,
     is_present,
     match_categories,
 )
+from zarathustra.kit.measures import describe_evaluator
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.arrays import encode_data_set
+from zarathustra.sdk.owning.ceilings import describe_open_architecture, import_own_model
 from zarathustra.sdk.owning.drafts import (
     METRICS,
     DataFile,
     Draft,
     Options,
     Parts,
+    Validation,
     build_draft,
     count_scorable_rows,
     describe_scoring,
@@ -37,11 +45,10 @@ from zarathustra.sdk.owning.drafts import (
 )
 from zarathustra.sdk.owning.folder import create_competition, require_empty, upgrade_engine
 from zarathustra.sdk.owning.texts import build_text_parts
-from zarathustra.sdk.tables.baselines import Problem, train_baseline
+from zarathustra.sdk.tables.baselines import Problem, find_scale, train_baseline, validate_own_model
 from zarathustra.sdk.tables.columns import encode_texts
 from zarathustra.sdk.tables.features import (
     Features,
-    Fitted,
     Rows,
     drop_columns,
     find_labelled_rows,
@@ -64,10 +71,12 @@ from zarathustra.sdk.tables.splits import (
 )
 from zarathustra.sdk.tables.start import (
     INPUT,
+    OUTPUT,
     TARGET,
     describe_inputs,
     describe_network,
     describe_project,
+    encode_document,
     name_project,
 )
 from zarathustra.sdk.tables.table import find_column
@@ -80,6 +89,10 @@ IMBALANCE: Final = 1.5  # of the largest class to the smallest; beyond it, accur
 MIN_AUC_ROWS: Final = 100  # public rows of the smaller class, for AUC to be the default
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
 MANY_DUPLICATES: Final = 0.01  # of the hidden rows
+SEEN_TEST_SET: Final = (
+    "If your model was trained on rows that are now hidden, no honest entry can beat it. The split is the same in "
+    "every run: train the model on the public rows in FOLDER, and run this command again."
+)
 
 
 @dataclass(frozen=True)
@@ -158,29 +171,35 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
     while True:  # the limits depend on the features, and those on the split
         split = split_rows(rows, keys, options, classes=classes, most=most)
         _require_training_rows(split)
-        features = fit_features(table, split.public, has_classes=has_classes, is_competition=True)
+        features = fit_features(
+            table, split.public, has_classes=has_classes, is_competition=True, is_raw=not options.is_fixed
+        )
         training = Encoded(features.inputs, features.targets)
-        architecture = describe_network(features.inputs.shape[1:], len(features.classes), is_competition=True)
-        architecture = upgrade_engine(architecture, options.engines)
+        architecture, own = _describe_models(features, options)
         metric = _choose_metric(table.target, features, options.metric)
         evaluator = describe_scoring(INPUT, {"labels": {TARGET: 1}}, {"target": TARGET, "metric": metric})
         allowed = count_scorable_rows(architecture, evaluator, rows=len(training.targets), row_bytes=training.row_bytes)
         if len(split.hidden) <= allowed:
             break
         most = min(allowed, most - 1)
-    fitted = cast(Fitted, features.preprocessing)
+    fitted = cast(Supervised, features.preprocessing)
     notes = {**describe_inputs(features), **features.notes, **split.notes}
     hidden = encode_rows(fitted, take_rows(table.columns, split.hidden), table.target, notes)
-    warnings = check_test_set(training, hidden, fitted.target, metric=metric, notes=notes)
     public_keys = None if keys is None else keys[split.public[-len(training.targets) :]]
     folds = list_folds(len(training.targets), public_keys, is_by_time=options.time is not None)
-    problem = Problem(architecture, training.inputs, training.targets, metric, folds)
-    baseline, validation = train_baseline(problem, is_linear=options.baseline == "linear", progress=options.progress)
+    problem = Problem(architecture, fitted, training.inputs, training.targets, metric, folds)
+    warnings = check_test_set(problem, hidden, notes)
+    if own:
+        baseline, validation = own, validate_own_model(problem, own, options.progress)
+        warnings.append(SEEN_TEST_SET)
+    else:
+        is_linear = options.baseline == "linear"
+        baseline, validation = train_baseline(problem, is_linear=is_linear, progress=options.progress)
     return Parts(
         architecture=architecture,
         baseline=baseline,
         evaluator=evaluator,
-        metadata=describe_project(features, title, preface=write_preface(options)),
+        metadata=describe_project(features, title, preface=write_preface(options, architecture, evaluator, validation)),
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
@@ -188,6 +207,27 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
         notes=describe_rows(training, hidden, options) | notes,
         warnings=warnings,
     )
+
+
+def _describe_models(features: Features, options: Options) -> tuple[bytes, bytes]:
+    """Return the architecture, and the file of the owner's own model, if there is one."""
+    shape, classes = features.inputs.shape[1:], len(features.classes)
+    if options.model is None and not isinstance(features.preprocessing, RawPreprocessing):
+        return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
+    output = Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (1,), _measure_scale(features.targets))
+    architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
+    if options.model is None:
+        return architecture, b""
+    options.progress("importing your model")
+    return import_own_model(options.model, architecture, rows=features.inputs, preprocessing=features.preprocessing)
+
+
+def _measure_scale(targets: Array) -> float:
+    """Return the target's standard deviation, or more if outputs, which are clipped, could not reach the target."""
+    scale = float(f"{max(targets.std(dtype=np.float64), np.abs(targets).max() / 1e5):.3g}")
+    if not MIN_SCALE <= scale <= MAX_SCALE:
+        raise Invalid(Reason.BAD_DATA, f"the target's standard deviation, {scale:g}, is too extreme: change its unit")
+    return scale
 
 
 def split_rows(
@@ -238,30 +278,31 @@ def _choose_metric(name: str, features: Features, wanted: str | None) -> str:
     raise Invalid(Reason.BAD_SETTING, f"--metric {wanted} {why}")
 
 
-def encode_rows(fitted: Fitted, columns: Columns, target: str, notes: dict[str, str]) -> Encoded:
+def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[str, str]) -> Encoded:
     """Encode rows that the preprocessing was not fitted on. Rows of a class that it does not know are left out."""
     if fitted.target.classes:
         known = np.flatnonzero(match_categories(fitted.target.classes, columns[target]) >= 0)
         if unknown := len(columns[target]) - len(known):
             notes["new classes"] = f"{format_count(unknown)} left out, for a class that no training row has"
             columns = take_rows(columns, known)
-    if isinstance(fitted, TablePreprocessing) and (unseen := count_unseen(fitted, columns)):
+    if isinstance(fitted, Tabular) and (unseen := count_unseen(fitted, columns)):
         counts = ", ".join(f"{name} ({format_count(count)})" for name, count in unseen.items())
-        notes["other values"] = f"new or rare categories in the test set are encoded as zeros: {counts}"
+        how = "count as missing" if isinstance(fitted, RawPreprocessing) else "are encoded as zeros"
+        notes["other values"] = f"new or rare categories in the test set {how}: {counts}"
     return Encoded(apply_preprocessing(fitted, columns), encode_target(fitted, columns[target]))
 
 
-def check_test_set(
-    training: Encoded, hidden: Encoded, target: Target, *, metric: str, notes: dict[str, str]
-) -> list[str]:
+def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> list[str]:
     """Raise Invalid(BAD_DATA) if the test set cannot be scored. Add notes on it, and return warnings."""
-    rows = len(hidden.targets)
+    training, target, rows = Encoded(problem.inputs, problem.targets), problem.preprocessing.target, len(hidden.targets)
+    center, scale = 0 if target.classes else training.targets.mean(dtype=np.float64), find_scale(problem.architecture)
     if rows < MIN_ROWS:
         raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {MIN_ROWS} are needed")
     # Operators also score the baseline on the first training rows, when the project opens.
     for where, targets in (("hidden rows", hidden.targets), ("first training rows", training.targets[:rows])):
-        if score_outputs(metric, np.zeros((len(targets), len(target.classes) or 1)), targets, where) == OUT_OF_RANGE:
-            extreme = targets[np.abs(targets).argmax()] * target.scale + target.mean
+        constant = np.full((len(targets), problem.outputs), center, np.float64)
+        if score_outputs(problem.metric, constant, targets, where, scale=scale) == OUT_OF_RANGE:
+            extreme = targets[np.abs(targets - center).argmax()] * target.scale + target.mean
             why = f"{target.name!r} has outliers too extreme to score, such as {extreme:.6g}: remove or transform them"
             raise Invalid(Reason.BAD_DATA, why)
     if target.classes:
@@ -295,9 +336,14 @@ def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[
     return {"rows": rows, "test set": _describe_split(options)}
 
 
-def write_preface(options: Options) -> str:
-    """Return the first line of a competition's description, which tells entrants how to validate."""
-    return clean_text(f"{PREFACE} {_describe_split(options)}.")
+def write_preface(options: Options, architecture: bytes, evaluator: Mapping[str, Any], validation: Validation) -> str:
+    """Return the first line of a competition's description, which tells entrants how to validate and what to beat."""
+    preface = f"{PREFACE} {_describe_split(options)}."
+    if is_open_architecture(architecture):  # the chain shows the score on training rows, which trees fit too well
+        measure = describe_evaluator(encode_document(evaluator), architecture=architecture)
+        score = measure.format_score(mean_score(validation.runs[validation.baseline]))
+        preface += f" The baseline's validation score is {score}."
+    return clean_text(preface)
 
 
 def _describe_split(options: Options) -> str:

@@ -1,14 +1,15 @@
 """Fits the preprocessing of a table or of images on training rows, and encodes those rows.
 
-Numeric columns are standardized, with the median for missing values. Categorical columns are one-hot encoded. Columns
-that cannot generalize are left out: constants, row numbers, and text with too many distinct values.
+For a fixed architecture, numeric columns are standardized, with the median for missing values, and categorical columns
+are one-hot encoded. A raw table keeps its numbers and gaps, and has codes for categories. Columns that cannot
+generalize are left out: constants, row numbers, and text with too many distinct values.
 """
 
 from collections import Counter, defaultdict
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
 from math import ceil, prod
-from typing import Final
+from typing import Final, cast
 
 import numpy as np
 from numpy.typing import NDArray
@@ -21,9 +22,13 @@ from zarathustra.formats.preprocessing import (
     DATE_ORIGIN,
     Array,
     CategoryColumn,
+    Column,
     Columns,
     ImagePreprocessing,
     NumberColumn,
+    RawColumn,
+    RawPreprocessing,
+    Supervised,
     TablePreprocessing,
     Target,
     apply_preprocessing,
@@ -50,14 +55,13 @@ CHANNELS: Final = (1, 3, 4)  # of an image
 SMALL_RANGE: Final = 16  # bytes up to this are counts or masks, not 8-bit pixels
 
 Rows = NDArray[np.int64]  # row numbers
-Fitted = TablePreprocessing | ImagePreprocessing
 
 
 @dataclass(frozen=True)
 class Features:
     """Encoded training rows. `inputs` is rows × features, or rows × channels × height × width.
 
-    `targets` holds class indices or the standardized target. `meanings` describe each column's encoding, and `notes`
+    `targets` holds class indices or the encoded target. `meanings` describe each column's encoding, and `notes`
     tell the owner what was done to the data.
     """
 
@@ -66,13 +70,14 @@ class Features:
     classes: Sequence[str]
     meanings: Mapping[str, str]
     notes: Mapping[str, str]
-    preprocessing: Fitted | None = None
+    preprocessing: Supervised | None = None
 
 
 @dataclass(frozen=True)
 class _Rules:
     counters: set[str]  # the columns that number the rows
     is_competition: bool
+    is_raw: bool
 
 
 def build_features(table: Table, *, has_classes: bool = False, dropped: Sequence[str] = ()) -> Features:
@@ -111,18 +116,20 @@ def drop_columns(table: Table, names: Sequence[str]) -> Table:
     return replace(table, columns={name: values for name, values in table.columns.items() if name not in dropped})
 
 
-def fit_features(table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False) -> Features:
+def fit_features(
+    table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False, is_raw: bool = False
+) -> Features:
     """Fit the preprocessing on these rows alone, and encode them. Of too many rows, the last ones are used.
 
     For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
-    in a hidden row could otherwise decide the score.
+    in a hidden row could otherwise decide the score. With `is_raw`, a table's preprocessing is left to the models.
     Raises Invalid(BAD_DATA) if nothing can be learned from the rows.
     """
     notes = dict(table.notes)
     if unlabelled := int((~is_present(table.columns[table.target])).sum()):
         notes["without target"] = f"{format_count(unlabelled)} left out"
     counters = {name for name, values in table.columns.items() if name != table.target and _is_counter(name, values)}
-    rules = _Rules(counters, is_competition)
+    rules = _Rules(counters, is_competition, is_raw)
     kept = rows
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
         kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
@@ -151,7 +158,7 @@ def _count_max_rows(table: Table, probe: Rows, rules: _Rules) -> int:
     return _count_fitting_rows(fitted)
 
 
-def _count_fitting_rows(fitted: Fitted) -> int:
+def _count_fitting_rows(fitted: Supervised) -> int:
     inputs = 2 * prod(fitted.shape) if isinstance(fitted, ImagePreprocessing) else 4 * len(list_features(fitted))
     return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + (8 if fitted.target.classes else 4)))
 
@@ -164,35 +171,54 @@ def _is_counter(name: str, values: Array) -> bool:
     return bool(is_suspect) and len(np.unique(values)) == len(values)
 
 
-def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules, notes: dict[str, str]) -> Fitted:
+def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules, notes: dict[str, str]) -> Supervised:
     _validate_names(list(columns))
     inputs = {name: values for name, values in columns.items() if name != table.target}
     if any(values.ndim > 2 for values in inputs.values()):
         return _fit_images(inputs, target)
-    fitted: list[NumberColumn | CategoryColumn] = []
+    fitted: list[Column] = []
     left_out: list[str] = []
     for raw_name, values in inputs.items():
         name = clean_text(raw_name)
-        found = "row numbers" if raw_name in rules.counters else _fit_column(name, values, rules)
+        if raw_name in rules.counters:
+            found: Sequence[Column] | str = "row numbers"
+        else:
+            found = _fit_raw_column(name, values) if rules.is_raw else _fit_column(name, values, rules)
         if isinstance(found, str):
             left_out.append(f"{name} ({found})")
             continue
         fitted += found
-        if raw_name in table.dates and isinstance(fitted[-1], NumberColumn):
+        if raw_name in table.dates and not isinstance(fitted[-1], CategoryColumn):
             fitted[-1] = replace(fitted[-1], date_order=table.dates[raw_name])
-        if values.dtype != object and (missing := int((~np.isfinite(values)).sum())):
+        if values.dtype != object and not rules.is_raw and (missing := int((~np.isfinite(values)).sum())):
             notes[f"filled {name}"] = f"{format_count(missing, 'missing value')} with the median"
     if left_out:
         notes["left out"] = ", ".join(left_out)
     if not fitted:
         raise _refuse("no column is left to learn from", **notes)
-    return TablePreprocessing(tuple(fitted), target, table.decimal)
+    if rules.is_raw:
+        raw = cast(tuple[RawColumn, ...], tuple(fitted))
+        return RawPreprocessing(raw, Target(target.name, target.classes), table.decimal)
+    return TablePreprocessing(cast(tuple[NumberColumn | CategoryColumn, ...], tuple(fitted)), target, table.decimal)
 
 
 def _validate_names(names: Sequence[str]) -> None:
     name, count = Counter(map(clean_text, names)).most_common(1)[0]
     if count > 1:
         raise _refuse(f"two columns are named {name!r} once white space and control characters are removed: rename one")
+
+
+def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
+    """Return a raw table's column, or the reason for leaving it out. One value and gaps are not a constant."""
+    if values.ndim > 1:
+        return [RawColumn(name, index=index) for index in range(values.shape[1])]
+    known = values[is_present(values)]
+    categories = list_categories(known) if values.dtype == object else ()
+    if len(categories or np.unique(known)) + (len(known) < len(values)) < 2:
+        return "constant"
+    if len(categories) > MAX_VALUES and 2 * (np.bincount(match_categories(categories, known)) == 1).sum() > len(known):
+        return f"text with {len(categories):,} distinct values"  # most rows are unique: free text, or an id
+    return [RawColumn(name, categories)]
 
 
 def _fit_column(name: str, values: Array, rules: _Rules) -> Sequence[NumberColumn | CategoryColumn] | str:
@@ -275,7 +301,7 @@ def format_count(count: int, noun: str = "row") -> str:
     return f"{count:,} {noun}{'' if count == 1 else 's'}"
 
 
-def _describe_columns(fitted: Fitted) -> Mapping[str, str]:
+def _describe_columns(fitted: Supervised) -> Mapping[str, str]:
     if isinstance(fitted, ImagePreprocessing):
         inputs = {fitted.name: "pixels scaled from 0 to 1"}
     else:
@@ -283,7 +309,9 @@ def _describe_columns(fitted: Fitted) -> Mapping[str, str]:
     return {**inputs, fitted.target.name: _describe_target(fitted.target)}
 
 
-def _describe_column(column: NumberColumn | CategoryColumn) -> str:
+def _describe_column(column: Column) -> str:
+    if isinstance(column, RawColumn):
+        return _describe_raw_column(column)
     if isinstance(column, CategoryColumn):
         return "one-hot for " + ", ".join(column.categories)
     if column.index is not None:
@@ -292,7 +320,17 @@ def _describe_column(column: NumberColumn | CategoryColumn) -> str:
     return f"({value} − {column.mean:.6g}) / {column.scale:.6g}"
 
 
+def _describe_raw_column(column: RawColumn) -> str:
+    if column.categories:
+        return f"category ({len(column.categories):,})"
+    if column.index is not None:
+        return f"{column.index + 1} numbers"
+    return "number" if column.date_order is None else f"days since {DATE_ORIGIN}"
+
+
 def _describe_target(target: Target) -> str:
+    if target == Target(target.name):
+        return "number, in its own unit"
     if not target.classes:
         return f"(value − {target.mean:.6g}) / {target.scale:.6g}"
     shown = ", ".join(f"{number} = {name}" for number, name in enumerate(target.classes[:MAX_SHOWN]))

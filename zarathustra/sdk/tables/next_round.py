@@ -16,18 +16,24 @@ from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.architecture import EXACT, parse_architecture
+from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
-from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.formats.preprocessing import (
     TEXT,
+    Array,
     Columns,
     ImagePreprocessing,
+    RawColumn,
+    RawPreprocessing,
+    Supervised,
     TextPreprocessing,
     is_present,
+    match_categories,
     parse_preprocessing,
 )
 from zarathustra.formats.strict_json import parse_object
@@ -61,11 +67,11 @@ from zarathustra.sdk.tables.competition import (
     split_rows,
     write_preface,
 )
-from zarathustra.sdk.tables.features import HEADER_BYTES, Fitted, take_rows
+from zarathustra.sdk.tables.features import HEADER_BYTES, list_categories, take_rows
 from zarathustra.sdk.tables.images import load_images
 from zarathustra.sdk.tables.sources import Kind, is_image_folder, load_fitted_rows, load_rows
 from zarathustra.sdk.tables.splits import MAX_HIDDEN_ROWS
-from zarathustra.sdk.tables.start import INPUT, TARGET, describe_network, encode_document
+from zarathustra.sdk.tables.start import INPUT, TARGET, encode_document
 from zarathustra.sdk.tables.tokens import load_tokens
 
 MAX_EXTRA_DUPLICATES: Final = 0.2  # share of hidden rows, beyond the share that the last round had
@@ -103,7 +109,8 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     """Write the next round into a new folder, and its test set beside it. This is `project init --after`.
 
     The architecture, preprocessing and metric stay the same, but `float32` replaces `exact` if `options.engines` has
-    it. `options.holdout` is the share of the new data to hide, and the rest is added to the training data.
+    it. `options.holdout` is the share of the new data to hide, and the rest is added to the training data. In a raw
+    table, the new categories of those rows get the next free codes.
 
     Raises as `init_competition`.
     """
@@ -125,7 +132,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     return draft
 
 
-def _continue_rows(last: FinishedRound, fitted: Fitted, data: Path, options: Options) -> Parts:
+def _continue_rows(last: FinishedRound, fitted: Supervised, data: Path, options: Options) -> Parts:
     old, released = (_decode(content) for content in (last.artefacts.data, last.test_set))
     known, target, metric = _join(old, released), fitted.target.name, last.evaluator["metric"]
     columns = _load_columns(fitted, data, options)
@@ -135,28 +142,37 @@ def _continue_rows(last: FinishedRound, fitted: Fitted, data: Path, options: Opt
     keys = find_keys(columns, target, options)
     split = split_rows(rows, keys, options, classes=None, most=min(MAX_HIDDEN_ROWS, allowed), is_first=False)
     notes = dict(split.notes)
+    public = take_rows(columns, split.public[-capacity:])
+    if isinstance(fitted, RawPreprocessing):
+        fitted = replace(fitted, columns=tuple(_add_categories(one, public[one.name]) for one in fitted.columns))
     hidden = encode_rows(fitted, take_rows(columns, split.hidden), target, notes)
-    training = _join(known, encode_rows(fitted, take_rows(columns, split.public[-capacity:]), target, {}))
+    training = _join(known, encode_rows(fitted, public, target, {}))
     if len(training.targets) > capacity:
         notes["too large"] = f"using the last {capacity:,} training rows, the most that a data set can hold"
         training = Encoded(training.inputs[-capacity:], training.targets[-capacity:])
-    warnings = check_test_set(training, hidden, fitted.target, metric=metric, notes=notes)
+    earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
+    problem = Problem(last.artefacts.architecture, fitted, known.inputs, known.targets, metric, [(earlier, later)])
+    warnings = check_test_set(replace(problem, inputs=training.inputs, targets=training.targets), hidden, notes)
     repeated = count_duplicates(known, hidden) / len(hidden.targets)
     if repeated > count_duplicates(old, released) / len(released.targets) + MAX_EXTRA_DUPLICATES:
         raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
 
-    network = describe_network(known.inputs.shape[1:], len(fitted.target.classes), is_competition=True)
-    earlier, later = np.split(np.arange(len(known.targets)), [len(old.targets)])
-    problem = Problem(network, known.inputs, known.targets, metric, [(earlier, later)])
     return Parts(
-        **_inherit(last, options),
+        **_inherit(last, validate_references(problem, options.progress), options),
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
-        validation=_validate(last, validate_references(problem, options.progress), options),
         notes=describe_rows(training, hidden, options) | notes,
         warnings=warnings,
     )
+
+
+def _add_categories(column: RawColumn, values: Array) -> RawColumn:
+    """Append a column's new categories. The old ones keep their codes, which the last winner relies on."""
+    if not column.categories:
+        return column
+    new = values[is_present(values) & (match_categories(column.categories, values) < 0)]
+    return replace(column, categories=column.categories + list_categories(new))
 
 
 def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:
@@ -176,27 +192,28 @@ def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, o
     unit = parse_evaluator(last.artefacts.evaluator, EXACT).goals[0].unit
     references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
     return Parts(
-        **_inherit(last, options),
+        **_inherit(last, references, options),
         preprocessing=fitted,
         training=training,
         test_set=test_set,
-        validation=_validate(last, references, options),
         notes={"sequences": f"{training.rows:,} public, {test_set.rows:,} hidden", **text.notes},
         warnings=warn_of_repeats(public, hidden, fitted.length),
     )
 
 
-def _inherit(last: FinishedRound, options: Options) -> dict[str, Any]:
+def _inherit(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> dict[str, Any]:
+    validation = _validate(last, references, options)
     old, metadata = last.artefacts, parse_object(last.artefacts.metadata, max_bytes=MAX_METADATA_BYTES)
     first, _, rest = str(metadata.get("description")).partition("\n")
     if first.startswith(PREFACE):  # this round may be split in another way
-        metadata["description"] = f"{write_preface(options)}\n{rest}"
+        metadata["description"] = f"{write_preface(options, old.architecture, last.evaluator, validation)}\n{rest}"
     return {
         "architecture": old.architecture,
         "base": old.base,
         "baseline": old.parameters,
         "evaluator": last.evaluator,
         "metadata": encode_document(metadata),
+        "validation": validation,
     }
 
 
@@ -204,9 +221,11 @@ def _validate(last: FinishedRound, references: Mapping[str, PseudoValues], optio
     """Score the last round's best model on its test set, beside the reference models."""
     name, old = "last winner" if last.has_winner else "last baseline", last.artefacts
     options.progress(f"validating: {name}")
-    architecture = parse_architecture(old.architecture)
-    graph = build_graph(architecture, parse_model(architecture, old.base, old.parameters))
-    run = score_blocks(architecture, graph, prepare_evaluator(architecture, old.evaluator, last.test_set, BLOCKS))
+    architecture = parse_any_architecture(old.architecture)
+    model, tensors = read_model(architecture, old.parameters, old.base)
+    run = score_blocks(
+        model, build_graph(model, tensors), prepare_evaluator(architecture, old.evaluator, last.test_set, BLOCKS)
+    )
     return Validation(last.evaluator["holdout"]["rows"], {**references, name: run.scores}, name, REMARK)
 
 
@@ -225,7 +244,7 @@ def _refuse_foreign() -> Invalid:
     return Invalid(Reason.BAD_DATA, "the last round's data set was not written by `project init`")
 
 
-def _load_columns(fitted: Fitted, data: Path, options: Options) -> Columns:
+def _load_columns(fitted: Supervised, data: Path, options: Options) -> Columns:
     """Read the inputs, the target and the --group or --time column, with the types that they had in training."""
     target = fitted.target
     kinds: dict[str, Kind] = {target.name: "number" if all(map(_is_number, target.classes)) else "text"}

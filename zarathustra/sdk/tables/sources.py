@@ -9,7 +9,7 @@ from typing import Any, Final
 import pyarrow as pa
 from numpy.typing import NDArray
 
-from zarathustra.formats.preprocessing import NumberColumn, TablePreprocessing
+from zarathustra.formats.preprocessing import CategoryColumn, Tabular, list_labels
 from zarathustra.sdk.files import describe_content
 from zarathustra.sdk.tables import arrow_files
 from zarathustra.sdk.tables.cells import POINT
@@ -78,10 +78,10 @@ def load_rows(
 
 
 def load_fitted_rows(
-    source: Any, fitted: TablePreprocessing, others: Mapping[str, Kind] | None = None, *, decimal: str | None = None
+    source: Any, fitted: Tabular, others: Mapping[str, Kind] | None = None, *, decimal: str | None = None
 ) -> dict[str, NDArray[Any]]:
     """Read a model's input columns with the types that they had in training, and `others` too. See `load_rows`."""
-    numbers = [column for column in fitted.columns if isinstance(column, NumberColumn)]
+    numbers = [one for one in fitted.columns if not isinstance(one, CategoryColumn) and not list_labels(one)]
     kinds: dict[str, Kind] = dict(others or {})
     kinds |= {column.name: "text" for column in fitted.columns}
     kinds |= {column.name: "number" if column.date_order is None else "date" for column in numbers}

@@ -12,13 +12,13 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Scores, mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
-from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.data_set import load_data
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS
-from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.report import ZERO
-from zarathustra.formats.work import validate_work
+from zarathustra.formats.work import prepare_evaluator, validate_work
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
@@ -39,18 +39,18 @@ async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Seq
 
 def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
-    _load(parse_architecture(artefacts.architecture), artefacts.evaluator, test_set)
+    _load(parse_any_architecture(artefacts.architecture), artefacts.evaluator, test_set)
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
     name_engine()  # self-tests: a bond depends on the last digit
     float32_digest.name_engine()
-    architecture = parse_architecture(artefacts.architecture)
+    architecture = parse_any_architecture(artefacts.architecture)
     evaluator = _load(architecture, artefacts.evaluator, test_set)
 
     def score(parameters: bytes) -> tuple[Micro, ...]:
-        graph = build_graph(architecture, parse_model(architecture, artefacts.base, parameters))
-        return score_blocks(architecture, graph, evaluator).scores
+        model, tensors = read_model(architecture, parameters, artefacts.base)
+        return score_blocks(model, build_graph(model, tensors), evaluator).scores
 
     def compare(parameters: bytes) -> Scores:
         try:
@@ -68,20 +68,20 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
     return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
 
 
-def _load(architecture: Architecture, raw: bytes, test_set: bytes) -> Evaluator:
+def _load(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
     """Return the evaluator with the test set's rows. Unlike `prepare_evaluator`, this refuses the training file."""
     evaluator = parse_evaluator(raw, architecture.engine)
     if evaluator.holdout is None or evaluator.data is None:
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
     validate_work(architecture, evaluator, BLOCKS)
     try:
-        data = load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
+        load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
     except Invalid as error:
         raise _add_context("the test set is not what the evaluator declares", error) from error
     codec = parse_cid(compute_cid(test_set)).codec.label
     if codec != evaluator.holdout.codec:
         raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
-    return replace(evaluator, data=data)
+    return prepare_evaluator(architecture, raw, test_set, BLOCKS)
 
 
 def _add_context(context: str, error: Invalid) -> Invalid:

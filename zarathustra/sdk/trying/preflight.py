@@ -18,11 +18,12 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun, mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.python_evaluator import is_python
-from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import find_level
 from zarathustra.formats.work import prepare_evaluator
+from zarathustra.kit.measures import WORK_PER_SECOND, describe_evaluator
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
@@ -30,6 +31,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.legacy.exact.digest import name_engine
 from zarathustra.scoring.pins import PLAIN
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.sdk.owning.initial import compute_scoring_work
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.trying.advice import Advice, advise
 from zarathustra.sdk.trying.chances import Pool, Rule, estimate_chance
@@ -42,6 +44,7 @@ MAX_DRAWINGS: Final = 128
 DRAWING_SECONDS: Final = 5.0  # after which no further one begins
 SLOW_SECONDS: Final = 60.0  # a model that takes longer is scored once only
 OTHER_BLOCKS: Final = 6  # of an attempt: confirmations of the seed, messages, posting
+PRICE_MARGIN: Final = 2  # a model may take this many times its price
 UNFINISHED: Final = frozenset({Reason.TIMEOUT, Reason.MEMORY, Reason.CRASH})
 CANNOT_SCORE: Final = (Reason.NO_TORCH, Reason.NO_SCIPY, Reason.NO_GPU, Reason.SANDBOX_UNAVAILABLE)  # on this machine
 # Operators pin an owner's code to the oldest x86-64 kernels. This lifts the pins of OpenBLAS, numpy and libm, and moves
@@ -55,7 +58,7 @@ OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
 
 @dataclass(frozen=True)
 class Preflight:
-    """What trying showed. `seconds`: of one model, in all rounds of a task.
+    """What trying showed. `seconds`: of one model in a task; with an open architecture, one at the ceiling.
 
     Where a model is slow, there is one drawing and one untrained model, and no second process has repeated the first.
 
@@ -107,7 +110,7 @@ async def try_evaluator(
     in this machine's sandbox.
     """
     job = _build_job(artefacts, terms, seed)
-    engine = parse_architecture(artefacts.architecture).engine
+    engine = parse_any_architecture(artefacts.architecture).engine
     probes = build_probes(artefacts.architecture, artefacts.parameters)
     async with open_scorer() as score:
         await _require_refusals(score, job)
@@ -123,6 +126,7 @@ async def try_evaluator(
         await validate_portability(job, first, terms.tolerance)
     _require_differences(first, found)
 
+    seconds = max(seconds, estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
     rule = Rule(terms.rounds, terms.min_gain, terms.alpha_ppm, level=find_level(artefacts.evaluator))
     champion = Pool.of([first])
@@ -151,7 +155,7 @@ async def try_competition(
     """
     started = time.monotonic()
     (scores,) = await score_test_set(artefacts, test_set)
-    seconds = time.monotonic() - started
+    seconds = max(time.monotonic() - started, estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
     models = (artefacts.architecture, artefacts.evaluator, artefacts.parameters)
     job = ScoringJob(*models, terms.rounds, Seed(bytes(32)), data=artefacts.data, base=artefacts.base)
@@ -164,14 +168,23 @@ async def try_competition(
     return CompetitionPreflight(mean_score(training.scores), scores.champion_score, seconds, needed_blocks)
 
 
+def estimate_ceiling_seconds(artefacts: Artefacts, terms: Terms) -> float:
+    """Return how long the slowest model that an open architecture allows may take; 0 for a fixed architecture."""
+    if not is_open_architecture(artefacts.architecture):
+        return 0.0
+    samples = describe_evaluator(artefacts.evaluator).samples
+    work = compute_scoring_work(artefacts.architecture, samples=samples, rounds=terms.rounds)
+    return PRICE_MARGIN * work / WORK_PER_SECOND
+
+
 def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) -> int:
     """Return the blocks that an attempt needs at `seconds` per model. Raises Invalid(BAD_TERMS) if it has fewer."""
     needed = OTHER_BLOCKS + int(4 * seconds / block_seconds)  # the performer scores two models, then the attesters do
     if needed > terms.attempt_blocks:
         raise Invalid(
             Reason.BAD_TERMS,
-            f"attempt_blocks in terms.toml is {terms.attempt_blocks}, but scoring one model takes {seconds:.1f} s "
-            f"here and a block {block_seconds:.3g} s: set it to at least {needed}, or to {2 * needed} to allow for "
+            f"attempt_blocks in terms.toml is {terms.attempt_blocks}, but scoring one model can take {seconds:.1f} s "
+            f"and a block {block_seconds:.3g} s: set it to at least {needed}, or to {2 * needed} to allow for "
             "slower operators",
             needed_blocks=needed,
         )
@@ -180,7 +193,7 @@ def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) 
 
 def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> ScoringJob:
     """Return the first job. Raises as `validate_drawings`: what needs no model is found first."""
-    architecture = parse_architecture(artefacts.architecture)
+    architecture = parse_any_architecture(artefacts.architecture)
     if not is_python(artefacts.evaluator):
         evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, terms.rounds)
         validate_drawings(architecture, evaluator, terms.rounds)
@@ -285,10 +298,10 @@ async def score_in_process(job: ScoringJob) -> ModelRun:
     def score() -> ModelRun:
         name_engine()  # the engines' self-tests
         float32_digest.name_engine()
-        architecture = parse_architecture(job.architecture)
+        architecture = parse_any_architecture(job.architecture)
         evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
-        graph = build_graph(architecture, parse_model(architecture, job.base, job.parameters))
-        return score_blocks(architecture, graph, evaluator)
+        model, tensors = read_model(architecture, job.parameters, job.base)
+        return score_blocks(model, build_graph(model, tensors), evaluator)
 
     return await asyncio.to_thread(score)
 

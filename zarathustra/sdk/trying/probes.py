@@ -4,15 +4,19 @@ An evaluator that cannot tell them from each other measures nothing. One that pr
 its first reward for nothing.
 """
 
+import json
 from collections.abc import Mapping
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import NDArray
-from safetensors.numpy import save
+from safetensors.numpy import load, save
 
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.formats.model_file import GRAPH_KEY, encode_model
+from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
+from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.sdk.owning.initial import build_random_parameters
 
 NEIGHBOUR: Final = "neighbour"  # hardly another model than the first champion
@@ -22,6 +26,9 @@ SCALE: Final = 4.0
 
 def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     """Build parameters that operators accept, by what they are."""
+    if is_open_architecture(architecture):
+        factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
+        return {name: _scale_outputs(architecture, initial, factor) for name, factor in factors.items()}
     weights = _read(architecture, initial)
     random = np.random.default_rng(0)
     return {
@@ -36,11 +43,33 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
 
 def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     """Build parameters that no evaluator may give a score."""
+    if is_open_architecture(architecture):
+        return {"NaN": _scale_outputs(architecture, initial, np.nan)}
     weights = _read(architecture, initial)
     return {
         "NaN": save({name: np.full_like(values, np.nan) for name, values in weights.items()}),
         "oversized": save({name: np.repeat(values, 2, axis=0) for name, values in weights.items()}),
     }
+
+
+def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
+    """Return a model file with its outputs multiplied. Its own tensors may be indices or keys, which must stay."""
+    project, graph = parse_open_architecture(architecture), json.loads(read_metadata(model)[GRAPH_KEY])
+    names = {node["id"]: f"probed_{number}" for number, node in enumerate(graph["nodes"])}  # frees the outputs' ids
+    nodes = [
+        {**node, **{key: names[node[key]] for key in ("id", "weights") if key in node}}
+        | {"in": [names.get(source, source) for source in node["in"]]}
+        for node in graph["nodes"]
+    ]
+    tensors = {}
+    for name, values in load(model).items():
+        owner, _, short = name.partition(".")
+        tensors[f"{names[owner]}.{short}"] = values
+    for output, source in zip(project.output_specs, graph["outputs"], strict=True):
+        shape = [1] * len(output.shape)
+        nodes.append({"id": output.id, "op": "Affine", "in": [names[source]], "args": {"shape": shape, "shift": False}})
+        tensors[f"{output.id}.scale"] = np.full(shape, factor, np.float32)
+    return encode_model(nodes, project.outputs, tensors)
 
 
 def _read(architecture: bytes, parameters: bytes) -> Tensors:

@@ -17,8 +17,8 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
-from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
+from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.scoring.metrics import REGRESSION, score_rounds
 
 CHUNK: Final = 2**20  # numbers at one time
@@ -29,7 +29,7 @@ SHOWN: Final = 4  # values of a sample in a message
 Columns = Mapping[str, NDArray[np.float64]]
 
 
-def validate_integers(architecture: Architecture, evaluator: Evaluator) -> None:
+def validate_integers(architecture: AnyArchitecture, evaluator: Evaluator) -> None:
     """Raise Invalid(BAD_EVALUATOR) with the sample if the target of some integer is no number, or no class."""
     for name in evaluator.integers:
         if any(name in goal.target.names for goal in evaluator.goals):
@@ -37,7 +37,7 @@ def validate_integers(architecture: Architecture, evaluator: Evaluator) -> None:
                 _validate_targets(architecture, evaluator, samples)
 
 
-def validate_drawings(architecture: Architecture, evaluator: Evaluator, rounds: int) -> None:
+def validate_drawings(architecture: AnyArchitecture, evaluator: Evaluator, rounds: int) -> None:
     """Draw the data of many tasks. Raise Invalid(BAD_EVALUATOR) with the seed of one that has no score."""
     if evaluator.data is not None and evaluator.data.is_stream:
         return  # each token of a text was compared with the vocabulary when it was loaded
@@ -60,7 +60,7 @@ def validate_drawings(architecture: Architecture, evaluator: Evaluator, rounds: 
                 raise Invalid(Reason.BAD_EVALUATOR, why, **error.details, seed=seed.hex(), round=number) from error
 
 
-def _iter_integers(architecture: Architecture, evaluator: Evaluator, name: str) -> Iterator[Samples]:
+def _iter_integers(architecture: AnyArchitecture, evaluator: Evaluator, name: str) -> Iterator[Samples]:
     """Yield samples in which each place of an input holds each of its integers once. The others are drawn."""
     low, high = evaluator.integers[name]
     places = next(prod(item.shape) for item in architecture.inputs if item.id == name)
@@ -76,7 +76,7 @@ def _iter_integers(architecture: Architecture, evaluator: Evaluator, name: str) 
             yield samples
 
 
-def _validate_targets(architecture: Architecture, evaluator: Evaluator, samples: Samples) -> None:
+def _validate_targets(architecture: AnyArchitecture, evaluator: Evaluator, samples: Samples) -> None:
     """Raise Invalid(BAD_EVALUATOR) with the first sample that has no number or no class for a target."""
     columns = {name: values.reshape(len(values), -1).astype(np.float64) for name, values in samples.items()}
     widths = dict(zip(architecture.outputs, map(prod, architecture.output_shapes), strict=True))
@@ -96,5 +96,5 @@ def _validate_targets(architecture: Architecture, evaluator: Evaluator, samples:
             )
 
 
-def _count_columns(architecture: Architecture) -> int:
+def _count_columns(architecture: AnyArchitecture) -> int:
     return sum(prod(item.shape) for item in architecture.inputs)

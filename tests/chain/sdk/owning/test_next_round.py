@@ -1,6 +1,7 @@
-"""From a table to a won competition, and on to the next round."""
+"""From a table to a won open-architecture competition, and on to the next round."""
 
 import asyncio
+import runpy
 from dataclasses import replace
 from pathlib import Path
 
@@ -17,7 +18,6 @@ from zarathustra.sdk.owning.folder import PREPROCESSING, load_artefacts, locate_
 from zarathustra.sdk.owning.owner import change_metadata
 from zarathustra.sdk.tables.competition import Options, build_competition
 from zarathustra.sdk.tables.next_round import fetch_finished_round, init_next_round
-from zarathustra.sdk.tables.training import Training, train_mlp
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
@@ -27,12 +27,14 @@ async def test_next_round__won_competition__starts_from_the_winner(market: TestM
     options = Options(deadline=1, target="status", time="day", dropped=["day"], baseline="linear")
     first = await asyncio.to_thread(build_competition, table, options)
     old = load(first.artefacts.data)
-    model = train_mlp(first.artefacts.architecture, old["x"], old["target"], Training(epochs=15))
     async with prepare_contest(market, tmp_path) as prepared:
         contest = await replace(prepared, artefacts=first.artefacts, test_set=first.test_set).publish()
         await change_metadata(contest.owner, contest.project_id, METADATA)  # which has no link to the preprocessing
         await pull_project(contest.reader, contest.project_id, tmp_path / "pulled")
         assert (tmp_path / "pulled" / PREPROCESSING).read_bytes() == first.artefacts.preprocessing
+        assert "any architecture, up to 64 MiB" in (tmp_path / "pulled" / "brief.md").read_text()
+        runpy.run_path(str(tmp_path / "pulled" / "train.py"))
+        model = (tmp_path / "pulled" / "model.safetensors").read_bytes()
         await contest.register(0, model)
         await contest.release()
         await contest.resume(0)

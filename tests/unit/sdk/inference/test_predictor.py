@@ -24,7 +24,11 @@ from zarathustra.formats.preprocessing import (
     CategoryColumn,
     ImagePreprocessing,
     NumberColumn,
+    RawColumn,
+    RawPreprocessing,
+    Supervised,
     TablePreprocessing,
+    Tabular,
     Target,
     TextPreprocessing,
     list_features,
@@ -54,8 +58,8 @@ SPELLINGS = (
 )
 
 
-def build_predictor(preprocessing: TablePreprocessing | ImagePreprocessing, *, outputs: int = 0) -> Predictor:
-    is_table = isinstance(preprocessing, TablePreprocessing)
+def build_predictor(preprocessing: Supervised, *, outputs: int = 0) -> Predictor:
+    is_table = isinstance(preprocessing, Tabular)
     shape = [len(list_features(preprocessing))] if is_table else list(preprocessing.shape)
     nodes = [
         node("flat", "Flatten", "x"),
@@ -111,6 +115,15 @@ def assert_onnx_agrees(predictor: Predictor, feed: dict[str, Any], expected: Pre
 def test_to_onnx__table_with_gaps_and_other_spellings__equals_predict(target: Target, outputs: int) -> None:
     predictor, frame = build_predictor(replace(HOUSES, target=target), outputs=outputs), draw_houses()
     assert_onnx_agrees(predictor, to_feed(frame), predictor.predict(frame))
+
+
+def test_to_onnx__raw_table_with_many_categories__finds_the_codes_of_predict() -> None:
+    streets = tuple(f"street {number}" for number in range(300))
+    columns = (RawColumn("area", (*streets, *AREAS)), RawColumn("vector", index=1))
+    predictor, areas = build_predictor(RawPreprocessing(columns, Target("price"))), [*streets, *SPELLINGS[:-8]]
+    feed = {"area": np.array(areas, object), "vector": np.random.default_rng(2).normal(size=(len(areas), 2))}
+    (prices,) = InferenceSession(predictor.to_onnx()).run(None, feed)
+    np.testing.assert_allclose(prices, predictor.predict(feed).values, rtol=1e-4)
 
 
 def test_to_onnx__array_column_and_infinities__equals_predict() -> None:

@@ -1,0 +1,73 @@
+"""Writes the steps of a training script as a Python file, and as a Jupyter notebook."""
+
+import json
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE
+
+SCRIPT: Final = "train.py"
+NOTEBOOK: Final = "train.ipynb"
+MODEL: Final = "model.safetensors"
+REGRESSION: Final = {"r2": "mse_loss", "mse": "mse_loss", RMSE: "mse_loss", "mae": "l1_loss"}
+
+
+@dataclass(frozen=True)
+class Step:
+    """One section of the script, or one cell of the notebook: a comment and its code."""
+
+    text: str
+    code: str
+
+
+@dataclass(frozen=True)
+class Script:
+    """The steps, of which the first has the imports, and the settings that follow it. `{folder}` is filled in there."""
+
+    steps: Sequence[Step]
+    settings: str
+
+
+def write_loss(metric: str, columns: int, output: str, target: str) -> str:
+    """Write the loss of one output, which has so many columns a sample."""
+    if metric in REGRESSION:
+        return f"functional.{REGRESSION[metric]}({output}.flatten(1), {target})"
+    if metric == NEXT_TOKEN:
+        return f"functional.cross_entropy({output}.flatten(0, 1), {target}.flatten().long(), ignore_index=-1)"
+    if columns == 1:
+        return f"functional.binary_cross_entropy_with_logits({output}.flatten(1), {target})"
+    return f"functional.cross_entropy({output}.flatten(1), {target}[:, 0].long())"
+
+
+def build_script(name: str, script: Script, then: Iterable[str]) -> bytes:
+    commands = "".join(f"    {line}\n" for line in then)
+    head = f'"""Trains a model for {name}: python {SCRIPT}\n\nThen:\n\n{commands}"""'
+    imports, *others = script.steps
+    settings = script.settings.format(folder="Path(__file__).resolve().parent")
+    parts = [f"# {one.text}\n{one.code.strip()}" for one in others]
+    first = f"# {imports.text}\n{imports.code.strip()}"
+    return ("\n\n".join([head, first, settings]) + "\n\n\n" + "\n\n\n".join(parts) + "\n").encode()
+
+
+def build_notebook(name: str, script: Script, then: Iterable[str]) -> bytes:
+    """Return the steps in Jupyter's format, nbformat 4.5."""
+    commands = "\n".join(f"    {line}" for line in then)
+    cells = [("markdown", f"# Train a model for {name}")]
+    for one in script.steps:
+        cells += [("markdown", one.text), ("code", one.code.strip())]
+    cells.insert(3, ("code", script.settings.format(folder="Path()")))
+    cells.append(("markdown", f"Then, in a terminal:\n\n{commands}"))
+    document = {
+        "cells": [_build_cell(number, kind, text) for number, (kind, text) in enumerate(cells)],
+        "metadata": {"kernelspec": {"display_name": "Python 3", "language": "python", "name": "python3"}},
+        "nbformat": 4,
+        "nbformat_minor": 5,
+    }
+    return (json.dumps(document, indent=1, ensure_ascii=False) + "\n").encode()
+
+
+def _build_cell(number: int, kind: str, text: str) -> dict[str, object]:
+    lines = text.splitlines(keepends=True)
+    cell: dict[str, object] = {"cell_type": kind, "id": f"step-{number}", "metadata": {}, "source": lines}
+    return cell if kind == "markdown" else {**cell, "execution_count": None, "outputs": []}

@@ -1,0 +1,72 @@
+"""Open architectures for new projects: default ceilings for size and work, and the owner's own model as baseline."""
+
+from collections.abc import Sequence
+from dataclasses import replace
+from math import ceil
+from typing import Any, Final
+
+from zarathustra.formats.architecture import Input, parse_architecture
+from zarathustra.formats.limits import STANDARD_MODEL_BYTES
+from zarathustra.formats.model_file import read_graph
+from zarathustra.formats.open_architecture import (
+    Output,
+    encode_open_architecture,
+    is_open_architecture,
+    parse_open_architecture,
+)
+from zarathustra.formats.preprocessing import Preprocessing
+from zarathustra.sdk.importing import describe_model, import_model
+
+MAX_BYTES: Final = 64 * 2**20
+TABLE_WORK: Final = 50_000_000  # per sample
+IMAGE_WORK: Final = 200_000_000
+HEADROOM: Final = 2  # contributors may use at least this many times the size and work of the owner's model
+
+
+def describe_open_architecture(inputs: Sequence[Input], outputs: Sequence[Output]) -> bytes:
+    """Return an `architecture/2` with the default ceilings."""
+    max_work = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
+    return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work)
+
+
+def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, bytes]:
+    """Return an open architecture and the model file. Raises Invalid as `import_model`.
+
+    An open `architecture` is kept as it is, and a fixed one gives its inputs and outputs. Without any, the model does.
+    """
+    if is_open_architecture(architecture):
+        return architecture, import_model(model, parse_open_architecture(architecture))
+    if architecture:
+        fixed = parse_architecture(architecture)
+        inputs = [replace(one, num_values=fixed.count_rows(one.id)) if one.is_integer else one for one in fixed.inputs]
+        outputs = list(map(Output, fixed.outputs, fixed.output_shapes))
+    else:
+        signature = describe_model(model)
+        inputs, outputs = list(signature.inputs), [Output(*one) for one in signature.outputs.items()]
+        if len(inputs) == len(outputs) == 1:  # the names in the example's evaluator
+            inputs, outputs = [replace(inputs[0], id="x")], [replace(outputs[0], id="y")]
+    return import_own_model(model, describe_open_architecture(inputs, outputs))
+
+
+def import_own_model(
+    model: Any, architecture: bytes, *, rows: Any = None, preprocessing: Preprocessing | None = None
+) -> tuple[bytes, bytes]:
+    """Return the open architecture with ceilings that leave room above the model, and the model file.
+
+    Raises Invalid as `import_model`.
+    """
+    project = parse_open_architecture(architecture)
+    widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)
+    content = import_model(model, widest, rows=rows, preprocessing=preprocessing)
+    work = project.compute_sample_work(read_graph(widest, content))
+    raised = encode_open_architecture(
+        project.inputs,
+        project.output_specs,
+        max_bytes=min(max(project.max_bytes, _round_up(HEADROOM * len(content), 2**20)), STANDARD_MODEL_BYTES),
+        max_work=max(project.max_work, _round_up(HEADROOM * work, 1_000_000)),
+    )
+    return raised, content
+
+
+def _round_up(count: int, multiple: int) -> int:
+    return ceil(count / multiple) * multiple

@@ -1,0 +1,78 @@
+"""The folder of an open-architecture project, as a training script uses it: rows in, a model file out."""
+
+from os import PathLike
+from pathlib import Path
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.promotion import MIN_ROUNDS, mean_score
+from zarathustra.core.types import Seed
+from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
+from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.kit.measures import describe_evaluator
+from zarathustra.kit.scripts import MODEL
+from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.holdout import compute_pseudo_values
+from zarathustra.scoring.metrics import REGRESSION
+from zarathustra.sdk.files import write_file
+from zarathustra.sdk.importing import import_model
+from zarathustra.sdk.owning.folder import ARCHITECTURE, DATA, EVALUATOR, PREPROCESSING
+
+SEED: Final = Seed(bytes(32))
+
+
+class OpenFolder:
+    """A pulled or unpublished project with one output and a JSON evaluator. Raises Invalid if a file is malformed.
+
+    `inputs` are the training rows by input id, or generated samples if the project has no rows. `targets` is
+    rows × columns. A model is anything that `import_model` takes.
+    """
+
+    def __init__(self, folder: str | PathLike[str]) -> None:
+        self._folder = Path(folder)
+        architecture, evaluator, preprocessing = map(self._read, (ARCHITECTURE, EVALUATOR, PREPROCESSING))
+        self._architecture = parse_open_architecture(architecture)
+        self._preprocessing = parse_preprocessing(preprocessing) if preprocessing else None
+        self._measure = describe_evaluator(evaluator, preprocessing, architecture)
+        rounds = BLOCKS if find_holdout(evaluator) else MIN_ROUNDS
+        prepared = prepare_evaluator(self._architecture, evaluator, self._read(DATA), rounds)
+        samples = self._load_samples(prepared)
+        (self._goal,) = prepared.goals
+        (self.targets,) = prepared.compute_targets(samples)
+        self.inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
+
+    def score(self, model: Any, rows: slice) -> str:
+        """Return the project's metric for a model on these rows, such as "RMSE 612.3"."""
+        graph = build_graph(*read_model(self._architecture, self._import(model)))
+        (outputs,) = graph.run({name: values[rows] for name, values in self.inputs.items()}).values()
+        scores = compute_pseudo_values(self._goal.metric, outputs, self.targets[rows], unit=self._goal.unit)
+        return self._measure.format_score(mean_score(scores))
+
+    def save(self, model: Any, name: str = MODEL) -> Path:
+        """Convert a model, check it against the original and the ceilings, and write the file to submit."""
+        return write_file(self._folder / name, self._import(model))
+
+    def _read(self, name: str) -> bytes:
+        path = self._folder / name
+        return b"" if name in (DATA, PREPROCESSING) and not path.exists() else path.read_bytes()
+
+    def _load_samples(self, evaluator: Evaluator) -> Samples:
+        if evaluator.data is not None:
+            return dict(evaluator.data.tensors)
+        rounds = list(map(evaluator.open_task(self._architecture.inputs, SEED, MIN_ROUNDS), range(MIN_ROUNDS)))
+        return {name: np.concatenate([samples[name] for samples in rounds]) for name in rounds[0]}
+
+    def _import(self, model: Any) -> bytes:
+        is_regression = self._goal.metric in REGRESSION
+        return import_model(
+            model,
+            self._architecture,
+            rows=self.inputs,
+            preprocessing=self._preprocessing,
+            outputs="values" if is_regression else "logits",
+        )

@@ -5,6 +5,7 @@ The docstrings of the measures are read as those of `layers` are.
 """
 
 from collections.abc import Mapping
+from dataclasses import replace
 from math import prod
 from typing import Final
 
@@ -76,6 +77,15 @@ def measure_lookup(shapes: list[Shape], arguments: Arguments) -> Cost:
     return Cost((*shape, width), 0, (TensorSpec("key", (keys,)), TensorSpec("value", (keys + 1, width))))
 
 
+def measure_choice(shapes: list[Shape], arguments: Arguments) -> Cost:
+    """takes: (*sizes), the same for all three inputs
+    gives: (*sizes)
+    flops: n
+    """
+    require(len(shapes) == 3 and len(set(shapes)) == 1, "inputs are not three of one shape", shapes)
+    return Cost(shapes[0], prod(shapes[0]))
+
+
 def measure_trees(shapes: list[Shape], arguments: Arguments) -> Cost:
     """takes: (in_features), out_features a multiple of width, and trees a multiple of their quotient
     gives: (out_features)
@@ -141,6 +151,10 @@ NEW_OPERATIONS: Final[Mapping[str, Operation]] = {
         high=Number(-MAX_FLOAT32, MAX_FLOAT32, default=MAX_FLOAT32),
     ),
     "FillNaN": _define("value where x is NaN, else x", value=Number(-MAX_FLOAT32, MAX_FLOAT32, default=0.0)),
+    "Div": replace(_define("the first input divided by the second", functions.measure_combination), max_inputs=2),
+    "Where": replace(
+        _define("the second input where the first is not 0, else the third", measure_choice), max_inputs=3
+    ),
     "Exp": _define("exp(x)"),
     "Log": _define("the natural logarithm of x"),
     "Sqrt": _define("√x"),

@@ -72,7 +72,7 @@ def _get_number(layer: Layer, name: str) -> Array:
 
 def build_ieee_function(function: Run, layer: Layer) -> Run:
     """Build a function that IEEE 754 defines to the last bit."""
-    return lambda x: layer.flush(function(x))
+    return lambda *inputs: layer.flush(function(*inputs))
 
 
 def build_series(function: Callable[[Any], Any], layer: Layer) -> Run:
@@ -97,6 +97,8 @@ OPEN_BUILDERS: Final[Mapping[str, Callable[[Layer], Run]]] = {
     "Lookup": build_lookup,
     "Clip": build_clip,
     "FillNaN": build_fill,
+    "Div": partial(build_ieee_function, np.divide),
+    "Where": lambda _: partial(map_elements, lambda condition, first, second: np.where(condition != 0, first, second)),
     "Exp": partial(build_series, lambda x: functions.exp(np, np.clip(x, -MAX_EXPONENT, OVERFLOW_EXPONENT))),
     "Log": partial(build_series, partial(functions.log, np)),
     "Sqrt": partial(build_ieee_function, np.sqrt),

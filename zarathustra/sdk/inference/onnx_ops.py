@@ -286,5 +286,7 @@ EXPORTERS: Final[Mapping[str, Exporter]] = {
     "Lookup": _export_lookup,
     "Clip": lambda graph, layer: graph.add("Clip", layer.x, layer.arguments["low"], layer.arguments["high"]),
     "FillNaN": lambda graph, layer: graph.add("Where", graph.add("IsNaN", layer.x), layer.arguments["value"], layer.x),
+    "Div": partial(_export_elementwise, op="Div"),
+    "Where": lambda graph, layer: graph.add("Where", graph.add("Equal", layer.x, 0.0), *layer.inputs[:0:-1]),
     **{op: partial(_export_function, op=op) for op in ("Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")},
 }

@@ -32,6 +32,8 @@ CASES = {
     ),
     "Clip": ({"low": -1.0, "high": 2.0}, {}, lambda x: np.clip(x, -1, 2)),
     "FillNaN": ({"value": 7.0}, {}, lambda x: np.nan_to_num(x, nan=7, posinf=np.inf, neginf=-np.inf)),
+    "Div": ({}, {}, np.divide),
+    "Where": ({}, {}, np.where),
     "Exp": ({}, {}, np.exp),
     "Log": ({}, {}, np.log),
     "Sqrt": ({}, {}, np.sqrt),
@@ -49,18 +51,19 @@ def test_cases__table_of_ops__covers_it() -> None:
 def test_op__special_and_ordinary_values__engine_and_export_equal_the_reference(op: str) -> None:
     given, tensors, reference = CASES[op]
     arguments = {name: kind.default for name, kind in NEW_OPERATIONS[op].arguments.items()} | given
-    cost = NEW_OPERATIONS[op].measure([X.shape[1:]], arguments)
-    validate_tensors(op, arguments, [X.shape[1:]], tensors)
+    inputs = {f"x{number}": np.roll(X, 2 * number) for number in range(NEW_OPERATIONS[op].max_inputs)}
+    shapes = [X.shape[1:]] * len(inputs)
+    cost = NEW_OPERATIONS[op].measure(shapes, arguments)
+    validate_tensors(op, arguments, shapes, tensors)
     graph = GraphBuilder()
-    layer = onnx_ops.Layer(
-        [graph.add_input("x", np.float32, X.shape[1:])], [X.shape[1:]], cost.shape, arguments, tensors
-    )
-    graph.add_output("y", onnx_ops.EXPORTERS[op](graph, layer), np.float32, cost.shape)
+    names = [graph.add_input(name, np.float32, X.shape[1:]) for name in inputs]
+    y = onnx_ops.EXPORTERS[op](graph, onnx_ops.Layer(names, shapes, cost.shape, arguments, tensors))
+    graph.add_output("y", y, np.float32, cost.shape)
 
     with np.errstate(all="ignore"):
-        expected = reference(X.astype(np.float64)).astype(np.float32)
-        found = OPEN_BUILDERS[op](Layer(load_kernels(), op, arguments, tensors))(X)
-    (exported,) = InferenceSession(graph.serialize({})).run(None, {"x": X})
+        expected = reference(*(x.astype(np.float64) for x in inputs.values())).astype(np.float32)
+        found = OPEN_BUILDERS[op](Layer(load_kernels(), op, arguments, tensors))(*inputs.values())
+    (exported,) = InferenceSession(graph.serialize({})).run(None, inputs)
 
     assert {spec.name: spec.shape for spec in cost.tensors} == {name: one.shape for name, one in tensors.items()}
     assert not np.signbit(found[np.abs(found) < 2**-40]).any()

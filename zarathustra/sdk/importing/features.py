@@ -1,0 +1,160 @@
+"""Features: the columns that a tabular model computes on, as functions of one element of the graph.
+
+Imputers, scalers and encoders add no nodes at first. A tree model folds them into its splits (`splits`), which is
+exact, and `project` turns them into nodes for all other models.
+"""
+
+from collections import defaultdict
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
+from functools import reduce
+from typing import Any, Final
+
+import numpy as np
+from numpy.typing import ArrayLike
+
+from zarathustra.sdk.importing import arithmetic
+from zarathustra.sdk.importing.arithmetic import affine, clip, elementwise, fill_nan
+from zarathustra.sdk.importing.builder import Array, Value, require
+from zarathustra.sdk.importing.shaping import concatenate, lookup, take
+
+MISSING_KEY: Final = -3e38  # stands for NaN, which a Lookup cannot tell from other numbers without a key
+
+
+@dataclass(frozen=True)
+class Function:
+    """A non-decreasing elementwise function with one parameter, in numpy and as nodes for several columns at once."""
+
+    name: str
+    compute: Callable[[Array, Any], Array]
+    convert: Callable[[Value, Any], Value] | None = None  # without it, only tree models can follow
+
+
+FILL: Final = Function("fill", lambda x, value: np.where(x != x, value, x), fill_nan)  # noqa: PLR0124 (also objects)
+ADD: Final = Function("add", np.add, arithmetic.add)
+MULTIPLY: Final = Function("multiply", np.multiply, arithmetic.multiply)
+DIVIDE: Final = Function("divide", np.divide, arithmetic.divide)
+CLIP: Final = Function("clip", lambda x, bounds: np.clip(x, *bounds), lambda x, bounds: clip(x, *bounds[0]))
+LOG: Final = Function("log", lambda x, _: np.log(x), lambda x, _: elementwise("Log", x))
+LOG1P: Final = Function("log1p", lambda x, _: np.log1p(x), lambda x, _: elementwise("Log", affine(x, shift=1)))
+SQRT: Final = Function("sqrt", lambda x, _: np.sqrt(x), lambda x, _: elementwise("Sqrt", x))
+WIDEN: Final = Function("widen", lambda x, _: x, lambda x, _: x)  # the cast to float64
+
+
+@dataclass(frozen=True, eq=False)
+class Feature:
+    """Element `index` of `source`, passed through `steps`.
+
+    A discrete feature starts from a table: `values` has one entry for each of `keys`, then one for any other number,
+    and one for NaN. `is_encoded` says that the values are an encoder's output, not the column's own categories.
+    """
+
+    source: Value
+    index: int
+    steps: tuple[tuple[Function, Any], ...] = ()
+    keys: Array | None = None
+    values: Array | None = None
+    is_encoded: bool = False
+
+    def then(self, function: Function, parameter: Any = None) -> "Feature":
+        return replace(self, steps=(*self.steps, (function, parameter)))
+
+    def encode(self, values: Array) -> "Feature":
+        """Return a discrete feature with the same keys and these values."""
+        return replace(self, steps=(), values=values, is_encoded=True)
+
+    def transform(self, x: Array) -> Array:
+        """Apply the steps in the precision of `x`, as scikit-learn does."""
+        with np.errstate(all="ignore"):
+            for function, parameter in self.steps:
+                is_cast = function is WIDEN and x.dtype == np.float32
+                x = function.compute(x, parameter).astype(np.float64 if is_cast else x.dtype)
+        return x
+
+    def tabulate(self, read: Callable[[Array], Array] = np.asarray) -> Array:
+        """Return a discrete feature's values after its steps. `read` sets the precision of an input column."""
+        assert self.values is not None  # noqa: S101
+        return self.transform(read(self.values) if self.values.dtype == np.float32 else self.values)
+
+    @property
+    def value(self) -> Value:
+        """The element itself, before the table and the steps."""
+        return take(self.source, [self.index])
+
+
+@dataclass(frozen=True)
+class Frame:
+    """The input of an estimator. XGBoost takes the zeros of a sparse one for missing values."""
+
+    features: tuple[Feature, ...]
+    is_sparse: bool = False
+
+    def select(self, indices: ArrayLike) -> "Frame":
+        return replace(self, features=tuple(self.features[index] for index in np.asarray(indices).tolist()))
+
+    def then(self, function: Function, parameters: Sequence[Any] | Array | None = None) -> "Frame":
+        """Return the frame after one more step, which has a parameter for each feature."""
+        pairs = zip(self.features, [None] * len(self.features) if parameters is None else parameters, strict=True)
+        return replace(self, features=tuple(feature.then(function, parameter) for feature, parameter in pairs))
+
+
+def to_frame(value: Value) -> Frame:
+    """Return the elements of a computed vector as features."""
+    return Frame(tuple(Feature(value, index) for index in range(value.size)))
+
+
+def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
+    """Put frames side by side. As with `numpy.hstack`, one float64 column makes all of them float64."""
+    frame = Frame(tuple(feature for one in frames for feature in one.features), is_sparse)
+    is_double = any(one.values is not None and one.values.dtype == np.float64 for one in frame.features)
+    return frame.then(WIDEN) if is_double else frame
+
+
+def map_values(feature: Feature, rows: Array) -> Value:
+    """Return the row that belongs to a discrete feature's value. `rows` is ordered like `Feature.values`."""
+    assert feature.keys is not None  # noqa: S101
+    if np.array_equal(rows[-2], rows[-1]):
+        return lookup(feature.value, feature.keys, rows[:-2], default=rows[-2]).reshape((rows[0].size,))
+    keys, x = [*feature.keys, MISSING_KEY], fill_nan(feature.value, MISSING_KEY)
+    return lookup(x, keys, np.delete(rows, -2, axis=0), default=rows[-2]).reshape((rows[0].size,))
+
+
+def project(frame: Frame, weight: ArrayLike, bias: ArrayLike = 0.0) -> Value:
+    """Return features · weightᵀ + bias. All features of a categorical column together cost one table lookup."""
+    matrix, features = np.atleast_2d(np.asarray(weight, np.float64)), frame.features
+    numeric, discrete = _group(features)
+    terms = []
+    if numeric:
+        x = concatenate([_compute([features[index] for index in group]) for group in numeric])
+        terms.append(arithmetic.linear(x, matrix[:, np.concatenate(numeric)]))
+    for group in discrete:
+        table = np.column_stack([features[index].tabulate() for index in group]).astype(np.float64)
+        terms.append(map_values(features[group[0]], np.nan_to_num(table) @ matrix[:, group].T))
+    return affine(reduce(arithmetic.add, terms), shift=np.ravel(bias))
+
+
+def to_vector(frame: Frame) -> Value:
+    """Return the features as one vector."""
+    return project(frame, np.eye(len(frame.features)))
+
+
+def _group(features: Sequence[Feature]) -> Iterator[list[list[int]]]:
+    """Yield the positions of the numeric features that can share nodes, then those of the discrete ones."""
+    numeric: Mapping[object, list[int]] = defaultdict(list)
+    discrete: Mapping[object, list[int]] = defaultdict(list)
+    for position, one in enumerate(features):
+        if one.keys is None:
+            steps = [(function, parameter if function is CLIP else None) for function, parameter in one.steps]
+            numeric[one.source, *steps].append(position)
+        else:
+            discrete[one.source, one.index, id(one.keys)].append(position)
+    yield from (list(numeric.values()), list(discrete.values()))
+
+
+def _compute(features: Sequence[Feature]) -> Value:
+    x = take(features[0].source, [feature.index for feature in features])
+    for steps in zip(*(feature.steps for feature in features), strict=True):
+        function = steps[0][0]
+        require(function.convert, f"{function.name} is supported only before a tree model")
+        x = function.convert(x, [parameter for _, parameter in steps])  # type: ignore[misc]
+    return x

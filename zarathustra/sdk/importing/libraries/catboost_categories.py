@@ -1,0 +1,206 @@
+"""Converts CatBoost's categorical features and their target statistics (CTRs) into table lookups.
+
+CatBoost knows a category by a hash of its text, and a combination of categories and binary features by a hash of their
+hashes. All combinations that the project's columns can form are enumerated, and each gets an integer key.
+"""
+
+from collections import defaultdict
+from collections.abc import Iterator, Mapping, Sequence
+from math import prod
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.sdk.importing.builder import Array, require
+from zarathustra.sdk.importing.columns import MISSING_LABELS, MISSING_WORDS, Columns
+from zarathustra.sdk.importing.features import FILL, Feature, Frame, project, to_frame
+from zarathustra.sdk.importing.shaping import lookup, take
+from zarathustra.sdk.importing.splits import Forest, convert_forest, make_stump
+
+MULTIPLIER: Final = np.uint64(0x4906BA494954CB65)  # of CatBoost's hash of a combination
+EMPTY_SLOT: Final = 2**64 - 1
+UNSEEN_HASH: Final = 2**31 - 1
+MAX_COMBINATIONS: Final = 2**24  # float32 holds all integers up to here
+SMALL_NUMBERS: Final = range(-1, 1024)  # tried as categories of a numeric column, besides those in the project's rows
+
+Dump = Mapping[str, Any]
+
+
+def list_spellings(feature: Feature, columns: Columns) -> list[str]:
+    """Return every text that a categorical feature may have had in training."""
+    fills = [_spell(value) for function, value in feature.steps if function is FILL]
+    return [
+        *(text for style in _list_styles(feature, columns) for text in style),
+        *MISSING_LABELS,
+        *MISSING_WORDS,
+        *fills,
+    ]
+
+
+def _list_styles(feature: Feature, columns: Columns) -> list[list[str]]:
+    """Return the ways to spell a feature's values as text, the likeliest first."""
+    if feature.is_encoded:
+        return [[_spell(value) for value in feature.tabulate()]]
+    labels = list(columns.get_labels(feature))
+    numbers = feature.keys if labels else np.union1d(columns.rows[:, feature.index], SMALL_NUMBERS).astype(np.float32)
+    present = [number for number in numbers if not np.isnan(number)]  # type: ignore[union-attr]
+    styles = [list(map(_spell, present)), list(map(str, present))]
+    if not labels:
+        return [*styles, ["False", "True"]]
+    cases = [[change(label) for label in labels] for change in (str.lower, str.upper, str.title)]
+    return [labels, *styles, *cases] if columns.names else [styles[0], labels, styles[1], *cases]
+
+
+def _spell(value: Any) -> str:
+    return value if isinstance(value, str) else str(value).removesuffix(".0")
+
+
+def convert_categories(dump: Dump, frame: Frame, columns: Columns) -> list[Feature]:
+    """Return the categorical features, with the hashes of their texts as values."""
+    info = dump["features_info"]
+    hashes = {one["value"]: int(np.uint32(one["hash"]).view(np.int32)) for one in info.get("cat_features_hash", ())}
+    converted = []
+    for position, one in enumerate(info.get("categorical_features", ())):
+        feature = frame.features[one["flat_feature_index"]]
+        if not feature.is_encoded:
+            feature = columns.discretize(feature, _find_spelling(feature, hashes, _list_seen(dump, position), columns))
+        values = [hashes.get(_spell(value), UNSEEN_HASH) for value in feature.tabulate()]
+        converted.append(feature.encode(np.array(values, np.float64)))
+    return converted
+
+
+def _list_seen(dump: Dump, position: int) -> set[int]:
+    """Return the table keys of the categories that the model is known to have seen in a feature."""
+    info = dump["features_info"]
+    seen = set(_combine([np.array(info["categorical_features"][position].get("values", ()), np.int64)]).tolist())
+    for ctr in info.get("ctrs", ()):
+        if [element.get("cat_feature_index") for element in ctr["elements"]] == [position]:
+            seen |= set(_read_table(dump, ctr)[0].tolist())
+    return seen
+
+
+def _find_spelling(feature: Feature, hashes: Mapping[str, int], seen: set[int], columns: Columns) -> list[str]:
+    """Return a feature's categories in the style that the model knows best, and its text for a missing value."""
+
+    def select(texts: Sequence[str]) -> list[str]:
+        keys = _combine([np.array([hashes[text] for text in texts], np.int64)]).tolist()
+        return [text for text, key in zip(texts, keys, strict=True) if key in seen]
+
+    style = max(_list_styles(feature, columns), key=lambda texts: len(select(texts)))
+    special = [text for text in select([*MISSING_LABELS, *MISSING_WORDS]) if text not in style]
+    known = {*select(style), *special}
+    if seen and not known:
+        why = f"none of the categories that the CatBoost model knows for {columns.describe(feature)} is the project's"
+        raise Invalid(Reason.BAD_SHAPE, why)
+    if len(known) < len(seen) and not special and not feature.steps and np.isnan(columns.rows[:, feature.index]).any():
+        why = f"the CatBoost model has a category for {columns.describe(feature)} that the project lacks"
+        raise Invalid(Reason.BAD_SHAPE, f'{why}. If it stands for missing values, call it "missing"')
+    if not columns.get_labels(feature) and seen:  # of all small numbers, keep those that occur
+        occurring = set(np.unique(columns.rows[:, feature.index]).tolist())
+        style = [text for text in style if text in known or text in ("False", "True") or float(text) in occurring]
+    return [*style, *(special or ["__missing__"])]  # CatBoost rejects NaN
+
+
+def _combine(parts: Sequence[Array]) -> Array:
+    """Return the hash of each combination of the parts' values, in row-major order."""
+    combined = np.zeros(1, np.uint64)
+    for part in parts:
+        combined = (MULTIPLIER * np.add.outer(combined, MULTIPLIER * part.astype(np.int64).view(np.uint64))).ravel()
+    return combined
+
+
+def _read_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
+    """Return the sorted hashes of a CTR's table, and the counts of each, followed by zeros for all others."""
+    table = dump["ctr_data"][ctr["identifier"]]
+    cells = np.array(table["hash_map"], object).reshape(-1, table["hash_stride"])
+    hashes = np.array([int(text) for text in cells[:, 0]], np.uint64)
+    order = np.argsort(hashes)[: np.sum(hashes != EMPTY_SLOT)]
+    return hashes[order], np.pad(cells[order, 1:].astype(np.float32), [(0, 1), (0, 0)])
+
+
+def compute_counters(
+    dump: Dump, frame: Frame, hashed: Sequence[Feature], columns: Columns
+) -> Iterator[tuple[Feature, Sequence[float]]]:
+    """Yield a feature and its borders for each CTR, in the dump's order."""
+    ctrs = dump["features_info"].get("ctrs", ())
+    projections: dict[str, list[Dump]] = defaultdict(list)
+    for ctr in ctrs:
+        projections[repr(ctr["elements"])].append(ctr)
+    if not ctrs:
+        return
+    elements = {repr(element): element for ctr in ctrs for element in ctr["elements"]}
+    digits = dict(zip(elements, _convert_elements(dump, list(elements.values()), frame, hashed, columns), strict=True))
+    weights, tables = np.zeros((len(projections), len(digits))), []
+    for row, group in zip(weights, projections.values(), strict=True):
+        names = [repr(element) for element in group[0]["elements"]]
+        parts = [digits[name][1] for name in names]
+        why = "a combination of CatBoost's categorical features has too many values: lower max_ctr_complexity"
+        require(prod(map(len, parts)) <= MAX_COMBINATIONS, why)
+        for position, name in enumerate(names):
+            row[list(digits).index(name)] = prod(map(len, parts[position + 1 :]))
+        tables.append(_tabulate(dump, group, _combine(parts)))
+    keys = project(Frame(tuple(digit for digit, _ in digits.values())), weights)
+    found = {}
+    for index, (group, (present, bins)) in enumerate(zip(projections.values(), tables, strict=True)):
+        value = lookup(take(keys, [index]), present, bins[:-1], default=bins[-1]).reshape((len(group),))
+        found |= {id(ctr): Feature(value, position, is_encoded=True) for position, ctr in enumerate(group)}
+    for ctr in ctrs:
+        yield found[id(ctr)], np.arange(len(ctr["borders"])) + 0.5
+
+
+def _convert_elements(
+    dump: Dump, elements: Sequence[Dump], frame: Frame, hashed: Sequence[Feature], columns: Columns
+) -> Iterator[tuple[Feature, Array]]:
+    """Yield each element of a combination as a digit of its key, with the number that is hashed for each digit."""
+    floats = dump["features_info"].get("float_features", ())
+    stumps = [
+        make_stump(one["flat_feature_index"], np.float32(element["border"]).item(), missing_right=is_high)
+        for element in elements
+        if "border" in element
+        for one in [floats[element["float_feature_index"]]]
+        for is_high in [one["nan_value_treatment"] == "AsTrue"]
+    ]
+    bits = iter(to_frame(convert_forest(Forest([[one] for one in stumps]), frame, columns)).features if stumps else ())
+    for element in elements:
+        if "border" in element:
+            yield next(bits), np.arange(2)
+            continue
+        feature = hashed[element["cat_feature_index"]]
+        values = np.equal(feature.values, element["value"]) if "value" in element else feature.tabulate()
+        distinct, positions = np.unique(values, return_inverse=True)
+        yield feature.encode(positions.astype(np.float64)), distinct
+
+
+def _tabulate(dump: Dump, ctrs: Sequence[Dump], combined: Array) -> tuple[Array, Array]:
+    """Return the keys that occurred in training, and each CTR's bin for them, followed by that for all others."""
+    tables = {ctr["identifier"]: _read_table(dump, ctr) for ctr in {one["identifier"]: one for one in ctrs}.values()}
+    stored = np.unique(np.concatenate([hashes for hashes, _ in tables.values()]))
+    present = np.flatnonzero(stored[np.searchsorted(stored[:-1], combined)] == combined)
+    if len(present) < len(stored) / 2:
+        raise Invalid(Reason.BAD_SHAPE, "most categories that the CatBoost model knows are not the project's")
+    bins = []
+    for ctr in ctrs:
+        hashes, counts = tables[ctr["identifier"]]
+        places = np.searchsorted(hashes[:-1], combined[present])
+        rows = counts[np.append(np.where(hashes[places] == combined[present], places, -1), -1)]
+        values = _compute_statistic(ctr, rows, dump["ctr_data"][ctr["identifier"]]["counter_denominator"])
+        bins.append(np.searchsorted(np.float32(ctr["borders"]), values))
+    return present, np.transpose(bins)
+
+
+def _compute_statistic(ctr: Dump, counts: Array, denominator: int) -> Array:
+    """Return a CTR's value for each row of counts, in float32 like CatBoost."""
+    kind, border = ctr["ctr_type"], ctr["target_border_idx"]
+    if kind in ("Counter", "FeatureFreq"):
+        hits, total = counts[:, 0], np.float32(denominator)
+    elif kind in ("Borders", "Buckets"):
+        hits, total = (
+            counts[:, border] if kind == "Buckets" else counts[:, border + 1 :].sum(axis=1),
+            counts.sum(axis=1),
+        )
+    else:  # a mean of the target
+        hits, total = counts.T
+    share = (hits + ctr["prior_numerator"]) / (total + ctr["prior_denomerator"])
+    return np.asarray((share + ctr["shift"]) * ctr["scale"])

@@ -1,0 +1,63 @@
+"""The ways in which a model may have seen a project's float32 numbers in training.
+
+A row often lies exactly on a split's threshold: XGBoost splits at data values, and other libraries at midpoints, which
+later rows hit. The side that such a row takes depends on the last bit, so the import must read numbers as training did.
+"""
+
+from collections.abc import Callable
+from typing import Final
+
+import numpy as np
+
+from zarathustra.sdk.importing.builder import Array
+
+DIGITS: Final = 6  # every decimal number of this length survives a round trip through float32
+
+Reading = Callable[[Array], Array]
+
+
+def read_as_float32(x: Array) -> Array:
+    return x
+
+
+def read_as_float64(x: Array) -> Array:
+    return x.astype(np.float64)
+
+
+def read_as_decimal(x: Array) -> Array:
+    """Return the float64 that a CSV file most likely held: 0.23, not 0.2300000042.
+
+    A number with more digits has lost them. It is read as the largest that rounds to it, because XGBoost sends a row
+    that is on a threshold to the right.
+    """
+    wide, short = x.astype(np.float64), round_to_digits(x)
+    with np.errstate(all="ignore"):
+        largest = wide + 0.499 * (np.nextafter(x, np.float32(np.inf)) - wide)
+        return np.where(wide == np.round(wide), wide, np.where(short.astype(np.float32) == x, short, largest))
+
+
+def round_to_digits(x: Array) -> Array:
+    """Return the nearest numbers of DIGITS significant decimal digits."""
+    wide = x.astype(np.float64)
+    with np.errstate(all="ignore"):
+        scale = 10.0 ** np.clip(DIGITS - 1 - np.floor(np.log10(np.abs(wide))), 0, 22)  # larger powers are inexact
+        return np.asarray(np.round(wide * scale) / scale)
+
+
+READINGS: Final[tuple[Reading, ...]] = (read_as_float32, read_as_float64, read_as_decimal)
+
+
+def find_last(is_beyond: Callable[[Array], Array], count: int) -> Array:
+    """Return, for each of `count` monotone conditions, the largest float32 for which it is false. Uses bisection."""
+    top = int(np.finfo(np.float32).max.view(np.int32))
+    low, high = np.full(count, -top), np.full(count, top + 1)
+    for _ in range(32):
+        middle = (low + high) // 2
+        beyond = is_beyond(_from_ordinal(middle))
+        low, high = np.where(beyond, low, middle), np.where(beyond, middle, high)
+    return _from_ordinal(low)
+
+
+def _from_ordinal(ordinals: Array) -> Array:
+    """Return the float32 numbers at these positions in their ascending order, in which 0 has position 0."""
+    return np.asarray(np.copysign(np.abs(ordinals).astype(np.int32).view(np.float32), ordinals), np.float32)

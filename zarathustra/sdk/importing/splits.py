@@ -1,0 +1,181 @@
+"""Converts trees over `Feature`s into one `Trees` node over the project's raw columns.
+
+Imputers, scalers and encoders are folded into the splits. A threshold becomes the last raw float32 that still goes
+left, found with the original's own arithmetic, and a split on an encoded category becomes a set of the project's codes.
+Every row therefore reaches the same leaf as in the original.
+"""
+
+from collections.abc import Collection, Mapping, Sequence
+from dataclasses import dataclass, field, replace
+from typing import Any, Final
+
+import numpy as np
+
+from zarathustra.sdk.importing.arithmetic import add, affine, clip, sum_trees
+from zarathustra.sdk.importing.builder import Array, Value, require
+from zarathustra.sdk.importing.columns import Columns
+from zarathustra.sdk.importing.features import Feature, Frame, map_values
+from zarathustra.sdk.importing.forests import Tree
+from zarathustra.sdk.importing.precision import READINGS, Reading, find_last, read_as_decimal, round_to_digits
+from zarathustra.sdk.importing.shaping import concatenate
+
+FAR: Final = 1e38  # moves a number past every threshold
+MAX_SET_KEYS: Final = 64  # an encoded column with more categories is ranked, because a threshold is smaller than a set
+MAX_SAMPLE: Final = 256  # thresholds of each feature that help to detect the training precision
+TIE_MARGIN: Final = 2e-6  # of a computed feature's range: covers float32 rounding, so that XGBoost's ties go right
+
+
+@dataclass(frozen=True)
+class Forest:
+    """Trees whose feature numbers refer to a `Frame`, and the way in which their library compares."""
+
+    groups: Sequence[Sequence[Tree]]
+    dtype: type[np.floating[Any]] = np.float32  # the library casts its input to this
+    splits_at_values: bool = False  # thresholds are data values, not midpoints
+    missing: Mapping[int, Collection[float]] = field(default_factory=dict)  # by feature: numbers that count as NaN
+
+
+def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
+    """Return the sums of a forest's groups."""
+    splits = _Splits(forest, columns)
+    nodes = {index: np.flatnonzero(splits.feature == index) for index in np.unique(splits.feature) if index >= 0}
+    numeric = [(frame.features[index], at) for index, at in nodes.items() if frame.features[index].keys is None]
+    read = splits.detect_reading([(feature, at) for feature, at in numeric if columns.is_input(feature)])
+    for index, at in nodes.items():
+        feature, missing = frame.features[index], forest.missing.get(index, ())
+        codes = {code for node in at.tolist() for code in splits.categories.get(node, ())}
+        if codes and feature.keys is None:
+            feature = columns.discretize(feature, sorted(codes))
+        if feature.keys is None:
+            splits.fold_numeric(feature, at, read, missing)
+        else:
+            splits.fold_discrete(feature, at, read, missing)
+    return sum_trees(concatenate(list(splits.offsets) or [columns.x]), splits.list_groups())
+
+
+def make_stump(feature: int, threshold: float, *, missing_right: bool = False) -> Tree:
+    """Return the tree that gives 1 if a feature exceeds the threshold, and otherwise 0."""
+    return Tree([1, -1, -1], [2, -1, -1], [feature] * 3, [threshold] * 3, [missing_right] * 3, [[0], [0], [1]])
+
+
+class _Splits:
+    """The nodes of all trees in flat arrays, which are rewritten one feature at a time."""
+
+    def __init__(self, forest: Forest, columns: Columns) -> None:
+        self._forest, self._columns = forest, columns
+        trees = [tree for group in forest.groups for tree in group]
+        require(trees, "the model has no trees")
+        self._starts = np.cumsum([0, *(np.size(tree.left) for tree in trees)])
+        left, feature, threshold, missing_right = (
+            np.concatenate([getattr(tree, name) for tree in trees])
+            for name in ("left", "feature", "threshold", "missing_right")
+        )
+        self.feature = np.where(left < 0, -1, feature).astype(np.int64)
+        self.threshold, self.missing_right = threshold.astype(np.float64), missing_right.astype(bool)
+        self.categories: dict[int, Collection[int]] = {
+            int(start + node): codes
+            for start, tree in zip(self._starts, trees, strict=False)
+            for node, codes in tree.categories.items()
+        }
+        self.offsets: dict[Value, int] = {}  # the parts of the node's input
+        self._positions: dict[object, Value] = {}
+
+    def detect_reading(self, features: Sequence[tuple[Feature, Array]]) -> Reading:
+        """Return the precision of the training data: the one in which most thresholds are short decimal numbers."""
+        samples = [(one, np.unique(self.threshold[at])) for one, at in features]
+        samples = [(one, found[:: 1 + len(found) // MAX_SAMPLE]) for one, found in samples]
+        total, short, attained = sum(len(found) for _, found in samples), [], []
+        for read in READINGS:
+            hits = np.zeros(2)
+            for feature, thresholds in samples:
+                last = self._invert(feature, thresholds, read)
+                with np.errstate(over="ignore"):
+                    candidates = (round_to_digits(last).astype(np.float32), np.nextafter(last, np.float32(np.inf)))
+                hits += [np.isclose(self._compute(feature, x, read), thresholds, 1e-12, 0).sum() for x in candidates]
+            short.append(hits[0])
+            attained.append(hits[1])
+        if max(short) > total / 4 or not self._forest.splits_at_values:
+            return READINGS[int(np.argmax(short))]
+        # The data has many digits. If it was float32, some float32 attains nearly every threshold.
+        return READINGS[int(np.argmax(attained))] if max(attained) >= 0.95 * total else read_as_decimal
+
+    def _compute(self, feature: Feature, x: Array, read: Reading) -> Array:
+        with np.errstate(over="ignore"):
+            return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
+
+    def _invert(self, feature: Feature, thresholds: Array, read: Reading) -> Array:
+        return find_last(lambda x: self._compute(feature, x, read) > thresholds, len(thresholds))
+
+    def fold_numeric(self, feature: Feature, at: Array, read: Reading, missing: Collection[float]) -> None:
+        thresholds, defaults = self.threshold[at], self.missing_right[at]
+        distinct, inverse = np.unique(thresholds, return_inverse=True)
+        last = self._invert(feature, distinct, read)
+        if self._columns.is_input(feature):
+            self._columns.probes[feature.index] += [last, np.nextafter(np.minimum(last, FAR), np.float32(np.inf))]
+        elif not feature.is_encoded:
+            self._columns.is_exact = False
+            last -= self._forest.splits_at_values * TIE_MARGIN * np.abs(last[np.abs(last) < FAR]).max(initial=0)
+        self.threshold[at], self.feature[at] = last[inverse], self._locate(feature.source) + feature.index
+        (filled,) = self._compute(feature, np.float32([np.nan]), read)
+        if not np.isnan(filled) and filled not in missing:
+            self.missing_right[at] = filled > thresholds
+        if missing:
+            self._redirect(feature, at, defaults, self._flag(feature, missing, read))
+
+    def _flag(self, feature: Feature, numbers: Collection[float], read: Reading) -> Value:
+        """Return FAR where the feature equals one of the numbers, else 0."""
+        edges = self._invert(feature, np.ravel([[np.nextafter(one, -np.inf), one] for one in numbers]), read)
+        if self._columns.is_input(feature):
+            self._columns.probes[feature.index].append(edges[1::2])
+        stumps = [make_stump(0, edge) for edge in edges]
+        signed = [replace(one, value=np.multiply(one.value, (-1) ** k)) for k, one in enumerate(stumps)]
+        return affine(sum_trees(feature.value, [signed]), FAR)
+
+    def _redirect(self, feature: Feature, at: Array, goes_right: Array, flag: Value) -> None:
+        """Let the splits read a copy of the feature in which flagged numbers are far off on the missing side."""
+        for nodes, sign in ((at[goes_right], 1), (at[~goes_right], -1)):
+            if len(nodes):
+                self.feature[nodes] = self._locate(add(feature.value, affine(flag, sign)))
+                self.threshold[nodes] = np.clip(self.threshold[nodes], -FAR / 2, FAR / 2)
+
+    def fold_discrete(self, feature: Feature, at: Array, read: Reading, missing: Collection[float]) -> None:
+        values = feature.tabulate(read).astype(self._forest.dtype).astype(np.float64)
+        is_missing = np.isnan(values) | np.isin(values, list(missing))
+        is_ranked = len(values) > MAX_SET_KEYS and len(np.unique(values)) > 3 and int(at[0]) not in self.categories
+        order = np.argsort(values[:-1], kind="stable") if is_ranked else np.arange(len(values) - 1)
+        self.feature[at], order = self._locate_positions(feature, order)
+        for node in at.tolist():
+            codes = self.categories.pop(node, None)
+            goes_right = values > self.threshold[node] if codes is None else np.isin(values, list(codes))
+            goes_right[is_missing] = self.missing_right[node]
+            self.missing_right[node], right = goes_right[-1], np.flatnonzero(goes_right[order])
+            if not len(right) or right[0] == len(order) - len(right):
+                self.threshold[node] = len(order) - len(right) - 0.5
+            else:
+                self.categories[node] = right.tolist()
+
+    def _locate_positions(self, feature: Feature, order: Array) -> tuple[int, Array]:
+        """Return the input that holds a discrete feature's position in `order`, and the positions that can occur."""
+        is_sorted = np.array_equal(order, np.arange(len(order)))
+        if is_sorted and self._columns.get_labels(replace(feature, is_encoded=False)):
+            return self._locate(feature.source) + feature.index, order[:-1]  # the project's codes are the positions
+        key = (feature.source, feature.index, id(feature.keys), order.tobytes())
+        if key not in self._positions:
+            ranks = np.argsort(order)
+            self._positions[key] = add(map_values(feature, np.append(ranks, ranks[-1])), clip(feature.value, 0, 0))
+        return self._locate(self._positions[key]), order
+
+    def _locate(self, part: Value) -> int:
+        if part not in self.offsets:
+            self.offsets[part] = sum(one.size for one in self.offsets)
+        return self.offsets[part]
+
+    def list_groups(self) -> list[list[Tree]]:
+        bounds = zip(self._starts[:-1].tolist(), self._starts[1:].tolist(), strict=True)
+        return [[self._rewrite(tree, *next(bounds)) for tree in group] for group in self._forest.groups]
+
+    def _rewrite(self, tree: Tree, start: int, stop: int) -> Tree:
+        nodes = range(start, stop) if self.categories else ()
+        categories = {node - start: self.categories[node] for node in nodes if node in self.categories}
+        arrays = (self.feature[start:stop], self.threshold[start:stop], self.missing_right[start:stop])
+        return Tree(tree.left, tree.right, *arrays, tree.value, categories)

@@ -1,0 +1,165 @@
+"""The self-check of an import: the operators' engine must give the original's outputs, on real and on varied rows."""
+
+from collections.abc import Callable, Iterator, Sequence
+from dataclasses import dataclass
+from typing import Final
+
+import numpy as np
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.nodes import Input
+from zarathustra.formats.parameters import Tensors
+from zarathustra.scoring.float32.graph import Graph
+from zarathustra.sdk.importing.builder import Array
+from zarathustra.sdk.importing.columns import Columns
+from zarathustra.sdk.importing.loading import summarize
+from zarathustra.sdk.importing.outputs import Adapted, compute_probabilities
+
+MAX_ROWS: Final = 512  # of each batch
+MIN_ROWS: Final = 8  # several rows reveal a model that mixes samples
+BATCH_FLOPS: Final = 10**9  # an expensive model gets fewer rows
+TOLERANCE: Final = 1e-3  # of a probability, or of the standard deviation of other outputs
+ROUNDING: Final = 1e-5  # of an output's own size
+NEAR_THRESHOLDS: Final = 0.03  # share of rows that may reach another leaf, where a tree splits on a computed number
+MISSING_SHARE: Final = 0.15
+PROBE_RANGE: Final = (1e-11, 1e30)  # the engine flushes smaller magnitudes, and larger ones only separate NaN
+
+Batch = list[Array]  # the same rows of each input
+
+
+@dataclass(frozen=True)
+class Original:
+    """A model before its import. `runs` compute its outputs: a row is right if it agrees with any of them.
+
+    `precision` is its relative rounding error.
+    """
+
+    runs: Sequence[Callable[[Sequence[Array]], list[Array]]]
+    columns: Columns | None = None
+    precision: float = 0.0
+
+
+def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: Sequence[Adapted], real: Batch) -> None:
+    """Raise Invalid(BAD_SHAPE) unless the graph computes what the original does.
+
+    The original must accept the first batch, which holds real rows if there are any. It may reject the others.
+    """
+    engine = Graph(graph, tensors)
+    count = int(np.clip(BATCH_FLOPS // max(graph.flops, 1), MIN_ROWS, MAX_ROWS))
+    for number, (name, batch) in enumerate(_list_batches(graph.inputs, original.columns, real, count)):
+        found = _run_engine(engine, graph, batch, outputs)
+        try:
+            differences = _compare(found, original, outputs, batch, is_real=bool(real) and number == 0)
+        except _OriginalFailedError as failure:
+            if number == 0:
+                why = f"the original model fails on {name}: {failure}"
+                raise Invalid(Reason.BAD_SHAPE, why + _advise_imputer(batch)) from failure.__cause__
+            continue
+        is_exact = original.columns is None or original.columns.is_exact
+        if (wrong := int((differences > 1).sum())) > (0 if is_exact else NEAR_THRESHOLDS * len(differences)):
+            why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
+            raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
+
+
+class _OriginalFailedError(Exception):
+    """The original model raised an error, or gave NaN."""
+
+
+def _advise_imputer(batch: Batch) -> str:
+    has_missing = any(np.isnan(values).any() for values in batch)
+    return ". The rows have missing values: the model itself must impute them" if has_missing else ""
+
+
+def _run_engine(engine: Graph, graph: Architecture, batch: Batch, outputs: Sequence[Adapted]) -> list[Array]:
+    size, inputs = graph.batch_size, list(zip(graph.inputs, batch, strict=True))
+    parts = [engine.compute({one.id: x[at : at + size] for one, x in inputs}) for at in range(0, len(batch[0]), size)]
+    found = [np.concatenate([part[name] for part in parts]).reshape(len(batch[0]), -1) for name in graph.outputs]
+    pairs = zip(found, outputs, strict=True)
+    return [compute_probabilities(x, are_logits=True) if output.has_classes else x for x, output in pairs]
+
+
+def _compare(
+    found: list[Array], original: Original, outputs: Sequence[Adapted], batch: Batch, *, is_real: bool
+) -> Array:
+    """Return each row's difference from the nearest run of the original, in units of the tolerance."""
+    nearest = np.full(len(batch[0]), np.inf)
+    for run in original.runs:
+        try:
+            results = run(batch)
+        except Invalid:
+            raise
+        except Exception as error:  # each library has its own errors
+            raise _OriginalFailedError(summarize(error)) from error
+        worst = np.zeros_like(nearest)
+        for ours, theirs, output in zip(found, results, outputs, strict=True):
+            expected = output.expect(np.asarray(theirs, np.float64)).reshape(ours.shape)
+            is_finite = np.isfinite(expected).all(axis=1)
+            if not is_finite.any() or (is_real and not is_finite.all()):
+                raise _OriginalFailedError("it gives NaN or infinity")
+            spread = 1 if output.has_classes else expected[is_finite].std(axis=0).max()
+            size = np.abs(expected).max(axis=1, keepdims=True)
+            allowed = TOLERANCE * spread + max(ROUNDING, 10 * original.precision) * size + 1e-11
+            errors = np.nan_to_num(np.abs(ours - expected) / allowed, nan=np.inf).max(axis=1)
+            worst = np.maximum(worst, np.where(is_finite, errors, 0))
+        nearest = np.minimum(nearest, worst)
+        if (nearest <= 1).all():
+            break
+    return nearest
+
+
+def _list_batches(
+    inputs: Sequence[Input], columns: Columns | None, real: Batch, count: int
+) -> Iterator[tuple[str, Batch]]:
+    """Yield batches with a description for messages."""
+    random = np.random.default_rng(0)
+    if real:
+        chosen = random.permutation(len(real[0]))[: 100 * count]
+        is_complete = ~np.isnan(real[0][chosen].reshape(len(chosen), -1)).any(axis=1) if columns else chosen >= 0
+        chosen = np.union1d(chosen[:count], chosen[~is_complete][: count // 4])
+        base = [
+            x[chosen].astype(np.int64 if one.is_integer else np.float32) for one, x in zip(inputs, real, strict=True)
+        ]
+        yield "rows of the project", _restrict(base, columns)
+    else:
+        base = [_generate(item, count, random) for item in inputs]
+    if columns is None:
+        yield from [] if real else [("generated rows", base)]
+        return
+    varied = _vary(base[0], columns, random, share=0.5 if real else 1)
+    yield "generated rows with all categories and values on thresholds", _restrict([varied], columns)
+    if not inputs[0].is_integer:
+        gaps = np.where(random.random(varied.shape) < MISSING_SHARE, np.float32(np.nan), varied)
+        yield "generated rows with missing values", _restrict([gaps], columns)
+
+
+def _generate(item: Input, count: int, random: np.random.Generator) -> Array:
+    if item.is_integer:
+        return random.integers(item.num_values, size=(count, *item.shape))
+    scales = np.linspace(0.3, 3, count).reshape(-1, *[1] * len(item.shape))
+    return (scales * random.standard_normal((count, *item.shape))).astype(np.float32)
+
+
+def _vary(base: Array, columns: Columns, random: np.random.Generator, *, share: float) -> Array:
+    """Return rows in which this share of the cells holds a category, or a number next to a threshold."""
+    rows = np.resize(base, (max(len(base), MIN_ROWS), columns.x.size))
+    rows = rows if share < 1 else np.abs(rows)  # within the domain of a logarithm
+    for index, parts in columns.probes.items():
+        probes = np.concatenate([np.float32([]), *parts])
+        probes = np.where(np.abs(probes) < PROBE_RANGE[0], 0, probes)[np.abs(probes) < PROBE_RANGE[1]]
+        if len(probes):
+            chosen = random.random(len(rows)) < share
+            rows[chosen, index] = np.resize(random.permutation(probes), chosen.sum())
+    return rows.reshape(-1, *base.shape[1:])
+
+
+def _restrict(batch: Batch, columns: Columns | None) -> Batch:
+    """Replace the categories that an encoder with handle_unknown="error" has no output for."""
+    if columns is None:
+        return batch
+    rows = batch[0].reshape(len(batch[0]), -1).copy()
+    for index, accepted in columns.accepted.items():
+        is_accepted = np.isin(rows[:, index], accepted) | (np.isnan(rows[:, index]) & np.isnan(accepted).any())
+        rows[~is_accepted, index] = accepted[0]
+    return [rows.reshape(batch[0].shape)]

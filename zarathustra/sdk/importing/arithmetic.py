@@ -12,7 +12,7 @@ from numpy.typing import ArrayLike
 
 from zarathustra.formats.ops.contents import MIN_KEY
 from zarathustra.formats.ops.open_ops import MAX_FLOAT32
-from zarathustra.sdk.importing.builder import Value, apply
+from zarathustra.sdk.importing.builder import Array, Value, apply
 from zarathustra.sdk.importing.forests import Tree, encode_forest
 from zarathustra.sdk.importing.shaping import (
     Operand,
@@ -36,8 +36,7 @@ def elementwise(op: str, x: Value, **arguments: float) -> Value:
 
 def combine(op: str, *operands: Operand) -> Value:
     """Apply an elementwise op of several inputs, in the shape that the first one already has."""
-    like = next(operand for operand in operands if isinstance(operand, Value))
-    shape = np.broadcast_shapes(*map(get_shape, operands))
+    like, shape = find_value(*operands), np.broadcast_shapes(*map(get_shape, operands))
     values = [broadcast(to_value(operand, like), shape) for operand in operands]
     return apply(op, *(value.reshape(values[0].node.shape) for value in values)).reshape(shape)
 
@@ -49,7 +48,7 @@ def to_value(operand: Operand, like: Value) -> Value:
     constant = np.asarray(operand, np.float64)
     if not (is_finite := np.isfinite(constant)).all():  # files store finite numbers only
         numerator = to_value(np.nan_to_num(constant, posinf=1, neginf=-1), like)
-        return multiply(numerator, elementwise("Reciprocal", to_value(is_finite, like)))
+        return divide(numerator, to_value(is_finite, like))
     zero = lookup(take(like.reshape((like.size,)), 0), [0], [0])
     return affine(zero, shift=constant)
 
@@ -65,7 +64,8 @@ def affine(x: Value, scale: ArrayLike = 1.0, shift: ArrayLike = 0.0) -> Value:
     if not has_scale and not has_shift:
         return x
     shape = align_shape(scale.shape, x.shape)
-    if not has_scale and node.op == "Linear" and not node.arguments["bias"] and _is_row(shape, node.shape, x):
+    is_row = prod(shape) == shape[-1] == node.shape[-1] == squeeze_shape(x.shape)[-1]
+    if not has_scale and is_row and node.op == "Linear" and not node.arguments["bias"]:  # MatMul, then Add
         return linear(Value(node.sources[0], node.sources[0].shape), node.tensors["weight"], shift).reshape(x.shape)
     tensors = {"scale": scale.reshape(shape), "shift": shift.reshape(shape)}
     if scale.size == 1:
@@ -76,38 +76,42 @@ def affine(x: Value, scale: ArrayLike = 1.0, shift: ArrayLike = 0.0) -> Value:
     return apply("Affine", source, tensors=tensors, shape=shape, scale=has_scale, shift=has_shift).reshape(x.shape)
 
 
-def _is_row(constant: tuple[int, ...], computed: tuple[int, ...], x: Value) -> bool:
-    """Return whether a constant that broadcasts to `x` is one row of a Linear's output: exporters add a bias so."""
-    return prod(constant) == constant[-1] == computed[-1] == squeeze_shape(x.shape)[-1]
-
-
 def add(a: Operand, b: Operand) -> Value:
-    x, other = _put_value_first(a, b)
-    return affine(x, shift=other) if _is_finite_constant(other) else combine("Add", a, b)  # type: ignore[arg-type]
+    x, constant = _split_constant(a, b)
+    return combine("Add", a, b) if constant is None else affine(x, shift=constant)
 
 
 def multiply(a: Operand, b: Operand) -> Value:
-    x, other = _put_value_first(a, b)
-    return affine(x, other) if _is_finite_constant(other) else combine("Mul", a, b)  # type: ignore[arg-type]
+    x, constant = _split_constant(a, b)
+    return combine("Mul", a, b) if constant is None else affine(x, constant)
 
 
 def subtract(a: Operand, b: Operand) -> Value:
-    if not isinstance(b, Value):
-        return add(a, -np.asarray(b, np.float64))
-    return affine(b, -1, a) if _is_finite_constant(a) else combine("Sub", a, b)  # type: ignore[arg-type]
+    x, constant = _split_constant(a, b)
+    if constant is None:
+        return combine("Sub", a, b)
+    return affine(x, shift=-constant) if x is a else affine(x, -1, constant)
 
 
 def divide(a: Operand, b: Operand) -> Value:
-    with np.errstate(divide="ignore"):
-        return multiply(a, elementwise("Reciprocal", b) if isinstance(b, Value) else 1 / np.asarray(b, np.float64))
+    x, constant = _split_constant(a, b)
+    if x is a and constant is not None and (np.frexp(constant)[0] == 0.5).all():  # a power of two inverts exactly
+        return affine(x, 1 / constant)
+    return combine("Div", a, b)
 
 
-def _put_value_first(a: Operand, b: Operand) -> tuple[Value, Operand]:
-    return (a, b) if isinstance(a, Value) else (b, a)  # type: ignore[return-value]
+def find_value(*operands: Operand | None) -> Value:
+    """Return the first operand that is not a constant."""
+    return next(operand for operand in operands if isinstance(operand, Value))
 
 
-def _is_finite_constant(operand: Operand) -> bool:
-    return not isinstance(operand, Value) and bool(np.isfinite(np.asarray(operand, np.float64)).all())
+def _split_constant(a: Operand, b: Operand) -> tuple[Value, Array | None]:
+    """Return an operand that is a value, and the other if it is a finite constant."""
+    x = find_value(a, b)
+    other = b if x is a else a
+    if isinstance(other, Value) or not np.isfinite(constant := np.asarray(other, np.float64)).all():
+        return x, None
+    return x, constant
 
 
 def clip(x: Value, low: float = -MAX_FLOAT32, high: float = MAX_FLOAT32) -> Value:
@@ -136,19 +140,16 @@ def greater(a: Operand, b: Operand) -> Value:
 
 def equal(a: Operand, b: Operand) -> Value:
     """Return the condition a == b. Infinity counts as the largest finite number here."""
-    x, other = _put_value_first(a, b)
-    bounded = clip(other) if isinstance(other, Value) else np.clip(np.asarray(other, float), -MAX_FLOAT32, MAX_FLOAT32)
-    return lookup(subtract(clip(x), bounded), [0], [1])
+    bounded = (
+        clip(one) if isinstance(one, Value) else np.clip(np.asarray(one, np.float64), -MAX_FLOAT32, MAX_FLOAT32)
+        for one in (a, b)
+    )
+    return lookup(subtract(*bounded), [0], [1])
 
 
 def where(condition: Operand, a: Operand, b: Operand) -> Value:
     """Return `a` where the condition holds, else `b`. NaN or infinity in the other branch has no effect."""
-    # Adding NaN marks an element as not selected, and FillNaN then makes it 0.
-    like = next(operand for operand in (condition, a, b) if isinstance(operand, Value))
-    chosen = to_value(condition, like)
-    first, second = add(elementwise("Sqrt", affine(chosen, 1, -1)), a), add(elementwise("Sqrt", affine(chosen, -1)), b)
-    selected_nan = elementwise("Sqrt", affine(multiply(is_nan(first), is_nan(second)), -1))
-    return combine("Add", fill_nan(first), fill_nan(second), selected_nan)
+    return combine("Where", condition, a, b)
 
 
 def linear(x: Value, weight: ArrayLike, bias: ArrayLike | None = None) -> Value:

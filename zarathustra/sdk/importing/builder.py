@@ -144,7 +144,7 @@ def _list_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str
     owners: dict[bytes, str] = {}
     nodes: list[dict[str, object]] = []
     tensors: dict[str, Array] = {}
-    for node in _sort(ends):
+    for node in sort_nodes(ends):
         if node.op == INPUT:
             ids[node] = node.input_id
             continue
@@ -161,7 +161,7 @@ def _list_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str
     return nodes, [ids[node] for node in ends], tensors
 
 
-def _sort(ends: Sequence[Node]) -> Iterator[Node]:
+def sort_nodes(ends: Sequence[Node]) -> Iterator[Node]:
     """Yield each node after its sources. It uses no recursion, because graphs can be deep."""
     done: set[Node] = set()
     stack = list(reversed(ends))

@@ -19,7 +19,7 @@ def get_shape(operand: Operand) -> Shape:
 
 
 def squeeze_shape(shape: Shape, keep: int | None = None) -> Shape:
-    """Return a shape without its sizes of 1, except on the axis `keep`. Ops get such shapes, as their rank is limited."""
+    """Return a shape without its sizes of 1, except on the axis `keep`. Ops need it, as their rank is limited."""
     return tuple(size for axis, size in enumerate(shape) if size != 1 or axis == keep) or (1,)
 
 

@@ -1,0 +1,63 @@
+"""Adapts a graph that was exported with a fixed batch size above 1 to a batch of one sample.
+
+Such a graph has its batch size in constants, where it looks like any other size. These rules are therefore guesses,
+and rely on the self-check, which runs the original with whole batches.
+"""
+
+from collections.abc import Sequence
+from itertools import accumulate
+from math import prod
+from operator import mul
+from typing import Final
+
+import numpy as np
+
+from zarathustra.sdk.importing.arithmetic import find_value
+from zarathustra.sdk.importing.builder import Array, Value
+from zarathustra.sdk.importing.onnx.registry import Tensor
+
+# Ops whose constant inputs may have one row for each sample, such as position ids or a class token.
+BATCHED_OPS: Final = frozenset(
+    {"Add", "Sub", "Mul", "Div", "Min", "Max", "Sum", "And", "Or", "Where", "Concat", "MatMul", "GatherElements"}
+    | {"Equal", "Less", "LessOrEqual", "Greater", "GreaterOrEqual", "ScatterElements", "Attention"}
+)
+
+
+def shrink_batch(op: str, inputs: Sequence[Tensor | None], batch_size: int) -> Sequence[Tensor | None]:
+    """Return a node's inputs, with the batch size in its constants replaced by 1."""
+    x, *others = inputs
+    if batch_size == 1:
+        return inputs
+    if op in BATCHED_OPS:
+        like = find_value(*inputs)
+        return [_shrink_rows(given, like, batch_size) if isinstance(given, np.ndarray) else given for given in inputs]
+    if not isinstance(x, Value) or not others or not isinstance(constant := others[0], np.ndarray):
+        return inputs
+    if op == "Reshape":
+        return [x, _shrink_shape(constant, x, batch_size)]
+    if op == "Expand" and constant[0] == batch_size and x.shape[0] == 1:
+        return [x, np.array([1, *constant[1:]])]
+    if op == "GatherND" and len(constant) == batch_size and x.shape[0] == 1:  # its first index counts the samples
+        return [x, constant[:1]]
+    return inputs
+
+
+def _shrink_rows(constant: Array, like: Value, batch_size: int) -> Array:
+    is_batch = constant.ndim >= like.ndim > 0 and len(constant) == batch_size and like.shape[0] == 1
+    return constant[:1] if is_batch and (constant == constant[:1]).all() else constant
+
+
+def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
+    sizes = shape.tolist()
+    if min(sizes, default=0) < 1:  # the size that is -1 adapts by itself, unless the batch is spelled out
+        return np.array([1, *sizes[1:]]) if sizes[:1] == [batch_size] and x.shape[0] == 1 else shape
+    if prod(sizes) != batch_size * x.size:
+        return shape
+    candidates = [
+        [*sizes[:axis], size // batch_size, *sizes[axis + 1 :]]
+        for axis, size in enumerate(sizes)
+        if size % batch_size == 0
+    ]
+    # A reshape splits or merges axes, so the best candidate keeps most of the boundaries between them.
+    boundaries = set(accumulate(x.shape, mul))
+    return np.array(max(candidates, key=lambda one: len(boundaries & set(accumulate(one, mul))), default=sizes))

@@ -1,0 +1,83 @@
+"""What the outputs of an ONNX model mean: which of them is the prediction, and what its columns are."""
+
+from collections.abc import Mapping
+from math import prod
+from typing import Final
+
+from onnx import GraphProto, NodeProto, TensorProto, numpy_helper
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.open_architecture import OpenArchitecture
+from zarathustra.sdk.importing.builder import Value
+from zarathustra.sdk.importing.onnx.interpreter import Result
+from zarathustra.sdk.importing.onnx.registry import read_attribute
+from zarathustra.sdk.importing.shaping import squeeze_shape
+
+PREDICTION_NAMES: Final = ("logits", "probabilities")
+FLOAT_TYPES: Final = (TensorProto.FLOAT, TensorProto.DOUBLE, TensorProto.FLOAT16, TensorProto.BFLOAT16)
+
+
+def list_predictions(graph: GraphProto) -> list[str]:
+    """Return the outputs without a classifier's labels. In place of a ZipMap, it is the tensor that it wraps."""
+    producers = {name: node for node in graph.node for name in node.output}
+    names, floats = [], []
+    for output in graph.output:
+        node = producers.get(output.name)
+        is_map = node is not None and node.op_type == "ZipMap" and len(node.input) == 1
+        names.append(node.input[0] if node is not None and is_map else output.name)
+        if is_map or output.type.tensor_type.elem_type in FLOAT_TYPES:
+            floats.append(names[-1])
+    return floats or names
+
+
+def choose_outputs(results: Mapping[str, Result], architecture: OpenArchitecture) -> list[str]:
+    """Return the model's output for each of the project's: by name, by position, or as the only one that fits."""
+    names, wanted = list(results), list(architecture.outputs)
+    if set(wanted) <= set(names):
+        return wanted
+    if len(names) == len(wanted):
+        return names
+    size = prod(architecture.output_shapes[0])
+    fitting = [name for name, result in results.items() if isinstance(result, Value) and result.size == size]
+    chosen = [name for name in PREDICTION_NAMES if name in results][:1] or fitting
+    if len(wanted) == len(chosen) == 1:
+        return chosen
+    why = f"cannot tell which of the model's outputs {names} to use: name them {wanted}, or remove the others"
+    raise Invalid(Reason.BAD_SHAPE, why)
+
+
+def require_value(name: str, result: Result) -> Value:
+    if isinstance(result, Invalid):
+        raise result
+    if not isinstance(result, Value):
+        raise Invalid(Reason.BAD_GRAPH, "an output of the model does not depend on its input", output=name)
+    if result.dtype.kind == "O":
+        raise Invalid(Reason.BAD_SHAPE, "the model returns only labels: export its probabilities too", output=name)
+    return result.reshape(squeeze_shape(result.shape))
+
+
+def find_classes(graph: GraphProto, size: int) -> tuple[object, ...]:
+    """Return the labels of a classifier's columns: the last that the graph lists, as inner models have their own."""
+    stored = {tensor.name: tensor for tensor in graph.initializer}
+    winners = {name for node in graph.node if node.op_type == "ArgMax" for name in node.output}
+    for node in reversed(graph.node):
+        labels = [read_attribute(one) for one in node.attribute if one.name.startswith("classlabels")]
+        if node.op_type == "ArrayFeatureExtractor" and winners & set(node.input) and node.input[0] in stored:
+            labels = [numpy_helper.to_array(stored[node.input[0]]).ravel().tolist()]
+        if found := next((one for one in labels if len(one) == max(size, 2)), None):
+            return tuple(found)
+    return ()
+
+
+def has_reversed_scores(node: NodeProto) -> bool:
+    """Return whether a node is a two-class SVM without probabilities. Its first score belongs to its second label."""
+    sizes = {attribute.name: len(attribute.floats) for attribute in node.attribute}
+    return node.op_type == "SVMClassifier" and sizes.get("rho") == 1 and not sizes.get("prob_a")
+
+
+def ends_in_probabilities(output: Value) -> bool:
+    node = output.node
+    while node.op in ("Reshape", "Flatten", "Transpose", "Slice", "Gather", "Clip"):
+        node = node.sources[0]
+    return node.op in ("Softmax", "Sigmoid")

@@ -1,39 +1,36 @@
 """The database of the projection: an SQLite file, or PostgreSQL."""
 
 import asyncio
-from collections.abc import AsyncIterator, Iterator
+from collections.abc import AsyncIterator, Callable, Iterator
 from contextlib import asynccontextmanager, contextmanager
 from typing import Any, Final
 
-from sqlalchemy import Connection, MetaData, event, exists, func, insert, select
-from sqlalchemy.engine import URL, make_url
-from sqlalchemy.exc import ArgumentError, DBAPIError, OperationalError
+from sqlalchemy import Connection, MetaData, event, exists, insert, select
+from sqlalchemy.exc import DBAPIError, DisconnectionError, OperationalError
 from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, create_async_engine
 
+from services.portal.projection.postgresql import DRIVER_ERRORS, RefusedError, parse_server, take_write_lock
 from services.portal.projection.tables import EARLIER_PREFIXES, METADATA, facts, files, state, tables
 from zarathustra.core.bounds.full_disk import is_full
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
-LOCK: Final = 0x706F7274616C  # "portal": what PostgreSQL calls an advisory lock
 MAX_READING: Final = 10  # of SQLAlchemy's 15 connections: else a thousand readers would keep the writer out
-SQLITE, POSTGRESQL = "sqlite+aiosqlite", "postgresql+asyncpg"
-DRIVERS: Final = {"sqlite": SQLITE, "postgresql": POSTGRESQL, "postgres": POSTGRESQL}
-ANSWER_S: Final = 120.0  # a server that was replaced says nothing, and TCP would wait a quarter of an hour for it
 RECYCLE_S: Final = 180  # balancers forget connections that are idle for four minutes
-# What addresses have for other clients: asyncpg would send it to the server, which refuses it.
-UNKNOWN_TO_ASYNCPG: Final = frozenset({"channel_binding", "connect_timeout", "prepared_statement_cache_size"})
+IDLE_S: Final = 60.0  # a portal that is silent so long in a write has frozen or lost its machine
 
 # Of PostgreSQL's codes: the disk is full; and what passes, such as a restart, too many connections, or a database that
 # its provider lets nobody write while its disk is almost full.
 FULL: Final = "53100"
-PASSING: Final = ("08", "25006", "40", "53", "55", "57", "58")
+PASSING: Final = ("08", "25006", "25P03", "25P04", "40", "53", "55", "57", "58")
+NOT_ALLOWED: Final = ("42501", "3F000")  # no privilege, or no schema to create tables in
 
 
 class Database:
     """Many readers, one writer at a time."""
 
     def __init__(self, engine: AsyncEngine) -> None:
+        self.idle_s = IDLE_S
         self._engine = engine
         self._reading = asyncio.Semaphore(MAX_READING)
         self._writing = asyncio.Lock()  # SQLite has one writer
@@ -50,7 +47,8 @@ class Database:
         """Yield a connection in a transaction: all of it is kept, or nothing. Raises Retry(DATABASE_UNREACHABLE)."""
         with _database_errors():
             async with self._writing, self._engine.begin() as connection:
-                await _wait_for_turn(connection)
+                if connection.dialect.name == "postgresql":  # else each portal would read what another is changing
+                    await take_write_lock(connection, idle_s=self.idle_s)
                 yield connection
 
 
@@ -58,63 +56,49 @@ class Database:
 async def open_database(url: str) -> AsyncIterator[Database]:
     """Open the database, and make the tables that it lacks.
 
-    Raises Invalid(BAD_SETTING) for an address of another kind, and Retry(DATABASE_UNREACHABLE).
+    Raises Invalid(BAD_SETTING) for an address that cannot work, and Retry(DATABASE_UNREACHABLE).
     """
     async with _open_engine(url) as engine:
         database = Database(engine)
-        async with database.write() as connection:
-            await connection.run_sync(_prepare)
+        await _set_up(database, _prepare)
         yield database
 
 
 async def empty_database(url: str) -> None:
     """Remove the tables of this version; the next `open_database` makes them anew. Raises as `open_database`."""
-    async with _open_engine(url) as engine, Database(engine).write() as connection:
-        await connection.run_sync(tables.drop_all)
-
-
-def parse_url(text: str) -> URL:
-    """Return the address with its driver. Raises Invalid(BAD_SETTING); the message does not repeat the password."""
-    try:
-        url = make_url(text)
-    except ArgumentError as error:
-        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL is no address") from error
-    if url.drivername not in DRIVERS:
-        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL is neither sqlite:// nor postgresql://", found=url.drivername)
-    return url.set(drivername=DRIVERS[url.drivername])
+    async with _open_engine(url) as engine:
+        await _set_up(Database(engine), tables.drop_all)
 
 
 @asynccontextmanager
 async def _open_engine(url: str) -> AsyncIterator[AsyncEngine]:
-    address = parse_url(url)
-    if address.drivername == SQLITE:
-        engine = create_async_engine(address)
+    if url == "sqlite://" or url.startswith("sqlite:///"):
+        engine = create_async_engine(url.replace("sqlite", "sqlite+aiosqlite", 1))
         event.listen(engine.sync_engine, "connect", _set_up_sqlite)
+    elif url.startswith(("postgresql://", "postgres://")):
+        nameless = {"prepared_statement_cache_size": 0, "prepared_statement_name_func": str}  # see `Server.connect`
+        arguments = {"async_creator_fn": parse_server(url).connect, **nameless}
+        engine = create_async_engine("postgresql+asyncpg://", connect_args=arguments, pool_recycle=RECYCLE_S)
+        event.listen(engine.sync_engine, "checkout", _replace_if_closed)
     else:
-        engine = create_async_engine(f"{POSTGRESQL}://", connect_args=_build_arguments(address), pool_recycle=RECYCLE_S)
+        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL is neither sqlite:/// nor postgresql://")
     try:
         yield engine
     finally:
         await engine.dispose()
 
 
-def _build_arguments(address: URL) -> dict[str, Any]:
-    """Return asyncpg's arguments. It reads `sslmode` and the like only in a whole address.
-
-    No statement has a name: a pooler gives each transaction another connection, which would not know it.
-    """
-    query = {name: value for name, value in address.query.items() if name not in UNKNOWN_TO_ASYNCPG}
-    if "ssl" in query:  # SQLAlchemy's name for it
-        query["sslmode"] = query.pop("ssl")
-    dsn = address.set(drivername="postgresql", query=query).render_as_string(hide_password=False)
-    nameless = {"statement_cache_size": 0, "prepared_statement_cache_size": 0, "prepared_statement_name_func": str}
-    return {"dsn": dsn, "command_timeout": ANSWER_S, **nameless}
-
-
-async def _wait_for_turn(connection: AsyncConnection) -> None:
-    """Wait for other portals' transactions: each would also read what the other is changing."""
-    if connection.dialect.name == "postgresql":
-        await connection.execute(select(func.pg_advisory_xact_lock(LOCK)))
+async def _set_up(database: Database, change: Callable[[Connection], None]) -> None:
+    """Make the first write. A refused login or a missing privilege is a wrong setting then."""
+    try:
+        async with database.write() as connection:
+            await connection.run_sync(change)
+    except RefusedError as error:
+        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL does not work", **error.details) from error
+    except DBAPIError as error:
+        if getattr(error.orig, "sqlstate", "") not in NOT_ALLOWED:
+            raise
+        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL does not work", error=_describe(error.orig)) from error
 
 
 def _prepare(connection: Connection) -> None:
@@ -150,6 +134,12 @@ def _take_over(connection: Connection, prefix: str) -> None:
         earlier.drop_all(connection)
 
 
+def _replace_if_closed(connection: Any, _record: object, _proxy: object) -> None:
+    """Have the pool reconnect, so that no request fails because PostgreSQL restarted a while ago."""
+    if connection.driver_connection.is_closed():
+        raise DisconnectionError
+
+
 def _set_up_sqlite(connection: Any, _record: object) -> None:
     """Let readers go on while the writer works."""
     cursor = connection.cursor()
@@ -164,11 +154,16 @@ def _database_errors() -> Iterator[None]:
         yield
     except OSError as error:
         raise Retry(Reason.DATABASE_UNREACHABLE, "use the database", error=type(error).__name__) from error
-    except DBAPIError as error:
-        code = str(getattr(error.orig, "sqlstate", ""))
-        if is_full(error.orig) or code == FULL:
+    except (DBAPIError, *DRIVER_ERRORS) as error:
+        cause = getattr(error, "orig", error)
+        code = str(getattr(cause, "sqlstate", ""))
+        if is_full(cause) or code == FULL:
             raise Retry(Reason.STORE_FULL, "write the portal's database: is its disk full?") from error
-        if isinstance(error, OperationalError) or error.connection_invalidated or code.startswith(PASSING):
-            cause = str(error.orig).rpartition(": ")[2]
-            raise Retry(Reason.DATABASE_UNREACHABLE, "use the database", error=cause) from error
+        is_lost = error.connection_invalidated if isinstance(error, DBAPIError) else not code
+        if isinstance(error, OperationalError) or is_lost or code.startswith(PASSING):
+            raise Retry(Reason.DATABASE_UNREACHABLE, "use the database", error=_describe(cause)) from error
         raise
+
+
+def _describe(error: BaseException | None) -> str:
+    return str(error).partition("\n")[0].rpartition(": ")[2]

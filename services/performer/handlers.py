@@ -120,6 +120,7 @@ class Performer:
         self._log = get_logger(component="performer")
         self._proposals = metrics.counter("evaluations", "Evaluations proposed", ["code", "reason"])
         self._failures = metrics.counter("failures", "Attempts and tasks that failed here", ["reason"])
+        self._unpinned = metrics.counter("unpinned_tasks", "Tasks whose files were not pinned, for lack of space")
         self._seconds = metrics.histogram("evaluation_seconds", "Fetching and evaluating one attempt")
         metrics.gauge("followed_tasks", "Tasks being followed").set_function(lambda: len(self._places))
 
@@ -344,7 +345,7 @@ class Performer:
         """
         writer, scores = self._ports.writer, assessment.scores
         owners = (task.input.architecture_cid, task.input.evaluator_cid, task.input.champion_cid)
-        pin = await _choose_pin(writer, end)
+        pin = await self._choose_pin(end)
         keep = pin if scores.gain_lower_bound > 0 else writer.copy
         # Other codes do not depend on the challenger's parameters, which may be unavailable: no attester needs them.
         is_needed = scores.code in (Code.VALID, Code.INVALID)
@@ -352,6 +353,21 @@ class Performer:
             *(_keep(pin(cid)) for cid in (*owners, *assessment.named_cids)),
             _keep(keep(task.input.challenger_cid), is_needed=is_needed),
         )
+
+    async def _choose_pin(self, end: PinEnd) -> Callable[[Cid], Awaitable[None]]:
+        """Return what keeps an artefact until `end`, or for the votes only while our store has little room."""
+        writer = self._ports.writer
+        try:
+            await writer.validate_room(MIN_ROOM_BYTES, is_pinned=True)
+        except Retry as error:
+            if error.reason is not Reason.STORE_FULL:
+                raise
+            self._unpinned.inc()
+            self._log.error(
+                "Models are not pinned: raise the IPFS node's quota", reason=error.reason.code, **error.details
+            )
+            return writer.copy
+        return partial(writer.pin, end=end)
 
     async def _fetch_missing(self) -> list[TaskId]:
         try:
@@ -380,17 +396,6 @@ class Performer:
     def _note_failure(self, task_id: TaskId, reason: Reason) -> None:
         self._failures.labels(reason=reason.code).inc()
         self._log.warning("Attempt not performed", task_id=task_id, reason=reason.code)
-
-
-async def _choose_pin(writer: ArtefactWriter, end: PinEnd) -> Callable[[Cid], Awaitable[None]]:
-    """Return what keeps an artefact until `end`, or for the votes only while our store has little room."""
-    try:
-        await writer.validate_room(MIN_ROOM_BYTES, is_pinned=True)
-    except Retry as error:
-        if error.reason is not Reason.STORE_FULL:
-            raise
-        return writer.copy
-    return partial(writer.pin, end=end)
 
 
 async def _keep(keeping: Awaitable[None], *, is_needed: bool = True) -> None:

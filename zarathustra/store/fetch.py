@@ -26,6 +26,7 @@ from zarathustra.store.unixfs import MAX_BLOCK_BYTES, FileReader
 
 MAX_ERROR_BYTES = 4096  # of an error answer, to see whether it says "not found"
 READ_BYTES = 1 << 16
+RAW_BLOCK = "application/vnd.ipld.raw"  # a trustless gateway may refuse a request that does not accept it by name
 _SEARCH_ENDED = (502, 504)  # a gateway that asks others found no provider of the block, or got nothing in its time
 _NOT_FOUND_PHRASES = (b"could not find", b"not found")  # how Kubo's error JSON says it
 
@@ -219,10 +220,11 @@ class Fetcher:
         if self._session is None:
             raise RuntimeError("fetcher is not open: use it as an async context manager")
         method, url, query = _block_request(endpoint, block_id)
+        headers = {"Accept": RAW_BLOCK} if endpoint.kind is EndpointKind.GATEWAY else {}
         try:
             async with (
                 self._connections,
-                self._session.request(method, url, params=query, allow_redirects=False) as response,
+                self._session.request(method, url, params=query, headers=headers, allow_redirects=False) as response,
             ):
                 if endpoint.kind is EndpointKind.GATEWAY and response.status in _SEARCH_ENDED:
                     raise TimeoutError  # as when it still searches

@@ -52,7 +52,8 @@ class ArtefactWriter(Protocol):
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
         """Raise Retry(STORE_FULL) if the node has no room for a file of that length now.
 
-        Kubo takes more than its `StorageMax`. For what `is_pinned` that is the limit: no garbage removal frees it.
+        Kubo takes more than its `StorageMax`. For a file that `is_pinned`, that quota is the limit on every node, and
+        only other pins count against it: garbage collection frees the rest.
         """
         ...
 

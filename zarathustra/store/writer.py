@@ -19,8 +19,10 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, Codec, parse_cid, validate_block
+from zarathustra.store.dag_pb import parse_node
 from zarathustra.store.endpoints import format_multiaddr
 from zarathustra.store.pin_names import PinEnd, choose_name, has_ended
+from zarathustra.store.pinned_size import PinnedSize
 from zarathustra.store.port import BlockReader
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, FileReader, compute_cid
 
@@ -55,6 +57,7 @@ class Writer:
         self._source = source
         self._timeout = (CONNECT_SECONDS, answer_seconds)
         self._naming = asyncio.Lock()  # a pin's name is read, then changed: two tasks may need one file
+        self._pinned = PinnedSize()
 
     async def add(self, data: bytes, *, is_pinned: bool = True) -> Cid:
         """Store `data` as CIDv1 with raw leaves, and pin it; see `port.ArtefactWriter`.
@@ -96,9 +99,22 @@ class Writer:
 
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
         """Ask the node whether it has room for a file; see `port.ArtefactWriter`."""
-        free = await self._call(lambda client: _find_room(client, is_pinned))
+        free = await self._call(lambda client: self._find_room(client, length, is_pinned))
         if free is not None and length > free:
             raise Retry(Reason.STORE_FULL, "node has no room", node=self._address, length=length, free=free)
+
+    def _find_room(self, client: "ipfshttpclient.Client", length: int, is_pinned: bool) -> int | None:
+        """Return the bytes that are left of the node's quota; None if Kubo is to take more than its `StorageMax`."""
+        is_kubo = client.version().get("System") != CONTENT_STORE
+        if is_kubo and not is_pinned:
+            return None
+        # Kubo would count its blocks, and an earlier content store refuses the option.
+        space = client.repo.stat(opts={"size-only": "true"} if is_kubo else {})
+        quota, used = int(space["StorageMax"]), int(space["RepoSize"])
+        if is_pinned and used + length > quota:  # only then does it matter how much of that is garbage
+            list_pins = partial(client.pin.ls, type="recursive")
+            used = min(used, self._pinned.measure(lambda: list_pins().get("Keys") or (), partial(_fetch_size, client)))
+        return quota - used
 
     async def _change_pin(self, change: "Callable[[ipfshttpclient.Client], T]") -> T:
         async with self._naming:
@@ -195,14 +211,16 @@ def _list_names(client: "ipfshttpclient.Client", *cids: str) -> dict[str, str]:
     return {cid: pin.get("Name", "") for cid, pin in answer.get("Keys", {}).items()}
 
 
-def _find_room(client: "ipfshttpclient.Client", is_pinned: bool) -> int | None:
-    """Return the bytes that are left of the node's quota; None if Kubo is to take more than its `StorageMax`."""
-    is_kubo = client.version().get("System") != CONTENT_STORE
-    if is_kubo and not is_pinned:
-        return None
-    # Kubo would count its blocks, and an earlier content store refuses the option.
-    space = client.repo.stat(opts={"size-only": "true"} if is_kubo else {})
-    return int(space["StorageMax"]) - int(space["RepoSize"])
+def _fetch_size(client: "ipfshttpclient.Client", cid: str) -> int:
+    """Return the size of a pinned file; 0 for another program's pin that is no file."""
+    from ipfshttpclient.exceptions import ErrorResponse
+
+    try:
+        if parse_cid(cid).codec is Codec.RAW:
+            return int(client.block.stat(cid, offline=True)["Size"])
+        return parse_node(bytes(client.block.get(cid, offline=True))).size  # unlike the links' sizes, this was verified
+    except (Invalid, ErrorResponse):
+        return 0
 
 
 def _put_block(client: "ipfshttpclient.Client", codec: Codec, block: bytes) -> None:

@@ -232,6 +232,7 @@ async def test_fetch__endpoint_is_a_gateway__is_asked_as_one() -> None:
         async with Fetcher([Endpoint(EndpointKind.GATEWAY, gateway.url)], limits=LIMITS) as fetcher:
             assert await fetcher.fetch_block(block_id) == b"x"
         assert gateway.requests[0].startswith(f"GET /ipfs/{block_id.cid}?format=raw ")
+        assert "\r\nAccept: application/vnd.ipld.raw\r\n" in gateway.requests[0]
 
 
 async def test_probe__own_node__answers_or_not(honest: str) -> None:

@@ -121,6 +121,23 @@ async def test_validate_room__more_than_is_left__pins_nothing_but_kubo_takes_it(
         await writer.validate_room(1 << 60)
 
 
+async def test_validate_room__garbage_fills_the_quota__only_pins_count(url: str) -> None:
+    writer = Writer(url, source=MemoryStore())
+
+    async def find_room() -> int:
+        with pytest.raises(Retry) as full:
+            await writer.validate_room(1 << 60, is_pinned=True)
+        return int(str(full.value.details["free"]))
+
+    sizes = (CHUNK_BYTES + 1, 100)
+    cids = [await writer.add(fresh(size), is_pinned=False) for size in (*sizes, CHUNK_BYTES)]
+    before = await find_room()
+    await writer.validate_room(before, is_pinned=True)
+    for cid in cids[:2]:
+        await writer.pin(cid)
+    assert before - await find_room() == sum(sizes)
+
+
 async def test_pin_add__block_missing__is_an_error(url: str) -> None:
     data = fresh(CHUNK_BYTES + 1)
     blocks: dict[object, bytes] = {}

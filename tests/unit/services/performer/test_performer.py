@@ -331,6 +331,7 @@ async def test_perform__store_has_little_room__pins_nothing_and_proposes(
     monkeypatch.setattr(site.node, "validate_room", refuse)
     await scene.let_propose(site, task)
     assert not any(is_pinned(site.node, cid) for cid in list_inputs(task))
+    assert count(site.metrics, "unpinned_tasks_total") == 1
 
 
 async def test_perform__wrong_challenger__proposes_invalid_with_the_reason(scene: Scene) -> None:

@@ -1,0 +1,32 @@
+"""Measures the bytes that an IPFS node's pins hold. The node only reports the size of all blocks, garbage included."""
+
+import threading
+import time
+from collections.abc import Callable, Iterable
+from typing import Final
+
+MEASURE_SECONDS: Final = 2.0  # of one call: a proposal waits for it, and a node can have 100,000 pins
+LIST_PAUSE_FACTOR: Final = 20  # a slow listing is reused for so many times as long as it took
+QUICK_SECONDS: Final = 0.5
+
+
+class PinnedSize:
+    """The sizes of one node's pins, each measured once. Threads may call it concurrently."""
+
+    def __init__(self) -> None:
+        self._sizes: dict[str, int | None] = {}
+        self._listed_until = 0.0
+        self._lock = threading.Lock()
+
+    def measure(self, list_pins: Callable[[], Iterable[str]], fetch_size: Callable[[str], int]) -> int:
+        """Return the sum of the pins' sizes. Pins that there was no time for are counted by later calls."""
+        with self._lock:
+            if (began := time.monotonic()) >= self._listed_until:
+                self._sizes = {cid: self._sizes.get(cid) for cid in list_pins()}
+                if (seconds := time.monotonic() - began) > QUICK_SECONDS:
+                    self._listed_until = began + seconds * LIST_PAUSE_FACTOR
+            deadline = time.monotonic() + MEASURE_SECONDS
+            for cid, size in self._sizes.items():
+                if size is None and time.monotonic() < deadline:
+                    self._sizes[cid] = fetch_size(cid)
+            return sum(filter(None, self._sizes.values()))

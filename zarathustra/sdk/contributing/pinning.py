@@ -29,6 +29,8 @@ MAX_POLL_SECONDS: Final = 8.0  # some services take 30 questions a minute
 PASSING: Final = frozenset({429, 500, 502, 503, 504})  # the copy goes on, whatever becomes of a question about it
 MAX_ANSWER_BYTES: Final = 1 << 18
 MAX_TOKEN_BYTES: Final = 1 << 14
+MIN_TOKEN_LENGTH: Final = 20  # a shorter one is a placeholder, and may be an ordinary word
+MAX_REASON_LENGTH: Final = 300
 
 
 @dataclass(frozen=True)
@@ -61,10 +63,14 @@ class PinningService:
                     except aiohttp.ClientError as error:
                         if isinstance(error, aiohttp.ClientResponseError) and error.status not in PASSING:
                             raise
+        except aiohttp.ClientResponseError as error:
+            details = {"url": self.url, "status": error.status, "cause": error.message}
+            raise Retry(Reason.PINNING_FAILED, "the service refused to pin the model", **details) from error
         except (aiohttp.ClientError, TimeoutError, LookupError, TypeError, ValueError, Invalid) as error:
             raise Retry(Reason.PINNING_FAILED, "pin the model", url=self.url, cause=type(error).__name__) from error
         if state["status"] != "pinned":
-            raise Retry(Reason.PINNING_FAILED, "the service could not copy the model", url=self.url, cid=cid)
+            details = {"url": self.url, "cid": cid, "cause": self._quote(state.get("info") or state["status"])}
+            raise Retry(Reason.PINNING_FAILED, "the service could not copy the model", **details)
 
     async def _find_or_request(self, session: aiohttp.ClientSession, cid: Cid) -> dict[str, Any]:
         query = {"cid": cid, "status": "queued,pinning,pinned"}
@@ -78,8 +84,28 @@ class PinningService:
 
     async def _ask(self, session: aiohttp.ClientSession, method: str, path: str, **options: Any) -> dict[str, Any]:
         url = f"{self.url.rstrip('/')}/{path}"
-        async with session.request(method, url, allow_redirects=False, raise_for_status=True, **options) as response:
-            return parse_object(await read_bounded(response, MAX_ANSWER_BYTES), max_bytes=MAX_ANSWER_BYTES)
+        async with session.request(method, url, allow_redirects=False, **options) as response:
+            body = await read_bounded(response, MAX_ANSWER_BYTES)
+        if response.status >= 300:
+            message = self._quote(_parse_refusal(body) or response.reason)
+            raise aiohttp.ClientResponseError(response.request_info, (), status=response.status, message=message)
+        return parse_object(body, max_bytes=MAX_ANSWER_BYTES)
+
+    def _quote(self, reason: object) -> str:
+        """Return the service's words for an error message: short, and without the token, which some repeat."""
+        text = ": ".join(map(str, reason.values())) if isinstance(reason, dict) else str(reason)
+        if len(token := self.token.reveal()) >= MIN_TOKEN_LENGTH:
+            text = text.replace(token, "***")
+        return " ".join(text.split())[:MAX_REASON_LENGTH]
+
+
+def _parse_refusal(body: bytes) -> object:
+    """Return the API's `error`, which has `reason` and `details`, or what a service or proxy sent in its place."""
+    try:
+        document = parse_object(body, max_bytes=MAX_ANSWER_BYTES)
+    except Invalid:
+        return "" if body.lstrip().startswith(b"<") else body.decode(errors="replace")
+    return document.get("error") or document
 
 
 def find_pinning_service(ipfs_api_url: str = "") -> PinningService | None:

@@ -17,6 +17,7 @@ from zarathustra.sdk.contributing.pinning import TOKEN_VARIABLE, URL_VARIABLE, P
 from zarathustra.store.unixfs import compute_cid
 
 CID = compute_cid(b"parameters")
+TOKEN = "a-token-as-long-as-real-ones"
 
 
 @dataclass
@@ -140,6 +141,28 @@ async def test_pin__no_copy__is_tried_later(end: str, token: str) -> None:
         with pytest.raises(Retry) as caught:
             await within(service.pin(CID))
     assert caught.value.reason is Reason.PINNING_FAILED
+
+
+@pytest.mark.parametrize(
+    ("status", "body", "cause"),
+    [
+        (409, '{"error": {"reason": "INSUFFICIENT_FUNDS", "details": "Used up"}}', "INSUFFICIENT_FUNDS: Used up"),
+        (401, f'{{"message": "{TOKEN} has expired"}}', "*** has expired"),
+        (403, "No such\nplan", "No such plan"),
+        (502, "<html>", "Bad Gateway"),
+        (200, '{"results": [{"status": "failed", "info": {"status_details": "DAG too big"}}]}', "DAG too big"),
+    ],
+)
+async def test_pin__refused__gives_the_service_s_reason(status: int, body: str, cause: str) -> None:
+    async def refuse(_request: web.Request) -> web.Response:
+        return web.Response(status=status, text=body)
+
+    app = web.Application()
+    app.add_routes([web.get("/pins", refuse)])
+    async with serve_http(app, "127.0.0.1:0") as port:
+        with pytest.raises(Retry, match="pinning_failed") as caught:
+            await within(PinningService(f"http://127.0.0.1:{port}", Secret(TOKEN)).pin(CID))
+    assert caught.value.details["cause"] == cause
 
 
 def test_find__environment__names_service_and_token(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:

@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.preprocessing import RawColumn, match_categories
 from zarathustra.sdk.importing.builder import Array, Value, require
 from zarathustra.sdk.importing.features import FILL, WIDEN, Feature, Frame
-from zarathustra.sdk.importing.precision import Reading
+from zarathustra.sdk.importing.precision import Evidence, Reading, read_as_float32
 
 # What people put in place of a missing category before they fit a model.
 MISSING_LABELS: Final = ("nan", "NaN", "<NA>", "None", "NA", "N/A", "", "-1", "-999", "?", "__missing__")
@@ -30,9 +30,16 @@ class Columns:
     """
 
     def __init__(
-        self, x: Value, described: Sequence[RawColumn], names: Sequence[str] | None, rows: Array | None = None
+        self,
+        x: Value,
+        described: Sequence[RawColumn],
+        names: Sequence[str] | None,
+        *,
+        rows: Array | None = None,
+        read: Reading = read_as_float32,
     ) -> None:
         self.x, self.described, self.names = x, described, names
+        self.read, self.evidence = read, Evidence()  # the assumed precision of the training data, and what trees tell
         self.rows = np.empty((0, x.size), np.float32) if rows is None else rows
         self.indices = _match_names(names, described) if names and described else list(range(x.size))
         self.probes: dict[int, list[Array]] = {index: [] for index in range(x.size)}  # values worth checking
@@ -110,7 +117,7 @@ class Columns:
         codes = match_categories(labels, np.array([str(one) for one in known], object))
         own = [one for one in known if one != missing and one not in fills]
         if own and (codes < 0).all():
-            codes = match_categories([str(code) for code in range(len(labels))], _to_numbers(known))
+            codes = find_codes(_to_numbers(known), feature.values[:-2].tolist())  # type: ignore[index]
         if own and (codes < 0).all():
             why = f"{self.describe(feature)} has the categories {format_some(labels)}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, but the model was fitted on {format_some(known)}")
@@ -121,12 +128,12 @@ class Columns:
                 values[code] = one
         return replace(feature, values=values)
 
-    def build_table(self, rows: Array, read: Reading) -> Any:
+    def build_table(self, rows: Array) -> Any:
         """Return rows of the project as the model takes them: an array, or a DataFrame with its names and dtypes."""
         features = [self._spelled.get(one.index, one) for one in self.frame.features]
         names = self.names or range(len(features))
         cells = {
-            name: _decode(one, rows[:, one.index], read)
+            name: _decode(one, rows[:, one.index], self.read)
             for name, one in zip(names, features, strict=True)
             if name != ""
         }
@@ -168,7 +175,8 @@ def _decode(feature: Feature, x: Array, read: Reading) -> Array:
         return read(cells)
     if any(one is None or isinstance(one, str) for one in values):
         return np.asarray(cells)
-    return np.asarray(np.where((found < 0) & ~np.isnan(x), read(x), cells), np.float64)
+    numbers = np.where((found < 0) & ~np.isnan(x), read(x), cells).astype(np.float64)
+    return read(x) if np.array_equal(numbers, read(x), equal_nan=True) else numbers
 
 
 def _match_names(names: Sequence[str], described: Sequence[RawColumn]) -> list[int]:

@@ -5,7 +5,6 @@ import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
-from functools import partial
 from math import prod
 from typing import Any, Final
 
@@ -25,7 +24,7 @@ from zarathustra.sdk.importing.columns import Columns
 from zarathustra.sdk.importing.libraries import find_converter
 from zarathustra.sdk.importing.loading import OnnxFile, load_model, require_library
 from zarathustra.sdk.importing.outputs import Kind, Prediction, Wanted, adapt
-from zarathustra.sdk.importing.precision import READINGS, Reading
+from zarathustra.sdk.importing.precision import Reading, read_as_float32
 from zarathustra.sdk.importing.verification import Original, verify
 
 DEFAULT_NAME: Final = re.compile(r"(Column_|f)?(\d+)")  # what libraries call the columns of an array
@@ -147,7 +146,7 @@ def _convert_network(
     predictions = [Prediction(first, kind, found.classes), *(Prediction(one, Kind.SCORES) for one in others)]
     described = _get_columns(preprocessing)
     columns = _declare_columns(architecture, described, None, real) if described else None
-    return predictions, Original([found.run], columns, found.precision)
+    return predictions, Original(found.run, columns, found.precision)
 
 
 def _convert_tabular(
@@ -162,11 +161,14 @@ def _convert_tabular(
         why = f"the model takes {count} columns, but the project has {len(columns.indices)}"
         raise Invalid(Reason.BAD_SHAPE, f"{why}. To use only some, fit it on a DataFrame with their names")
     prediction = converter.convert(model, columns.frame, columns)
+    if (read := columns.evidence.choose_reading()) is not columns.read:
+        columns = _declare_columns(architecture, described, names, real, read)
+        prediction = converter.convert(model, columns.frame, columns)
 
-    def run(read: Reading, batches: Sequence[Array]) -> list[Array]:
-        return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size), read))]
+    def run(batches: Sequence[Array]) -> list[Array]:
+        return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size)))]
 
-    return [prediction], Original([partial(run, read) for read in READINGS], columns)
+    return [prediction], Original(run, columns)
 
 
 def _get_columns(preprocessing: Preprocessing | None) -> Sequence[RawColumn]:
@@ -182,10 +184,16 @@ def _list_inputs(model: Any, described: Sequence[RawColumn]) -> tuple[int, Seque
 
 
 def _declare_columns(
-    architecture: OpenArchitecture, described: Sequence[RawColumn], names: Sequence[str] | None, real: list[Array]
+    architecture: OpenArchitecture,
+    described: Sequence[RawColumn],
+    names: Sequence[str] | None,
+    real: list[Array],
+    read: Reading = read_as_float32,
 ) -> Columns:
     x = declare_input(architecture.inputs[0])
-    return Columns(x.reshape((x.size,)), described, names, real[0].reshape(-1, x.size) if real else None)
+    return Columns(
+        x.reshape((x.size,)), described, names, rows=real[0].reshape(-1, x.size) if real else None, read=read
+    )
 
 
 def _read_within_ceilings(architecture: OpenArchitecture, content: bytes) -> tuple[Architecture, Tensors]:

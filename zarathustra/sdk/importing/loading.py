@@ -74,7 +74,7 @@ def require_library(package: str) -> None:
 
 def summarize(error: Exception) -> str:
     """Return the first line of a library's error message."""
-    return (str(error).strip().partition("\n")[0] or type(error).__name__)[:200]
+    return (str(error).strip().partition("\n")[0] or type(error).__name__)[:200].rstrip(".")
 
 
 def _explain_refusal(content: bytes) -> str:

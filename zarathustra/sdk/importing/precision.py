@@ -5,6 +5,7 @@ later rows hit. The side that such a row takes depends on the last bit, so the i
 """
 
 from collections.abc import Callable
+from dataclasses import dataclass, field
 from typing import Final
 
 import numpy as np
@@ -45,6 +46,26 @@ def round_to_digits(x: Array) -> Array:
 
 
 READINGS: Final[tuple[Reading, ...]] = (read_as_float32, read_as_float64, read_as_decimal)
+
+
+@dataclass
+class Evidence:
+    """Counts of thresholds, for each of READINGS, that tell the precision of the training data.
+
+    `short` counts those that a short decimal number maps to. Of the `at_values` thresholds that must be data values,
+    `attained` counts those that any float32 maps to.
+    """
+
+    total: int = 0
+    at_values: int = 0
+    short: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
+    attained: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
+
+    def choose_reading(self) -> Reading:
+        if self.short.max() > self.total / 4 or not self.at_values:
+            return READINGS[self.short.argmax()]
+        # The data has many digits. If it was float32, nearly every threshold is attained.
+        return READINGS[self.attained.argmax()] if self.attained.max() >= 0.95 * self.at_values else read_as_decimal
 
 
 def find_last(is_beyond: Callable[[Array], Array], count: int) -> Array:

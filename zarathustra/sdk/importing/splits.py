@@ -16,7 +16,7 @@ from zarathustra.sdk.importing.builder import Array, Value, require
 from zarathustra.sdk.importing.columns import Columns
 from zarathustra.sdk.importing.features import Feature, Frame, map_values
 from zarathustra.sdk.importing.forests import Tree
-from zarathustra.sdk.importing.precision import READINGS, Reading, find_last, read_as_decimal, round_to_digits
+from zarathustra.sdk.importing.precision import READINGS, Reading, find_last, round_to_digits
 from zarathustra.sdk.importing.shaping import concatenate
 
 FAR: Final = 1e38  # moves a number past every threshold
@@ -39,17 +39,15 @@ def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
     """Return the sums of a forest's groups."""
     splits = _Splits(forest, columns)
     nodes = {index: np.flatnonzero(splits.feature == index) for index in np.unique(splits.feature) if index >= 0}
-    numeric = [(frame.features[index], at) for index, at in nodes.items() if frame.features[index].keys is None]
-    read = splits.detect_reading([(feature, at) for feature, at in numeric if columns.is_input(feature)])
     for index, at in nodes.items():
         feature, missing = frame.features[index], forest.missing.get(index, ())
         codes = {code for node in at.tolist() for code in splits.categories.get(node, ())}
         if codes and feature.keys is None:
             feature = columns.discretize(feature, sorted(codes))
         if feature.keys is None:
-            splits.fold_numeric(feature, at, read, missing)
+            splits.fold_numeric(feature, at, missing)
         else:
-            splits.fold_discrete(feature, at, read, missing)
+            splits.fold_discrete(feature, at, missing)
     return sum_trees(concatenate(list(splits.offsets) or [columns.x]), splits.list_groups())
 
 
@@ -80,37 +78,31 @@ class _Splits:
         self.offsets: dict[Value, int] = {}  # the parts of the node's input
         self._positions: dict[object, Value] = {}
 
-    def detect_reading(self, features: Sequence[tuple[Feature, Array]]) -> Reading:
-        """Return the precision of the training data: the one in which most thresholds are short decimal numbers."""
-        samples = [(one, np.unique(self.threshold[at])) for one, at in features]
-        samples = [(one, found[:: 1 + len(found) // MAX_SAMPLE]) for one, found in samples]
-        total, short, attained = sum(len(found) for _, found in samples), [], []
-        for read in READINGS:
-            hits = np.zeros(2)
-            for feature, thresholds in samples:
-                last = self._invert(feature, thresholds, read)
-                with np.errstate(over="ignore"):
-                    candidates = (round_to_digits(last).astype(np.float32), np.nextafter(last, np.float32(np.inf)))
-                hits += [np.isclose(self._compute(feature, x, read), thresholds, 1e-12, 0).sum() for x in candidates]
-            short.append(hits[0])
-            attained.append(hits[1])
-        if max(short) > total / 4 or not self._forest.splits_at_values:
-            return READINGS[int(np.argmax(short))]
-        # The data has many digits. If it was float32, some float32 attains nearly every threshold.
-        return READINGS[int(np.argmax(attained))] if max(attained) >= 0.95 * total else read_as_decimal
+    def _collect_evidence(self, feature: Feature, thresholds: Array) -> None:
+        evidence, sample = self._columns.evidence, thresholds[:: 1 + len(thresholds) // MAX_SAMPLE]
+        evidence.total += len(sample)
+        evidence.at_values += len(sample) * self._forest.splits_at_values
+        for position, read in enumerate(READINGS):
+            last = self._invert(feature, sample, read)
+            short, attained = (
+                np.isclose(self._compute(feature, x, read), sample, rtol=1e-12, atol=0).sum()
+                for x in (round_to_digits(last).astype(np.float32), np.nextafter(last, np.float32(np.inf)))
+            )
+            evidence.short[position] += short
+            evidence.attained[position] += attained * self._forest.splits_at_values
 
     def _compute(self, feature: Feature, x: Array, read: Reading) -> Array:
-        with np.errstate(over="ignore"):
-            return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
+        return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
 
     def _invert(self, feature: Feature, thresholds: Array, read: Reading) -> Array:
         return find_last(lambda x: self._compute(feature, x, read) > thresholds, len(thresholds))
 
-    def fold_numeric(self, feature: Feature, at: Array, read: Reading, missing: Collection[float]) -> None:
-        thresholds, defaults = self.threshold[at], self.missing_right[at]
+    def fold_numeric(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
+        thresholds, defaults, read = self.threshold[at], self.missing_right[at], self._columns.read
         distinct, inverse = np.unique(thresholds, return_inverse=True)
         last = self._invert(feature, distinct, read)
         if self._columns.is_input(feature):
+            self._collect_evidence(feature, distinct)
             self._columns.probes[feature.index] += [last, np.nextafter(np.minimum(last, FAR), np.float32(np.inf))]
         elif not feature.is_encoded:
             self._columns.is_exact = False
@@ -138,8 +130,8 @@ class _Splits:
                 self.feature[nodes] = self._locate(add(feature.value, affine(flag, sign)))
                 self.threshold[nodes] = np.clip(self.threshold[nodes], -FAR / 2, FAR / 2)
 
-    def fold_discrete(self, feature: Feature, at: Array, read: Reading, missing: Collection[float]) -> None:
-        values = feature.tabulate(read).astype(self._forest.dtype).astype(np.float64)
+    def fold_discrete(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
+        values = feature.tabulate(self._columns.read).astype(self._forest.dtype).astype(np.float64)
         is_missing = np.isnan(values) | np.isin(values, list(missing))
         is_ranked = len(values) > MAX_SET_KEYS and len(np.unique(values)) > 3 and int(at[0]) not in self.categories
         order = np.argsort(values[:-1], kind="stable") if is_ranked else np.arange(len(values) - 1)

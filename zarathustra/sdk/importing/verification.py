@@ -31,12 +31,9 @@ Batch = list[Array]  # the same rows of each input
 
 @dataclass(frozen=True)
 class Original:
-    """A model before its import. `runs` compute its outputs: a row is right if it agrees with any of them.
+    """A model before its import. `run` computes its outputs, with the relative rounding error `precision`."""
 
-    `precision` is its relative rounding error.
-    """
-
-    runs: Sequence[Callable[[Sequence[Array]], list[Array]]]
+    run: Callable[[Sequence[Array]], list[Array]]
     columns: Columns | None = None
     precision: float = 0.0
 
@@ -49,27 +46,33 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
     engine = Graph(graph, tensors)
     count = int(np.clip(BATCH_FLOPS // max(graph.flops, 1), MIN_ROWS, MAX_ROWS))
     for number, (name, batch) in enumerate(_list_batches(graph.inputs, original.columns, real, count)):
-        found = _run_engine(engine, graph, batch, outputs)
         try:
-            differences = _compare(found, original, outputs, batch, is_real=bool(real) and number == 0)
-        except _OriginalFailedError as failure:
-            if number == 0:
-                why = f"the original model fails on {name}: {failure}"
-                raise Invalid(Reason.BAD_SHAPE, why + _advise_imputer(batch)) from failure.__cause__
-            continue
+            expected = _run_original(original, batch, outputs, is_real=bool(real) and number == 0)
+        except Invalid:
+            raise
+        except Exception as error:  # each library has its own errors
+            if number > 0:
+                continue
+            has_gaps = "NaN" in str(error) and any(np.isnan(values).any() for values in batch)
+            advice = ". The project has missing values, which the model itself must impute" if has_gaps else ""
+            why = f"the original model fails on {name}: {summarize(error)}{advice}"
+            raise Invalid(Reason.BAD_SHAPE, why) from error
+        found = _run_engine(engine, graph, batch, outputs)
+        parts = zip(found, expected, outputs, strict=True)
+        differences = np.max([_compare(*part, precision=original.precision) for part in parts], axis=0)
         is_exact = original.columns is None or original.columns.is_exact
         if (wrong := int((differences > 1).sum())) > (0 if is_exact else NEAR_THRESHOLDS * len(differences)):
             why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
 
 
-class _OriginalFailedError(Exception):
-    """The original model raised an error, or gave NaN."""
-
-
-def _advise_imputer(batch: Batch) -> str:
-    has_missing = any(np.isnan(values).any() for values in batch)
-    return ". The rows have missing values: the model itself must impute them" if has_missing else ""
+def _run_original(original: Original, batch: Batch, outputs: Sequence[Adapted], *, is_real: bool) -> list[Array]:
+    pairs = zip(outputs, original.run(batch), strict=True)
+    expected = [output.expect(np.asarray(x, np.float64)).reshape(len(batch[0]), -1) for output, x in pairs]
+    is_finite = np.all([np.isfinite(x).all(axis=1) for x in expected], axis=0)
+    if not (is_finite.all() if is_real else is_finite.any()):
+        raise ValueError("it gives NaN or infinity")
+    return expected
 
 
 def _run_engine(engine: Graph, graph: Architecture, batch: Batch, outputs: Sequence[Adapted]) -> list[Array]:
@@ -80,33 +83,13 @@ def _run_engine(engine: Graph, graph: Architecture, batch: Batch, outputs: Seque
     return [compute_probabilities(x, are_logits=True) if output.has_classes else x for x, output in pairs]
 
 
-def _compare(
-    found: list[Array], original: Original, outputs: Sequence[Adapted], batch: Batch, *, is_real: bool
-) -> Array:
-    """Return each row's difference from the nearest run of the original, in units of the tolerance."""
-    nearest = np.full(len(batch[0]), np.inf)
-    for run in original.runs:
-        try:
-            results = run(batch)
-        except Invalid:
-            raise
-        except Exception as error:  # each library has its own errors
-            raise _OriginalFailedError(summarize(error)) from error
-        worst = np.zeros_like(nearest)
-        for ours, theirs, output in zip(found, results, outputs, strict=True):
-            expected = output.expect(np.asarray(theirs, np.float64)).reshape(ours.shape)
-            is_finite = np.isfinite(expected).all(axis=1)
-            if not is_finite.any() or (is_real and not is_finite.all()):
-                raise _OriginalFailedError("it gives NaN or infinity")
-            spread = 1 if output.has_classes else expected[is_finite].std(axis=0).max()
-            size = np.abs(expected).max(axis=1, keepdims=True)
-            allowed = TOLERANCE * spread + max(ROUNDING, 10 * original.precision) * size + 1e-11
-            errors = np.nan_to_num(np.abs(ours - expected) / allowed, nan=np.inf).max(axis=1)
-            worst = np.maximum(worst, np.where(is_finite, errors, 0))
-        nearest = np.minimum(nearest, worst)
-        if (nearest <= 1).all():
-            break
-    return nearest
+def _compare(found: Array, expected: Array, output: Adapted, *, precision: float) -> Array:
+    """Return each row's difference in units of the tolerance. A row for which the original has no number counts 0."""
+    is_finite = np.isfinite(expected).all(axis=1)
+    spread = 1 if output.has_classes else expected[is_finite].std(axis=0).max()
+    size = np.abs(expected).max(axis=1, keepdims=True)
+    allowed = TOLERANCE * spread + ROUNDING * size + 10 * precision * np.maximum(size, spread) + PROBE_RANGE[0]
+    return np.where(is_finite, np.nan_to_num(np.abs(found - expected) / allowed, nan=np.inf).max(axis=1), 0)
 
 
 def _list_batches(

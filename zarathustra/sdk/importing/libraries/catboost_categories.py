@@ -44,7 +44,7 @@ def _list_styles(feature: Feature, columns: Columns) -> list[list[str]]:
     if feature.is_encoded:
         return [[_spell(value) for value in feature.tabulate()]]
     labels = list(columns.get_labels(feature))
-    numbers = feature.keys if labels else np.union1d(columns.rows[:, feature.index], SMALL_NUMBERS).astype(np.float32)
+    numbers = feature.values if labels else np.union1d(columns.rows[:, feature.index], SMALL_NUMBERS).astype(np.float32)
     present = [number for number in numbers if not np.isnan(number)]  # type: ignore[union-attr]
     styles = [list(map(_spell, present)), list(map(str, present))]
     if not labels:
@@ -54,7 +54,7 @@ def _list_styles(feature: Feature, columns: Columns) -> list[list[str]]:
 
 
 def _spell(value: Any) -> str:
-    return value if isinstance(value, str) else str(value).removesuffix(".0")
+    return str(int(value)) if not isinstance(value, str) and float(value).is_integer() else str(value)
 
 
 def convert_categories(dump: Dump, frame: Frame, columns: Columns) -> list[Feature]:

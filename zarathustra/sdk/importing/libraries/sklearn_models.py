@@ -21,7 +21,7 @@ from zarathustra.sdk.importing.arithmetic import (
     subtract,
     total,
 )
-from zarathustra.sdk.importing.builder import Value, require
+from zarathustra.sdk.importing.builder import Array, Value, require
 from zarathustra.sdk.importing.columns import Columns
 from zarathustra.sdk.importing.features import ADD, Frame, join, project, to_frame, to_vector
 from zarathustra.sdk.importing.libraries import find_converter, sklearn_trees
@@ -117,24 +117,26 @@ def _convert_support_vectors(model: Any, frame: Frame, columns: Columns) -> Pred
         not hasattr(model, "predict_proba"), f"{name}(probability=True) is not supported: use CalibratedClassifierCV"
     )
     vectors, weights = (one.toarray() if model._sparse else one for one in (model.support_vectors_, model.dual_coef_))
-    if model.kernel == "linear":
-        kernel = project(frame, vectors)
-    else:  # centering keeps the expanded square accurate in float32
-        x, centered = to_vector(frame.then(ADD, -vectors.mean(axis=0))), vectors - vectors.mean(axis=0)
-        squares = add(linear(x, -2 * centered, (centered**2).sum(axis=1)), total(multiply(x, x)))
-        kernel = elementwise("Exp", affine(squares, -model._gamma))
     if count < 3:
-        return _label(model, linear(kernel, weights, model.intercept_), Kind.SCORES)
+        return _label(model, _sum_kernels(model, frame, vectors, weights), Kind.SCORES)
     require(model.decision_function_shape == "ovr", f"{name} is supported only with decision_function_shape='ovr'")
     owners, pairs = np.repeat(np.arange(count), model.n_support_), list(combinations(range(count), 2))
-    duels = linear(
-        kernel, [weights[j - 1] * (owners == i) + weights[i] * (owners == j) for i, j in pairs], model.intercept_
-    )
+    pairwise = np.array([weights[j - 1] * (owners == i) + weights[i] * (owners == j) for i, j in pairs])
+    duels = _sum_kernels(model, frame, vectors, pairwise)
     signs = np.transpose([np.eye(count)[i] - np.eye(count)[j] for i, j in pairs])
     votes, margins = linear(greater(duels, 0), signs, (signs < 0).sum(axis=1)), linear(duels, signs)
     sizes = add(clip(margins, 0), clip(affine(margins, -1), 0))
     columns.is_exact = False
     return _label(model, add(votes, divide(margins, affine(sizes, 3, 3))), Kind.SCORES)
+
+
+def _sum_kernels(model: Any, frame: Frame, vectors: Array, weights: Array) -> Value:
+    if model.kernel == "linear":
+        return project(frame, weights @ vectors, model.intercept_)
+    center = vectors.mean(axis=0)  # keeps the expanded square accurate in float32
+    x, centered = to_vector(frame.then(ADD, -center)), vectors - center
+    squares = add(linear(x, -2 * centered, (centered**2).sum(axis=1)), total(multiply(x, x)))
+    return linear(elementwise("Exp", affine(squares, -model._gamma)), weights, model.intercept_)
 
 
 # ---- models that contain other models

@@ -28,12 +28,9 @@ Dump = Mapping[str, Any]
 
 
 def load(content: bytes) -> Any:
-    """Return the Booster. A file that a scikit-learn wrapper saved ends at its best iteration, as that wrapper does."""
     import xgboost
 
-    booster = xgboost.Booster(model_file=bytearray(content))
-    best = booster.attr("best_iteration")
-    return booster[: int(best) + 1] if best and booster.attr("scikit_learn") else booster
+    return xgboost.Booster(model_file=bytearray(content))
 
 
 def list_inputs(model: Any) -> tuple[int, Sequence[str] | None]:
@@ -47,10 +44,17 @@ def predict(model: Any, table: Any) -> Any:
     if _get_booster(model) is not model:
         return getattr(model, "predict_proba", model.predict)(table)
     data = xgboost.DMatrix(table, enable_categorical=True, feature_types=model.feature_types)
-    if json.loads(model.save_config())["learner"]["objective"]["name"] != "multi:softmax":
-        return model.predict(data, validate_features=False)
-    margins = model.predict(data, output_margin=True, validate_features=False)
-    return np.exp(margins - margins.max(axis=1, keepdims=True))
+    has_labels = json.loads(model.save_config())["learner"]["objective"]["name"] == "multi:softmax"
+    rounds = (0, _count_rounds(model))
+    found = model.predict(data, output_margin=has_labels, validate_features=False, iteration_range=rounds)
+    return np.exp(found - found.max(axis=1, keepdims=True)) if has_labels else found
+
+
+def _count_rounds(model: Any) -> int:
+    """Return the rounds that count, or 0 for all. Only a scikit-learn wrapper, or its file, stops at the best one."""
+    booster = _get_booster(model)
+    best = booster.attr("best_iteration")
+    return int(best) + 1 if best and (booster is not model or booster.attr("scikit_learn")) else 0
 
 
 def _get_booster(model: Any) -> Any:
@@ -76,9 +80,8 @@ def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
 
 
 def _read_forest(model: Any, dump: Dump, frame: Frame, count: int) -> Forest:
-    inner, booster = dump.get("gbtree", dump)["model"], _get_booster(model)
-    best = booster.attr("best_iteration") if booster is not model else None  # only the wrappers stop there
-    stop = inner["iteration_indptr"][int(best) + 1] if best else len(inner["trees"])
+    inner = dump.get("gbtree", dump)["model"]
+    stop = inner["iteration_indptr"][_count_rounds(model) or -1]
     weights = dump.get("weight_drop") or inner.get("weight_drop") or [1] * stop  # of dart
     trees = [_read_tree(tree, weight) for tree, weight in zip(inner["trees"][:stop], weights, strict=False)]
     count = count if not trees or np.shape(trees[0].value)[1] == 1 else 1

@@ -229,6 +229,13 @@ AGGREGATION = Dashboard(
                 zero_for="aggregator",
             ),
         ],
+        "Lag": [
+            Panel(
+                "Votes not folded",
+                "Proposals and votes on Kafka that the aggregator has not counted yet. It should return to 0 at once.",
+                {"{{instance}} {{topic}}": "sum by (instance, topic) (zarathustra_aggregator_fold_lag_records)"},
+            ),
+        ],
         "Transactions": [
             hourly(
                 "Posts",

@@ -1,12 +1,11 @@
-"""The fold on Faust: its table, changelog and recovery. The only module that imports faust (pinned: 0.15.3).
+"""The fold on Faust: its table, changelog and recovery.
 
     evaluations.v1 ─┐                                             ┌─▶ certificates.v1, dead letters (awaited)
                     ├─▶ one agent, one record at a time ─▶ fold ──┤
     attestations.v1 ┘                 (timer: every block)        └─▶ every 15 s: table ─▶ changelog ─▶ acknowledge
 
 Properties of Faust, and how this module handles them:
-- After a table's recovery, Faust resumes the partitions before it seeks. Records that arrive in between are never
-  handled (faust-streaming #596). `_GuardedRecovery` stops the flow until the seek is done.
+- Faust can skip records in a rebalance. `faust_fixes` prevents that, and `Progress` acknowledges nothing behind one.
 - Faust acknowledges a record even if its agent fails or is cancelled. Here acknowledgements are manual, and a failure
   stops the service with the record unacknowledged.
 - Faust writes its table only while an event is current. The timer sets a substitute event of the task's partition.
@@ -24,23 +23,30 @@ from pathlib import Path
 from typing import Any, Final, cast
 
 import faust
+from aiokafka.errors import KafkaError
 from faust.events import Event
 from faust.exceptions import ConsistencyError
 from faust.streams import _current_event, current_event
 from faust.tables.manager import TableManager
-from faust.tables.recovery import Recovery
 from faust.types import TP, Message
-from mode import Service
 
 from services.aggregator.batched_table import BatchedTable
 from services.aggregator.changelog import SERVICE, TABLE
+from services.aggregator.faust_fixes import GuardedConsumer, GuardedTables
 from services.aggregator.fold_loop import FoldLoop, FoldPorts
+from services.aggregator.progress import Progress
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.batches import pass_unreadable_batches
-from zarathustra.bus.kafka.connection import IDLE_MS, TokenFile, build_ssl_context, create_no_topics
+from zarathustra.bus.kafka.connection import (
+    IDLE_MS,
+    TokenFile,
+    build_ssl_context,
+    create_no_topics,
+    wait_for_fenced_brokers,
+)
 from zarathustra.bus.kafka.member import give_up_instance_id
 from zarathustra.bus.kafka.membership import Membership
-from zarathustra.bus.records import Delivery, Record
+from zarathustra.bus.records import Delivery, Partition, Record
 from zarathustra.bus.topics import group_name
 from zarathustra.core.aggregation.changes import Change
 from zarathustra.core.aggregation.rules import Rules
@@ -61,7 +67,6 @@ SAVE_SECONDS: Final = 15.0
 COMMIT_SECONDS: Final = 1.0
 SESSION_SECONDS: Final = 10.0  # as in the other services: a killed aggregator's successor waits so long (Faust: 60)
 STOP_SECONDS: Final = 5.0  # shorter than the service's drain
-MISSING_SECONDS: Final = 2.0  # what the client has read is in the table by then
 
 # Faust's defaults reserve 2 GiB of cache for each partition. Our states are few and small.
 STORE_OPTIONS: Final = {
@@ -99,10 +104,12 @@ class FaustFold:
     ) -> None:
         """`app_class`: Faust, or one that needs no Kafka."""
         self.app = _build_app(settings, app_class)
+        self._progress = Progress()
+        cast(Any, self.app.transport).Consumer = partial(GuardedConsumer, progress=self._progress)
+        self._sources = settings.sources
         self._table = _FaustTable(self.app, settings)
         self._states = BatchedTable(self._table)
         self._loop = FoldLoop(replace(ports, intake=self._intake), self._states, rules, metrics)
-        self._folded: list[tuple[Any, Any]] = []  # streams and events whose states are not stored yet
         self._wrapped_intake = ports.intake
         self._failures = asyncio.Queue[Exception]()  # of the agent
         self._log = get_logger(component="stream")
@@ -114,15 +121,16 @@ class FaustFold:
         self.app.on_partitions_revoked.connect(self._on_revoke)
         self.app.on_partitions_assigned.connect(self._on_assigned)
         self._membership = Membership()
+        self._has_tried = False  # to fold a record, since the last `check_progress`
+        self._lag = metrics.gauge("fold_lag_records", "Records that are not folded yet", ["topic", "partition"])
 
     async def run(self, clock: BlockClock, stop: asyncio.Event) -> None:
         """Fold until stopped. Raises the error that broke the fold, and leaves that record unacknowledged."""
-        await self.app.start()
         jobs = [
             asyncio.create_task(_wait(stop), name="end"),
             asyncio.create_task(self._run_timer(clock), name="timer"),
             asyncio.create_task(self._keep_saving(), name="saving"),
-            asyncio.create_task(self._watch_faust(), name="faust"),
+            asyncio.create_task(self._run_faust(), name="faust"),
             asyncio.create_task(_raise_first(self._failures), name="agent"),
         ]
         try:
@@ -166,17 +174,43 @@ class FaustFold:
         is_complete = self._tables.recovery.completed.is_set()
         return bool(self.app.started and is_complete and not self.app.rebalancing)
 
+    async def check_progress(self) -> bool:
+        """Update the lag metric. Return False if the fold is recovering, or has tried none of the records that wait.
+
+        Waiting for the brokers or for our node counts as progress, because a restart would not help.
+        """
+        if not self.is_recovered:
+            return False
+        try:
+            lags = await self._fetch_lags()
+        except KafkaError:
+            return True
+        self._lag.clear()
+        for partition, lag in lags.items():
+            self._lag.labels(topic=partition.topic, partition=str(partition.number)).set(lag)
+        has_tried, self._has_tried = self._has_tried, False
+        return has_tried or sum(lags.values()) <= len(self._loop.list_early())
+
+    async def _fetch_lags(self) -> dict[Partition, int]:
+        """Ask the brokers where the partitions end: the client's own numbers stand still if it stops fetching."""
+        consumer = self.app.consumer
+        ends = await consumer.highwaters(*(tp for tp in consumer.assignment() if tp.topic in self._sources))
+        unfetched = {Partition(*tp): max(0, end - (await consumer.position(tp) or 0)) for tp, end in ends.items()}
+        return {partition: count + self._progress.count_unfolded(partition) for partition, count in unfetched.items()}
+
     async def _fold(self, stream: Any) -> None:
         """Handle records. Must never end: Faust would acknowledge the failed record and start the agent again."""
         async for event in stream.noack().events():
             try:
-                await self._loop.handle(_to_delivery(event.message), partial(self._note_folded, stream, event))
+                delivery = _to_delivery(event.message)
+                place = delivery.get_partition(), delivery.offset
+                self._progress.note_delivered(*place)
+                await self._loop.handle(
+                    delivery, partial(self._progress.note_folded, *place, partial(stream.ack, event))
+                )
             except Exception as error:  # noqa: BLE001  # a bug: `run` raises it, and the record must be delivered again
                 self._failures.put_nowait(error)
                 await asyncio.get_running_loop().create_future()
-
-    def _note_folded(self, stream: Any, event: Any) -> None:
-        self._folded.append((stream, event))
 
     async def _keep_saving(self) -> None:
         while True:
@@ -188,29 +222,14 @@ class FaustFold:
         if self.is_recovered:
             with suppress(Retry):  # the client does not know the partitions at the moment
                 self._states.save()
-                for stream, event in self._take_folded():
-                    await stream.ack(event)
-
-    def _take_folded(self) -> list[tuple[Any, Any]]:
-        """Return what can be acknowledged. What lies behind an early record waits: Faust could commit past that one."""
-        first_early: dict[tuple[str, int], int] = {}
-        for early in self._loop.list_early():
-            partition = early.record.topic, early.partition
-            first_early[partition] = min(early.offset, first_early.get(partition, early.offset))
-
-        taken, left = list[tuple[Any, Any]](), list[tuple[Any, Any]]()
-        for stream, event in self._folded:
-            message = event.message
-            is_behind = message.offset > first_early.get((message.topic, message.partition), message.offset)
-            (left if is_behind else taken).append((stream, event))
-        self._folded = left
-        return taken
+                for acknowledge in self._progress.take_acknowledgements():
+                    await acknowledge()
 
     async def _on_revoke(self, *_: object, **__: object) -> None:
         """Forget what is not stored: whoever owns the partitions next gets its records again."""
         self._loop.forget_early()
         self._states.forget_changes()
-        self._folded.clear()
+        self._progress.clear()
 
     async def _on_assigned(self, _app: object, /, *assigned: Any, **_: object) -> None:
         """Do as the other services do when two replicas have one KAFKA_INSTANCE_ID."""
@@ -220,6 +239,7 @@ class FaustFold:
 
     async def _intake(self, delivery: Delivery) -> Sequence[Change]:
         """Refuse a record that is not on its key's partition: its task's state is on another one."""
+        self._has_tried = True
         expected = self._table.partition_of(delivery.record.topic, delivery.record.key)
         if delivery.partition != expected:
             raise Invalid(Reason.UNPARSABLE, "record is not on its key's partition", expected=expected)
@@ -231,8 +251,9 @@ class FaustFold:
             if self.is_recovered:
                 await self._loop.tick(head)
 
-    async def _watch_faust(self) -> None:
-        """Fail when Faust stops by itself, because one of its own services crashed."""
+    async def _run_faust(self) -> None:
+        """Start Faust, and fail when it stops by itself, because one of its own services crashed."""
+        await self.app.start()
         await self.app.wait_until_stopped()
         raise RuntimeError("faust stopped") from self.app.crash_reason
 
@@ -297,43 +318,10 @@ class _FaustTable:
             _current_event.reset(token)
 
 
-class _GuardedRecovery(Recovery):
-    async def on_recovery_completed(self, generation_id: int = 0) -> None:
-        """Stop the flow until partitions are resumed *and* sought. The base method's last step resumes the flow."""
-        self.app.consumer.stop_flow()
-        await super().on_recovery_completed(generation_id)
-
-    @Service.task
-    async def _pass_missing_ends(self) -> None:
-        """Let a recovery end where nothing comes any more: Faust waits for the record with the last offset.
-
-        It may have been a tombstone, which brokers remove after a day.
-        """
-        before: dict[TP, int] = {}
-        while not self.should_stop:
-            await self.sleep(MISSING_SECONDS)
-            for tp, highwater in list(self.active_highwaters.items()):
-                read = self.active_offsets[tp]
-                if self.in_recovery and before.get(tp) == read and await self._is_behind(tp, highwater):
-                    self.active_offsets[tp] = highwater
-            before = dict(self.active_offsets)
-
-    async def _is_behind(self, tp: TP, highwater: int) -> bool:
-        position = await self.app.consumer.position(tp)
-        return position is not None and position > highwater and self.tables.changelog_queue.empty()
-
-
-class _GuardedTables(TableManager):
-    @property
-    def recovery(self) -> Recovery:
-        if self._recovery is None:
-            self._recovery = _GuardedRecovery(self.app, self, beacon=self.beacon, loop=self.loop)
-        return self._recovery
-
-
 def _build_app(settings: StreamSettings, app_class: type[faust.App]) -> faust.App:
     pass_unreadable_batches()  # Faust uses aiokafka
     create_no_topics()
+    wait_for_fenced_brokers()
     servers = settings.access.bootstrap_servers.replace(",", ";")
     return app_class(
         group_name(SERVICE, settings.operator),
@@ -355,7 +343,7 @@ def _build_app(settings: StreamSettings, app_class: type[faust.App]) -> faust.Ap
         producer_acks=-1,
         producer_connections_max_idle_ms=IDLE_MS,
         consumer_connections_max_idle_ms=IDLE_MS,
-        TableManager=_GuardedTables,
+        TableManager=GuardedTables,
     )
 
 

@@ -1,5 +1,6 @@
 """Joins the aggregator's parts: the fold on Faust, and the poster on the map loop."""
 
+import asyncio
 from contextlib import AsyncExitStack
 
 from services.aggregator.changelog import SERVICE, changelog_catalogue
@@ -25,7 +26,7 @@ from zarathustra.runtime.map_loop.bounds import MapLoopSettings
 from zarathustra.runtime.map_loop.routes import Route, Routes, no_lane
 from zarathustra.runtime.map_loop.service import Bus, build_map_loop, open_kafka
 from zarathustra.runtime.probes import keep_probing, probe_bus
-from zarathustra.runtime.stopping import pause
+from zarathustra.runtime.stopping import finishes_before, pause, watch
 from zarathustra.runtime.web.node_api import serve_node_api
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.bls import BlsBackend
@@ -34,6 +35,7 @@ from zarathustra.signing.signer import EcdsaSigner
 
 POSTER = "poster"  # a separate consumer group: the poster waits for blocks, and the fold must not
 READINESS_POLL_S = 0.5
+PROGRESS_POLL_S = 5.0
 # The next start finds on chain a transaction that was in flight when the service stopped.
 DRAIN_SECONDS = 3.0
 
@@ -72,6 +74,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
                 "fold": lambda: fold.run(chain.clock, runtime.stop),
                 "poster": post,
                 "readiness": lambda: note_recovery(fold, runtime),
+                "liveness": lambda: watch_progress(fold, runtime),
                 "probes": lambda: keep_probing({"bus": probe_bus(bus.consumer)}, runtime),
             },
         )
@@ -148,3 +151,17 @@ async def note_recovery(fold: FaustFold, runtime: Runtime) -> None:
         else:
             runtime.health.wait_for("fold", "recovering")
         await pause(runtime.stop, READINESS_POLL_S)
+
+
+async def watch_progress(fold: FaustFold, runtime: Runtime) -> None:
+    """Update the fold's lag until stopped. The service is not live if the fold makes no progress for minutes."""
+
+    async def keep_checking() -> None:
+        runtime.note_turn("fold")
+        while True:
+            await asyncio.sleep(PROGRESS_POLL_S)
+            if await fold.check_progress():
+                runtime.note_turn("fold")
+
+    async with watch(runtime.stop) as stopping:
+        await finishes_before(stopping, keep_checking())

@@ -149,7 +149,7 @@ async def run_faust_fold(site: Site, ports: FoldPorts, clock: BlockClock, stop: 
     await build_faust_fold(site, ports).run(clock, stop)
 
 
-def build_faust_fold(site: Site, ports: FoldPorts) -> FaustFold:
+def build_faust_fold(site: Site, ports: FoldPorts, metrics: Metrics | None = None) -> FaustFold:
     settings = StreamSettings(
         site.access,
         site.signer.operator_id,
@@ -157,7 +157,7 @@ def build_faust_fold(site: Site, ports: FoldPorts) -> FaustFold:
         PARTITIONS,
         sources=(site.evaluations, site.attestations),
     )
-    return FaustFold(settings, ports, site.rules, Metrics("aggregator"))
+    return FaustFold(settings, ports, site.rules, metrics or Metrics("aggregator"))
 
 
 @asynccontextmanager

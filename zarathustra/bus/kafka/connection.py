@@ -25,6 +25,7 @@ from aiokafka.errors import (
     KafkaError,
     KafkaTimeoutError,
     MessageSizeTooLargeError,
+    NodeNotReadyError,
     ProducerFenced,
     RecordTooLargeError,
 )
@@ -37,6 +38,7 @@ from zarathustra.core.reasons import Reason
 REQUEST_TIMEOUT_MS: Final = 10_000
 IDLE_MS: Final = 180_000  # Azure forgets connections after 240 s, and the next vote would wait 20 s
 _ask_known_brokers = client.AIOKafkaClient._metadata_update
+_ask_for_coordinator = client.AIOKafkaClient.coordinator_lookup
 
 
 class TokenFile(AbstractTokenProvider):  # type: ignore[misc]  # aiokafka has no types
@@ -112,9 +114,25 @@ def create_no_topics() -> None:
     client.MetadataRequest = admin_client.MetadataRequest = partial(MetadataRequest, allow_auto_topic_creation=False)
 
 
+def wait_for_fenced_brokers() -> None:
+    """Let every client of this process retry while the cluster lists no broker. Idempotent.
+
+    The controller fences a broker that misses its heartbeats. That broker still answers, but leaves itself out of the
+    list. If it is the only one, aiokafka fails an assertion.
+    """
+    client.AIOKafkaClient.coordinator_lookup = _find_coordinator
+
+
+async def _find_coordinator(self: Any, *key: Any) -> Any:
+    if not self.cluster.brokers():
+        raise NodeNotReadyError("the cluster lists no broker")
+    return await _ask_for_coordinator(self, *key)
+
+
 def build_options(access: BusAccess) -> dict[str, Any]:
     """Return the options of every aiokafka client that say where the brokers are and who the client is."""
     create_no_topics()
+    wait_for_fenced_brokers()
     client.create_conn = _connect
     client.AIOKafkaClient._metadata_update = _find_brokers
     options: dict[str, Any] = {
@@ -151,7 +169,9 @@ async def _find_brokers(self: Any, cluster: Any, topics: Any) -> bool:
         search.cluster, search._conns = type(self.cluster)(), {}
         with suppress(KafkaError, Retry):
             await search.bootstrap()
-            self.cluster._brokers = search.cluster._brokers
+            for connection in search._conns.values():  # kept open only if the answer lists no broker
+                connection.close()
+            self.cluster._brokers = search.cluster._brokers or self.cluster._brokers
             is_known = await _ask_known_brokers(self, cluster, topics)
     return bool(is_known)
 

@@ -13,6 +13,7 @@ from pathlib import Path
 
 import pytest
 from faust.tables.recovery import Recovery
+from faust.transport.drivers.aiokafka import Consumer
 
 from services.aggregator.changelog import changelog_topic
 from services.aggregator.fold_loop import FoldPorts
@@ -88,13 +89,14 @@ async def recover(site: Site, *, is_guarded: bool) -> set[bytes]:
         site: Site, ports: FoldPorts, clock: BlockClock, stop: asyncio.Event, *, witness: Witness, holds: bool
     ) -> None:
         fold = build_faust_fold(site, replace(ports, intake=witness.intake))
+        if not is_guarded:
+            tables = fold.app.tables
+            tables._recovery = Recovery(fold.app, tables, beacon=tables.beacon, loop=tables.loop)
+            fold.app.transport.Consumer = Consumer
         if holds:
             hold_seek(fold, witness)
         else:
             witness.may_go_on.set()
-        if not is_guarded:
-            tables = fold.app.tables
-            tables._recovery = Recovery(fold.app, tables, beacon=tables.beacon, loop=tables.loop)
         await fold.run(clock, stop)
 
     async with running(site, lambda *args: run(*args, witness=before, holds=False)):

@@ -111,3 +111,9 @@ def test_errors__transaction_is_lost__is_temporary(cause: KafkaError) -> None:
 def test_errors__time_does_not_heal_it__is_raised_as_it_is(error: KafkaError) -> None:
     with pytest.raises(type(error)), kafka_errors("send"):
         raise error
+
+
+async def test_client__only_broker_is_fenced__finding_a_coordinator_is_retried() -> None:
+    client = AIOKafkaClient(**build_options(BusAccess("127.0.0.1:9092")))  # knows no broker, as after such an answer
+    with pytest.raises(Retry, match="bus_unreachable"), kafka_errors("join"):
+        await client.coordinator_lookup(0, "group")

@@ -24,7 +24,7 @@ from zarathustra.bus.kafka.membership import CONTESTED_TIMES
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.core.aggregation.changes import Change, TaskRead
 from zarathustra.core.aggregation.effects import Effect
-from zarathustra.core.errors import TooEarly
+from zarathustra.core.errors import Retry, TooEarly
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus
 from zarathustra.core.types import BlockNumber, TaskId, Topic
@@ -46,6 +46,7 @@ class Kafka:
 
     changelog: str = ""
     is_known: bool = True  # the topics' partitions
+    unfetched: int = 0  # records in each partition
     diary: list[str] = field(default_factory=list)
     stored: dict[bytes, bytes | None] = field(default_factory=dict)  # by key, as the changelog has it
     records: "asyncio.Queue[Message]" = field(default_factory=asyncio.Queue)
@@ -57,6 +58,15 @@ class Kafka:
         value = self.stored[key]
         assert value is not None
         return decode_state(value).task
+
+    def assignment(self) -> set[TP]:
+        return {TP(Topic.ATTESTATIONS, HOME), *self.assigned_actives()}
+
+    async def highwaters(self, *partitions: TP) -> dict[TP, int]:
+        return dict.fromkeys(partitions, self.unfetched)
+
+    async def position(self, _partition: TP) -> int:
+        return 0
 
     def key_partition(self, _topic: str, _key: bytes) -> int | None:
         return HOME if self.is_known else None
@@ -350,6 +360,28 @@ def test_run__partitions_are_not_known_yet__record_waits(tmp_path: Path) -> None
 
 
 # ---- what ends the service
+
+
+def test_check_progress__records_wait__is_false_unless_the_fold_tries_them(tmp_path: Path) -> None:
+    async def act(scene: Scene) -> None:
+        assert await scene.fold.check_progress()
+        scene.kafka.unfetched = 1
+        assert not await scene.fold.check_progress()
+
+        scene.kafka.unfetched, scene.failure = 0, TooEarly(Reason.UNKNOWN_TASK, "read task")
+        scene.deliver(7)
+        await let_others_run()
+        assert [await scene.fold.check_progress() for _ in range(2)] == [True, True]  # it waits for the next block
+
+        scene.failure = Retry(Reason.RPC_UNREACHABLE, "read task")
+        scene.deliver(8)
+        for _ in range(2):
+            await asyncio.sleep(MAX_DELAY_S)
+            assert await scene.fold.check_progress()
+        scene.app.rebalancing = True
+        assert not await scene.fold.check_progress()
+
+    play(tmp_path, act)
 
 
 def test_run__bug_in_the_fold__ends_it_and_leaves_the_record_unacknowledged(tmp_path: Path) -> None:

@@ -234,6 +234,14 @@ groups:
 
   - name: zarathustra-aggregation
     rules:
+      - alert: VotesNotFolded
+        # One task's few votes stay far below the threshold of RecordsLag.
+        expr: min_over_time(zarathustra_aggregator_fold_lag_records[2m]) > 0
+        for: 2m
+        labels: {severity: critical}
+        annotations:
+          summary: "{{ $labels.instance }} has not folded {{ $value }} records of {{ $labels.topic }}"
+          runbook: docs/guides/runbooks.md#votesnotfolded
       - alert: PostsFail
         expr: >-
           sum by (instance, ending)

@@ -1,0 +1,103 @@
+"""Subclasses that keep Faust 0.15.3 from skipping records. They use its private names, so the version is pinned.
+
+During a rebalance or recovery Faust discards the records that it has fetched, and later seeks back to read them again.
+That loses records in four ways:
+- aiokafka does not seek a partition that has no committed offset. Faust then commits past the discarded records.
+- A fetch that is still waiting can return after the seek. It also reads every partition once all are paused.
+- Faust resumes the partitions before it seeks (faust-streaming #596).
+- Faust drops records below the last offset that it read, even if the broker has lost its log's end and they are new.
+"""
+
+import asyncio
+from collections.abc import Mapping
+from typing import Any, Final
+
+from faust.tables.manager import TableManager
+from faust.tables.recovery import Recovery
+from faust.transport.consumer import RecordMap
+from faust.transport.drivers.aiokafka import Consumer
+from faust.types import TP
+from mode import Service
+
+from services.aggregator.progress import Progress
+from zarathustra.bus.records import Partition
+
+MISSING_SECONDS: Final = 2.0  # what the client has read is in the table by then
+PAUSED_SECONDS: Final = 0.1
+
+
+class GuardedConsumer(Consumer):
+    """Faust's consumer, with seeks that take effect on every partition and never overlap a fetch."""
+
+    def __init__(self, *args: Any, progress: Progress, **options: Any) -> None:
+        super().__init__(*args, **options)
+        self._progress = progress
+        self._fetch_or_seek = asyncio.Lock()
+
+    async def seek_to_committed(self) -> Mapping[TP, int]:
+        """Seek each partition to its committed offset, or to its beginning if it has none."""
+        async with self._fetch_or_seek:
+            committed = await super().seek_to_committed()
+            if unused := [tp for tp, offset in committed.items() if not offset]:
+                await self._thread.seek_to_beginning(*unused)
+        for tp, offset in committed.items():
+            self._progress.note_committed(Partition(*tp), offset or 0)
+        return committed
+
+    async def seek_wait(self, partitions: Mapping[TP, int]) -> None:
+        async with self._fetch_or_seek:
+            await super().seek_wait(partitions)
+
+    async def _getmany(self, active_partitions: set[TP] | None, timeout: float) -> RecordMap:
+        async with self._fetch_or_seek:
+            # A copy, because Faust changes its set during the fetch. To aiokafka an empty set means all partitions.
+            partitions = (active_partitions or set()) - self._paused_partitions
+            if not partitions:
+                await asyncio.sleep(PAUSED_SECONDS)
+                return {}
+            fetched = await super()._getmany(partitions, timeout)
+        for tp, records in fetched.items():
+            self._accept_rewind(tp, records[0].offset)
+            if not self._is_changelog_tp(tp):
+                self._progress.note_fetched(Partition(*tp), [record.offset for record in records])
+        return fetched
+
+    def _accept_rewind(self, tp: TP, offset: int) -> None:
+        """Forget Faust's offsets of a partition if the client went back behind them."""
+        if offset < (self._read_offset[tp] or 0):
+            for by_partition in (self._read_offset, self._committed_offset, self._acked, self._acked_index, self._gap):
+                by_partition.pop(tp, None)
+
+
+class _GuardedRecovery(Recovery):
+    async def on_recovery_completed(self, generation_id: int = 0) -> None:
+        """Stop the flow until partitions are resumed *and* sought. The base method's last step resumes the flow."""
+        self.app.consumer.stop_flow()
+        await super().on_recovery_completed(generation_id)
+
+    @Service.task
+    async def _pass_missing_ends(self) -> None:
+        """Let a recovery end where nothing comes any more: Faust waits for the record with the last offset.
+
+        It may have been a tombstone, which brokers remove after a day.
+        """
+        before: dict[TP, int] = {}
+        while not self.should_stop:
+            await self.sleep(MISSING_SECONDS)
+            for tp, highwater in list(self.active_highwaters.items()):
+                read = self.active_offsets[tp]
+                if self.in_recovery and before.get(tp) == read and await self._is_behind(tp, highwater):
+                    self.active_offsets[tp] = highwater
+            before = dict(self.active_offsets)
+
+    async def _is_behind(self, tp: TP, highwater: int) -> bool:
+        position = await self.app.consumer.position(tp)
+        return position is not None and position > highwater and self.tables.changelog_queue.empty()
+
+
+class GuardedTables(TableManager):
+    @property
+    def recovery(self) -> Recovery:
+        if self._recovery is None:
+            self._recovery = _GuardedRecovery(self.app, self, beacon=self.beacon, loop=self.loop)
+        return self._recovery

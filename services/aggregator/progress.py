@@ -1,0 +1,55 @@
+"""Tracks the fold's fetched records, so that no offset is committed past a record that was not folded."""
+
+from collections import defaultdict
+from collections.abc import Awaitable, Callable, Sequence
+
+from zarathustra.bus.records import Partition
+
+Acknowledge = Callable[[], Awaitable[object]]
+
+
+class Progress:
+    """The records fetched since the last rebalance that are not acknowledged yet.
+
+    A record is noted when the Kafka client returns it, before Faust sees it. If it is put aside or lost on its way to
+    the fold, it counts as lag and holds back the acknowledgements behind it.
+    """
+
+    def __init__(self) -> None:
+        self._unfolded = defaultdict[Partition, set[int]](set)
+        self._folded = defaultdict[Partition, dict[int, Acknowledge]](dict)
+
+    def note_fetched(self, partition: Partition, offsets: Sequence[int]) -> None:
+        """Note one fetch. After a seek back, it replaces what was noted from its first offset on."""
+        first = offsets[0]
+        self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset < first} | {*offsets}
+        self._folded[partition] = {offset: ack for offset, ack in self._folded[partition].items() if offset < first}
+
+    def note_delivered(self, partition: Partition, offset: int) -> None:
+        """Note that the fold begins a record, perhaps for the second time."""
+        self._unfolded[partition].add(offset)
+
+    def note_folded(self, partition: Partition, offset: int, acknowledge: Acknowledge) -> None:
+        """Note that a record is folded. One that was begun before `clear` does not count: it will come again."""
+        if offset in self._unfolded[partition]:
+            self._unfolded[partition].remove(offset)
+            self._folded[partition][offset] = acknowledge
+
+    def note_committed(self, partition: Partition, committed: int) -> None:
+        """Stop waiting for records below the group's offset: a commit from before the rebalance can arrive late."""
+        self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset >= committed}
+
+    def take_acknowledgements(self) -> list[Acknowledge]:
+        """Remove and return those of the folded records that have no unfolded record before them."""
+        taken: list[Acknowledge] = []
+        for partition, folded in self._folded.items():
+            limit = min(self._unfolded[partition], default=float("inf"))
+            taken += [folded.pop(offset) for offset in sorted(folded) if offset < limit]
+        return taken
+
+    def count_unfolded(self, partition: Partition) -> int:
+        return len(self._unfolded[partition])
+
+    def clear(self) -> None:
+        self._unfolded.clear()
+        self._folded.clear()

@@ -3,7 +3,8 @@
 load settings → logs → HTTP server → jobs, which wait for their conditions → ready → SIGTERM, SIGINT or a job ends
 → not ready → stop event set → jobs drain → exit 0, or 1 if the service failed, 2 if a setting is wrong
 
-A service that starts while its node or the bus is away waits for it: alive, but not ready.
+A service that starts while its node or the bus is away waits for it: alive, but not ready. A service that hangs,
+while it runs or while it exits, is ended by its `Watchdog`.
 """
 
 import asyncio
@@ -25,6 +26,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import DRAINING, Health
 from zarathustra.runtime.settings import list_unknown, load_settings, public_fields
 from zarathustra.runtime.stopping import pause
+from zarathustra.runtime.watchdog import Watchdog
 from zarathustra.runtime.web.http import MAX_BODY_BYTES, build_app, serve_http
 from zarathustra.telemetry.log import Logger, configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
@@ -115,6 +117,7 @@ def run_service(
     start: Callable[[S, Runtime], Awaitable[None]],
     *,
     environ: Mapping[str, str] = os.environ,
+    watchdog: Watchdog | None = None,
 ) -> None:
     """Run a service from its `__main__`; `log_level` and `trace_url` of the settings apply if they are there.
 
@@ -129,13 +132,25 @@ def run_service(
         sys.stderr.write(f"{service}: {error}\n")
         raise SystemExit(EXIT_BAD_SETTING) from error
     try:
-        asyncio.run(run_until_stopped(service, settings, start))
+        _run_guarded(service, settings, start, watchdog or Watchdog())
     except ZarathustraError as error:
         get_logger().error("Service failed", reason=error.reason.code, error=str(error))
         raise SystemExit(EXIT_BAD_SETTING if error.reason in SETTING_REASONS else EXIT_FAILED) from error
     except Exception:  # noqa: BLE001  # the outermost function: log the bug as JSON, then exit with 1
         get_logger().exception("Service crashed")
         raise SystemExit(EXIT_FAILED) from None
+
+
+def _run_guarded(service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]], watchdog: Watchdog) -> None:
+    async def start_watched(settings: S, runtime: Runtime) -> None:
+        watchdog.watch(runtime.health, runtime.stop)
+        await start(settings, runtime)
+
+    with watchdog.guarding(), asyncio.Runner() as runner:
+        try:
+            runner.run(run_until_stopped(service, settings, start_watched))
+        finally:
+            watchdog.begin_exit()  # closing the runner waits for all tasks and executor threads
 
 
 async def serve(

@@ -16,7 +16,7 @@ import pytest
 from aiohttp import web
 
 from devnet.parts.ports import find_free_port
-from tests.kit.runtime.tiny_service import TASK, Settings, start
+from tests.kit.runtime.tiny_service import HANGS, TASK, Settings, start
 from tests.kit.waiting import DEADLINE_S, POLL_S, until, within
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -246,3 +246,13 @@ def test_parse_listen__bad__is_refused(text: str) -> None:
     with pytest.raises(Invalid) as caught:
         parse_listen(text)
     assert caught.value.reason is Reason.BAD_SETTING
+
+
+@pytest.mark.parametrize("manner", HANGS)
+async def test_service__hangs_at_exit__is_ended_and_shows_where(manner: str) -> None:
+    async with running_service(PASSWORD=PASSWORD, MANNER=manner) as service:
+        await service.read_until("Task looked at")
+        if manner == "blocked loop":  # the others stop by themselves, because their job ends
+            service.process.send_signal(signal.SIGTERM)
+        assert await service.wait() == 1
+    assert "most recent call first" in "".join(service.lines)

@@ -4,6 +4,9 @@ The setting MANNER says how it ends, so that a test can make it fail in each way
 """
 
 import asyncio
+import os
+import threading
+from contextlib import suppress
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -12,14 +15,29 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import TaskId
 from zarathustra.runtime.lifecycle import Runtime, run_service, serve
 from zarathustra.runtime.settings import Secret
+from zarathustra.runtime.watchdog import Watchdog
 
 TASK = TaskId(b"\xab" * 32)
+
+
+async def ignore_cancellation() -> None:
+    while True:
+        with suppress(asyncio.CancelledError):
+            await asyncio.Event().wait()
+
+
+HANGS = {
+    "stuck thread": lambda: threading.Thread(target=threading.Event().wait).start(),
+    "stuck executor": lambda: asyncio.get_running_loop().run_in_executor(None, threading.Event().wait),
+    "stuck task": lambda: asyncio.create_task(ignore_cancellation()),
+    "blocked loop": lambda: threading.Event().wait(),
+}
 
 
 @dataclass(frozen=True)
 class Settings:
     password: Secret
-    manner: str = "wait"  # or "fail", "crash", "end", "refuse"
+    manner: str = "wait"  # or "fail", "crash", "end", "refuse", or a way to hang in HANGS
     bus_file: Path | None = None  # stands for the bus: the service starts once it is there
     http_listen: str = "127.0.0.1:0"
     log_level: str = "INFO"
@@ -38,6 +56,8 @@ async def start(settings: Settings, runtime: Runtime) -> None:
             raise Retry(Reason.BUS_UNREACHABLE, "join group", password=settings.password)
         if settings.manner == "crash":
             raise RuntimeError("a bug")
+        if settings.manner in HANGS:
+            runtime.hang = HANGS[settings.manner]()
         if settings.manner == "wait":
             await runtime.stop.wait()
             await asyncio.sleep(0)
@@ -47,4 +67,4 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 if __name__ == "__main__":
-    run_service("tiny", Settings, start)
+    run_service("tiny", Settings, start, watchdog=Watchdog(exit_s=0.2) if os.environ.get("MANNER") in HANGS else None)

@@ -1,0 +1,27 @@
+"""When the watchdog's timer is restarted. `tests/conformance/runtime` lets it end real processes."""
+
+import asyncio
+
+from tests.kit.simulated_time import simulate
+from zarathustra.runtime.health import Health
+from zarathustra.runtime.watchdog import EXIT_SECONDS, FEED_SECONDS, SILENT_SECONDS, Watchdog
+
+
+def test_watchdog__loop_falls_silent_then_service_stops__is_fed_only_while_live() -> None:
+    async def run() -> None:
+        timers: list[float] = []
+        health, stop = Health(asyncio.get_running_loop().time), asyncio.Event()
+        watchdog = Watchdog(set_timer=timers.append)
+        health.note_turn("fold", within_s=2.5 * FEED_SECONDS)
+        feeding = asyncio.create_task(watchdog.keep_feeding(health, stop))
+        await asyncio.sleep(10.5 * FEED_SECONDS)
+        assert timers == [SILENT_SECONDS] * 3
+
+        health.forget_loops()
+        await asyncio.sleep(FEED_SECONDS)
+        stop.set()
+        await feeding
+        watchdog.begin_exit()
+        assert timers[3:] == [SILENT_SECONDS, EXIT_SECONDS]
+
+    simulate(run())

@@ -1,0 +1,81 @@
+"""Ends a service that hangs, so that its supervisor restarts it. Docker restarts only a process that has exited.
+
+The timer is `faulthandler`'s: a native thread that needs neither the event loop nor the GIL, and also works in a
+container's process 1. When it fires, it writes every thread's stack to standard error and exits with status 1.
+"""
+
+import asyncio
+import faulthandler
+import signal
+import threading
+import time
+from collections.abc import Callable, Iterator
+from contextlib import contextmanager
+from typing import Any, Final, cast
+
+from zarathustra.runtime.health import Health
+from zarathustra.runtime.stopping import pause
+from zarathustra.telemetry.log import get_logger
+
+EXIT_SECONDS: Final = 20.0  # from the start of a stop; Kubernetes and compose kill after 30 s, but only if they asked
+SILENT_SECONDS: Final = 120.0  # as long as the chart's liveness probe waits
+FEED_SECONDS: Final = 5.0
+STDERR: Final = 2
+
+
+def kill_after(seconds: float) -> None:
+    """Start the process's only timer, or restart it."""
+    faulthandler.dump_traceback_later(seconds, exit=True, file=STDERR)
+
+
+class Watchdog:
+    """Fires `exit_s` after the service begins to stop, or `silent_s` after its event loop last found it live."""
+
+    def __init__(
+        self,
+        *,
+        exit_s: float = EXIT_SECONDS,
+        silent_s: float = SILENT_SECONDS,
+        set_timer: Callable[[float], None] = kill_after,
+    ) -> None:
+        self._exit_s = exit_s
+        self._silent_s = silent_s
+        self._set_timer = set_timer
+        self._deadline: float | None = None
+        self._feeding: asyncio.Task[None] | None = None
+
+    @contextmanager
+    def guarding(self) -> Iterator[None]:
+        """Guard the block. The time that is left then applies to Python's exit, which waits for all threads."""
+        try:
+            yield
+        finally:
+            self.begin_exit()
+            faulthandler.cancel_dump_traceback_later()  # the caller may have more to do than to exit
+            left_s = max(1.0, (self._deadline or 0.0) - time.monotonic())
+            cast(Any, threading)._register_atexit(self._set_timer, left_s)  # `atexit` runs only after the threads end
+
+    def watch(self, health: Health, stop: asyncio.Event) -> None:
+        """Watch one attempt to run the service. Call it after the event loop got its signal handlers."""
+        for name in (signal.SIGTERM, signal.SIGINT):
+            # The loop still learns of the signal through its wakeup socket. This handler also runs if it is blocked.
+            signal.signal(name, lambda *_: self.begin_exit())
+        if self._feeding is not None:
+            self._feeding.cancel()
+        self._feeding = asyncio.create_task(self.keep_feeding(health, stop))
+
+    async def keep_feeding(self, health: Health, stop: asyncio.Event) -> None:
+        """Restart the timer while the service is live, until it stops."""
+        while not stop.is_set():
+            if standing := health.get_standing():
+                get_logger(component="watchdog").error("Loops are stuck", seconds=standing)
+            elif self._deadline is None:
+                self._set_timer(self._silent_s)
+            await pause(stop, FEED_SECONDS)
+        self.begin_exit()
+
+    def begin_exit(self) -> None:
+        """Set the deadline for the exit. Later calls do not extend it."""
+        if self._deadline is None:
+            self._deadline = time.monotonic() + self._exit_s
+            self._set_timer(self._exit_s)

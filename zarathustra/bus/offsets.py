@@ -21,13 +21,17 @@ class OffsetTracker:
 
     def start(self, offset: int) -> None:
         """Note that a record was delivered. Raises ValueError unless offsets rise: the prefix would be wrong."""
-        if self._highest is not None and offset <= self._highest:
+        if self.has_passed(offset):
             raise ValueError(f"offset {offset} was delivered after {self._highest}")
 
         self._open[offset] = None
         self._highest = offset
         if self._committed is None:
             self._committed = offset
+
+    def has_passed(self, offset: int) -> bool:
+        """Return whether this offset or a later one was delivered."""
+        return self._highest is not None and offset <= self._highest
 
     def finish(self, offset: int) -> None:
         """Note that all effects of the record are done. Raises KeyError if it is not in flight."""

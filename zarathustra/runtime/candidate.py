@@ -7,6 +7,7 @@ The end of a term may be noticed late. So the work also asks `lease` before each
 
 import asyncio
 from collections.abc import Awaitable, Callable
+from contextlib import AsyncExitStack
 from typing import Final
 
 from zarathustra.bus.kafka.access import BusAccess
@@ -15,6 +16,7 @@ from zarathustra.bus.lease import Lease, OpenFenced, Term
 from zarathustra.bus.port import Consumer
 from zarathustra.bus.topics import group_topics, lease_name
 from zarathustra.core.errors import Retry
+from zarathustra.runtime.joining import join_group
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
@@ -37,11 +39,14 @@ class Candidate:
     async def run(self, role: str, work: Work) -> None:
         """Work in each term of this replica, until the service stops. `role` is the work's name in `/readyz`.
 
-        Returns early when the work does; raises what it raises, and Retry when no broker answers at the start.
+        Returns early when the work does, and raises what it raises.
         """
         runtime = self._runtime
         runtime.health.take_role(role, STANDBY)
-        async with self.consumer, self.lease:
+        async with AsyncExitStack() as stack:
+            if not await join_group(self.consumer, stack, runtime=runtime, stop=runtime.stop, name=f"{role}-lease"):
+                return
+            await stack.enter_async_context(self.lease)
             wait_s = 0.0
             while not runtime.stop.is_set():
                 term = await self._renew(role, wait_s)

@@ -1,15 +1,19 @@
 """What clients do that only a real broker shows."""
 
 import asyncio
+import os
 from contextlib import suppress
+from pathlib import Path
 
 import psutil
+import pytest
 
+from devnet.parts.kafka import KafkaBroker
 from tests.kit.bus.buses import KafkaBus, unique_name
 from tests.kit.bus.records import read
-from tests.kit.waiting import until
+from tests.kit.waiting import until, within
 from zarathustra.bus.kafka.access import BusAccess
-from zarathustra.bus.kafka.admin import create_topics
+from zarathustra.bus.kafka.admin import create_topics, fetch_broker_count
 from zarathustra.bus.kafka.member import KafkaConsumer
 from zarathustra.bus.kafka.reading import iter_topic
 from zarathustra.bus.records import Record
@@ -59,6 +63,29 @@ async def test_group__two_members_with_one_instance_id__share_the_partitions_in_
         await until(is_shared)
         for task in following:
             task.cancel()
+
+
+@pytest.mark.skipif(os.environ.get("OUTAGES") != "all", reason="slow: set OUTAGES=all")
+async def test_producer__only_broker_is_fenced__waits_for_it(tmp_path: Path) -> None:
+    """This broker's heartbeats are further apart than its session lasts, so it is fenced half of the time."""
+    broker = KafkaBroker(tmp_path, extra_properties="broker.heartbeat.interval.ms=6000\n")
+
+    async def is_fenced() -> bool:
+        try:
+            return await fetch_broker_count(BusAccess(broker.bootstrap_servers)) == 0
+        except Retry:
+            return True
+
+    async def connect() -> None:
+        async with KafkaBus(broker.bootstrap_servers).producer(fence="lease"):
+            pass
+
+    await broker.start()
+    try:
+        await until(is_fenced)
+        await within(connect())
+    finally:
+        await broker.kill()
 
 
 async def follow(member: KafkaConsumer) -> None:

@@ -1077,3 +1077,18 @@ def test_settings__records_larger_than_what_is_kept__are_refused() -> None:
     MapLoopSettings(group=GROUP, max_record_bytes=MAX_KEPT_BYTES)
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         MapLoopSettings(group=GROUP, max_record_bytes=MAX_KEPT_BYTES + 1)
+
+
+async def test_loop__client_begins_the_partition_again__handles_and_commits_it_again(world: World) -> None:
+    """Kafka's client does so when a broker has lost the end of its log."""
+    gates = Gates()
+    gates.open(0, 1)
+    world.send(0, 1)
+    async with world.running(Route(gates.handle, no_lane)) as consumer:
+        await until(lambda: world.get_committed() == 2)
+        gates._gates[1].clear()
+        consumer._positions[ONLY] = 0
+        await until(lambda: world.get_committed() == 1)
+        gates.open(1)
+        await until(lambda: world.get_committed() == 2)
+    assert gates.begun == [0, 1, 0, 1]

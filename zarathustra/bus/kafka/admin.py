@@ -176,8 +176,10 @@ def _list_created(answers: Iterable[tuple[str, int, str | None]]) -> list[str]:
 
 
 def _validate_answer(code: int, message: str | None, action: str, **details: str) -> None:
-    """Raise Invalid(BAD_SETTING) when a broker refused the action."""
+    """Raise Invalid(BAD_SETTING) when a broker refused the action, and Retry if that is temporary."""
     if code != 0:
+        if for_code(code).retriable or "currently fenced" in (message or ""):  # has the code of too many replicas
+            raise Retry(Reason.BUS_UNREACHABLE, action, **details, error=for_code(code).__name__)
         raise Invalid(Reason.BAD_SETTING, action, **details, error=for_code(code).__name__, detail=message)
 
 

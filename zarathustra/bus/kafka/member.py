@@ -155,6 +155,9 @@ class KafkaConsumer:
     async def _take_all(self) -> None:
         """Read every partition. Where the log does not reach back to a start, its first record is the next."""
         assigned = self._consumer.assignment()
+        if {partition.topic for partition in assigned} != {*self._topics}:  # it would never read the others
+            await stop_client(self._consumer, COMMIT_TIMEOUT_S)
+            raise Retry(Reason.BUS_UNREACHABLE, "find the topics' partitions")
         for partition, offset in self._starts.items():
             if TopicPartition(*partition) in assigned:
                 self._consumer.seek(TopicPartition(*partition), offset)

@@ -187,12 +187,14 @@ class MapLoop:
         """Start a record's task. The record is then in flight until its effects are acknowledged."""
         partition = delivery.get_partition()
         work = self._work.setdefault(partition, _PartitionWork(partition))
+        if work.tracker.has_passed(delivery.offset):  # the broker lost its log's end, so the client began again
+            work.tracker = OffsetTracker()
         work.tracker.start(delivery.offset)
-        task = asyncio.create_task(self._carry(work, delivery))
+        task = asyncio.create_task(self._carry(work, work.tracker, delivery))
         work.tasks.add(task)
         task.add_done_callback(work.tasks.discard)
 
-    async def _carry(self, work: _PartitionWork, delivery: Delivery) -> None:
+    async def _carry(self, work: _PartitionWork, tracker: OffsetTracker, delivery: Delivery) -> None:
         """Process a record and note how it ended. Only this method catches every exception."""
         try:
             job = await self._handling.open(delivery)
@@ -207,7 +209,7 @@ class MapLoop:
         except Exception as error:  # noqa: BLE001  (a bug in our code: the loop ends and raises it)
             self._fail(error)
         else:
-            work.tracker.finish(delivery.offset)
+            tracker.finish(delivery.offset)
             self._progress.set()
 
     async def _process(self, work: _PartitionWork, job: Job) -> None:

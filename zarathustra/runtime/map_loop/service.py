@@ -2,7 +2,7 @@
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
-from contextlib import asynccontextmanager
+from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 
 from zarathustra.bus.kafka.admin import check_topics
@@ -12,6 +12,7 @@ from zarathustra.bus.port import Consumer, Producer
 from zarathustra.bus.topics import group_topics
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.candidate import Candidate, build_candidate
+from zarathustra.runtime.joining import join_group
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.map_loop.bounds import MapLoopSettings
 from zarathustra.runtime.map_loop.handling import Clock
@@ -54,12 +55,14 @@ async def open_kafka(
 def build_map_loop(bus: Bus, handlers: Routes, runtime: Runtime, settings: MapLoopSettings) -> RunLoop:
     """Build the loop over `bus` with the service's metrics and log. It is in the group while it runs.
 
-    It may run again after it returned. It raises as `MapLoop.run`, and Retry when no broker answers at its start.
+    It may run again after it returned. It raises as `MapLoop.run`.
     """
     observer = LoopTelemetry(runtime.metrics, lambda: runtime.note_turn(bus.group), runtime.tracer)
 
     async def run(stop: asyncio.Event) -> None:
-        async with bus.consumer:
+        async with AsyncExitStack() as stack:
+            if not await join_group(bus.consumer, stack, runtime=runtime, stop=stop, name="group"):
+                return
             loop = MapLoop(
                 bus.consumer,
                 bus.producer,

@@ -234,7 +234,7 @@ def write_brief(brief: Brief) -> bytes:
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
         script=SCRIPT,
         package="lightgbm" if is_table else "torch",
-        extra="train" if is_table else "evaluation",
+        extra="train" if is_table else "torch" if brief.ceilings else "evaluation",
         after=paid if brief.dispute_blocks else "The reward is credited with the verdict.",
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )

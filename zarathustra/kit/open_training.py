@@ -151,7 +151,10 @@ def _build_torch_script(architecture: OpenArchitecture, metric: str) -> Script:
     model = TORCH_MODEL.replace("{layers}\n", layers).format(input=item.id, outputs=outputs)
     loss = write_loss(metric, outputs, "model(inputs[batch])", "targets[batch]")
     steps = (
-        Step('This needs torch and its ONNX exporter: pip install "zarathustra-avs[evaluation]"', TORCH_IMPORTS),
+        Step(
+            'This needs torch and its ONNX exporter: pip install "zarathustra-avs[torch]"',
+            TORCH_IMPORTS,
+        ),
         Step("Any model within the project's ceilings will do.", model),
         Step(f"Train, and write the file to submit. {VALIDATE}", TORCH_TRAINING.format(loss=loss)),
     )

@@ -1,10 +1,12 @@
-"""Open architectures for new projects: default ceilings for size and work, and the owner's own model as baseline."""
+"""Open architectures for new projects: default ceilings, the terms that they need, and the owner's own model."""
 
 from collections.abc import Sequence
 from dataclasses import replace
 from math import ceil
 from typing import Any, Final
 
+from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.types import Wei
 from zarathustra.formats.architecture import Input, parse_architecture
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.model_file import read_graph
@@ -15,7 +17,11 @@ from zarathustra.formats.open_architecture import (
     parse_open_architecture,
 )
 from zarathustra.formats.preprocessing import Preprocessing
+from zarathustra.kit.measures import describe_evaluator
 from zarathustra.sdk.importing import describe_model, import_model
+from zarathustra.sdk.owning.initial import choose_fee, count_attempt_blocks
+from zarathustra.sdk.owning.offer import Terms
+from zarathustra.sdk.owning.terms import set_terms
 
 MAX_BYTES: Final = 64 * 2**20
 TABLE_WORK: Final = 50_000_000  # per sample
@@ -66,6 +72,15 @@ def import_own_model(
         max_work=max(project.max_work, _round_up(HEADROOM * work, 1_000_000)),
     )
     return raised, content
+
+
+def fit_example_terms(terms: bytes, architecture: bytes, evaluator: bytes, block_seconds: float) -> bytes:
+    """Return the example's `terms.toml` with the time and the fee that a model at the ceiling needs."""
+    samples, rounds = describe_evaluator(evaluator).samples, Terms.rounds
+    fee = choose_fee(architecture, samples=samples, rounds=rounds)
+    blocks = count_attempt_blocks(architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
+    amounts = {name: format_ether(Wei(fees * fee)) for name, fees in {"fee": 1, "bond": 4, "budget": 20}.items()}
+    return set_terms(terms, attempt_blocks=blocks, **amounts)
 
 
 def _round_up(count: int, multiple: int) -> int:

@@ -12,12 +12,12 @@ from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether
-from zarathustra.core.types import Micro, ProjectId, Wei
+from zarathustra.core.types import Micro, ProjectId
 from zarathustra.durable import PRIVATE, create_file
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
-from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
+from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.legacy import find_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
@@ -33,14 +33,14 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_data_set, read_file, read_parameters, read_text, write_file
 from zarathustra.sdk.models import fit_parameters
 from zarathustra.sdk.network import LEGACY_ENGINES
-from zarathustra.sdk.owning.ceilings import import_for_generated_data
+from zarathustra.sdk.owning.ceilings import fit_example_terms, import_for_generated_data
 from zarathustra.sdk.owning.documents import read_document, tidy_document
-from zarathustra.sdk.owning.initial import build_random_parameters, choose_fee, count_attempt_blocks
+from zarathustra.sdk.owning.initial import build_random_parameters, count_attempt_blocks
 from zarathustra.sdk.owning.kit import build_kit, build_table
 from zarathustra.sdk.owning.levels import add_level
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize
-from zarathustra.sdk.owning.terms import parse_terms
+from zarathustra.sdk.owning.terms import parse_terms, set_terms
 from zarathustra.sdk.reading.preprocessing import fetch_linked_preprocessing
 from zarathustra.sdk.reading.projects import fetch_metadata_cid
 from zarathustra.store.cid import choose_data
@@ -97,8 +97,7 @@ def create_project(
     files = _choose_format(_choose_engine(files, engines if model is None else (FLOAT32,)), formats)
     own = b"" if architecture is None else read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
     if model is not None:
-        files[ARCHITECTURE], files[INITIAL] = import_for_generated_data(model, own)
-        files[TERMS] = _fit_terms(files, block_seconds)
+        files = _open_example(files, own, model, block_seconds)
     elif is_open_architecture(own):
         raise Invalid(Reason.BAD_SETTING, "an open architecture has no weights to initialize: add --model")
     elif own:
@@ -106,21 +105,17 @@ def create_project(
     return _write_project(folder, files, drop_box)
 
 
-def _fit_terms(files: Mapping[str, bytes], block_seconds: float) -> bytes:
-    """Return the example's terms with the time and the fee that the ceilings of its open architecture need."""
-    architecture, rounds = files[ARCHITECTURE], Terms.rounds
-    evaluator = files.get(EVALUATOR) or files[PYTHON_EVALUATOR]
-    samples = (parse_python_evaluator if is_python(evaluator) else parse_evaluator)(evaluator, FLOAT32).samples
-    fee = choose_fee(architecture, samples=samples, rounds=rounds)
-    blocks = count_attempt_blocks(architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
-    amounts = {name: format_ether(Wei(fees * fee)) for name, fees in {"fee": 1, "bond": 4, "budget": 20}.items()}
-    return _set_terms(files[TERMS], attempt_blocks=blocks, **amounts)
-
-
-def _set_terms(terms: bytes, **values: int | str) -> bytes:
-    for name, value in values.items():
-        terms = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), terms)
-    return terms
+def _open_example(
+    files: Mapping[str, bytes], architecture: bytes, model: Any, block_seconds: float
+) -> dict[str, bytes]:
+    """Return the example with an open architecture and the owner's model, and without the fixed one's scripts."""
+    name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
+    architecture, initial = import_for_generated_data(model, architecture)
+    # Without CALLS, Python code is priced for the most calls that it may make, each at the ceiling.
+    evaluator = files[name].replace(b"\nSAMPLES = ", b"\nCALLS = 1\nSAMPLES = ")
+    terms = fit_example_terms(files[TERMS], architecture, evaluator, block_seconds)
+    opened = {ARCHITECTURE: architecture, INITIAL: initial, name: evaluator, METADATA: files[METADATA], TERMS: terms}
+    return opened | ({SCRIPT: script} if (script := write_owner_script(architecture, evaluator)) else {})
 
 
 def create_from_data(
@@ -142,7 +137,7 @@ def create_from_data(
     samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
     blocks = count_attempt_blocks(artefacts.architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
     rate = format_ether(Prize(Micro(max(headroom, MIN_FULL_GAIN))).rate)
-    terms = _set_terms((SCAFFOLD / TERMS).read_bytes(), rounds=rounds, attempt_blocks=blocks, reward_rate=rate)
+    terms = set_terms((SCAFFOLD / TERMS).read_bytes(), rounds=rounds, attempt_blocks=blocks, reward_rate=rate)
     files = _choose_engine(_list_files(artefacts, terms), engines)
     return _write_project(folder, _choose_format(files, formats), drop_box)
 

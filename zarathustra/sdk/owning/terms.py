@@ -4,6 +4,8 @@ The names are those of `owner.Terms`. Amounts are texts such as "0.05 ETH", scor
 left out has the default of `owner.Terms`, except `dispute_blocks`: the least that the network allows.
 """
 
+import json
+import re
 from collections.abc import Callable, Mapping
 from dataclasses import fields
 from datetime import UTC, datetime
@@ -51,6 +53,13 @@ def parse_terms(text: str, limits: MarketLimits) -> Terms:
     if terms.token == ZERO_ADDRESS:
         _require_units(document, terms, limits)
     return terms
+
+
+def set_terms(text: bytes, **values: int | str) -> bytes:
+    """Return a `terms.toml` that `project init` wrote with other values, and the same comments."""
+    for name, value in values.items():
+        text = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), text)
+    return text
 
 
 def _require_units(document: Mapping[str, object], terms: Terms, limits: MarketLimits) -> None:

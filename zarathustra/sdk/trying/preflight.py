@@ -18,7 +18,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun, mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.architecture import FLOAT32
+from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.versions import find_level
@@ -174,7 +175,8 @@ def estimate_ceiling_seconds(artefacts: Artefacts, terms: Terms) -> float:
         return 0.0
     samples = describe_evaluator(artefacts.evaluator).samples
     work = compute_scoring_work(artefacts.architecture, samples=samples, rounds=terms.rounds)
-    return PRICE_MARGIN * work / WORK_PER_SECOND
+    calls = parse_python_evaluator(artefacts.evaluator, FLOAT32).calls if is_python(artefacts.evaluator) else 1
+    return PRICE_MARGIN * max(calls, 1) * work / WORK_PER_SECOND
 
 
 def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) -> int:

@@ -25,12 +25,13 @@ class Cluster:
     namespace: str
     release: str
 
-    async def has_config(self, name: str) -> bool:
-        """Whether the release has this ConfigMap."""
+    async def fetch_config(self, name: str) -> Mapping[str, str]:
+        """Return the files in a ConfigMap of the release; none if it does not exist."""
         async with self.session.get(f"{self._path('ConfigMap')}/{self.release}-{name}") as response:
-            if response.status != 404:
-                response.raise_for_status()
-            return response.status == 200
+            if response.status == 404:
+                return {}
+            response.raise_for_status()
+            return dict((await response.json())["data"])
 
     async def write(self, kind: Literal["ConfigMap", "Secret"], name: str, files: Mapping[str, Path]) -> None:
         """Create an object that holds files, or replace it."""

@@ -21,16 +21,22 @@ from devnet.keys import create_administrator_key, create_operator_keys
 from devnet.parts.anvil import Anvil
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import fetch_broker_count
-from zarathustra.chain.deployments.deployment import dump_record
+from zarathustra.chain.abi import GOVERNANCE
+from zarathustra.chain.deployments.deployment import dump_record, load_record
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc, Rpc
-from zarathustra.core.errors import Retry
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.architecture import EXACT, FLOAT32
 from zarathustra.formats.versions import OPT_IN_FORMATS
-from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
+from zarathustra.sdk.network import NetworkFile, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
 
 START_SECONDS: Final = 300.0  # until chain and Kafka must answer: their images may have to be pulled first
 POLL_SECONDS: Final = 1.0
 DEPLOYMENT: Final = "deployment.json"  # written last: where it is, the network is founded
+ENGINES: Final = (FLOAT32, EXACT)  # the default image has no torch, which the engine `cpu` needs
+LOST_CHAIN: Final = "the chain no longer has this network's contracts: see 'Start over' in docs/guides/test-networks.md"
 
 
 @dataclass(frozen=True)
@@ -58,7 +64,10 @@ def main() -> int:
         arguments.rpc_url, arguments.bootstrap_servers, arguments.ipfs_url, arguments.operators, arguments.upload_url
     )
     configure_logging("testnet", stream=sys.stdout)
-    asyncio.run(run(parts, arguments.directory, arguments.release))
+    try:
+        asyncio.run(run(parts, arguments.directory, arguments.release))
+    except Invalid as error:
+        sys.exit(str(error))
     return 0
 
 
@@ -66,17 +75,27 @@ async def run(parts: Parts, directory: Path, release: str | None) -> None:
     """Found the network unless that was done, and publish it if a release is named."""
     async with AsyncExitStack() as stack:
         cluster = None if release is None else await stack.enter_async_context(in_cluster(release))
-        if (directory / DEPLOYMENT).exists() or (cluster is not None and await cluster.has_config("deployment")):
-            get_logger().info("The network was founded before")
-            return
+        if cluster is not None and (files := await cluster.fetch_config("deployment")):
+            (directory / DEPLOYMENT).write_text(files[DEPLOYMENT], encoding="utf-8")
         async with HttpRpc([parts.rpc_url]) as rpc:
             async with asyncio.timeout(START_SECONDS):
                 await wait_until_answered(lambda: rpc.call("eth_chainId"))
                 await wait_until_answered(lambda: fetch_broker_count(BusAccess(parts.bootstrap_servers)))
+            if (directory / DEPLOYMENT).exists():
+                await require_contracts(rpc, directory / DEPLOYMENT)
+                get_logger().info("The network was founded before")
+                return
             await found_network(parts, rpc, directory)
         if cluster is not None:
             await publish(cluster, parts, directory)
     get_logger().info("The network is founded", operators=parts.operators)
+
+
+async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:
+    """Raise Invalid(WRONG_DEPLOYMENT) if the chain lost its state since the network was founded."""
+    governance = load_record(deployment_file).deployment.get_contract(GOVERNANCE).address
+    if await rpc.call("eth_getCode", format_data(governance), "latest") == "0x":
+        raise Invalid(Reason.WRONG_DEPLOYMENT, LOST_CHAIN)
 
 
 async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
@@ -85,9 +104,10 @@ async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
     chain = Anvil()  # never started: it only says how an anvil funds accounts and mines
     operators = [create_operator_keys(number, directory / f"operator-{number}") for number in _numbers(parts)]
     administrator = create_administrator_key(directory / "administrator")
+    await chain.end_setup(rpc)  # otherwise each block that is mined on demand puts the chain's clock a second ahead
     async with in_a_hurry(chain, rpc):
         record = await deploy_contracts(chain, rpc, administrator, administrator.address, parts.operators)
-        file = NetworkFile((parts.rpc_url,), parts.ipfs_url, record, engines=PROCESSOR_ENGINES)
+        file = NetworkFile((parts.rpc_url,), parts.ipfs_url, record, engines=ENGINES)
         await register_operators(chain, rpc, file.network, operators)
     await create_all_topics(parts.bootstrap_servers, file.network.deployment, operators)
     if parts.upload_url:
@@ -108,10 +128,13 @@ async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
 
 async def wait_until_answered(ask: Callable[[], Awaitable[object]]) -> None:
     """Ask until there is an answer; what is not up yet raises Retry."""
+    logged = ""
     while True:
         try:
             await ask()
-        except (Retry, OSError):
+        except (Retry, OSError) as error:
+            if str(error) != logged:
+                get_logger().warning("Waiting for the network", error=(logged := str(error)))
             await asyncio.sleep(POLL_SECONDS)
         else:
             return

@@ -1,16 +1,17 @@
-# Three profiles, which can be combined:
-#   demo        a whole network on this machine: chain, Kafka, IPFS, three operators; nothing on it has a value
+# An operator's compose project. Its profiles can be combined:
 #   operator    your operator on an existing network; first fill in .env (docs/guides/operator.md)
-#   monitoring  Prometheus and Grafana beside either
+#   monitoring  Prometheus and Grafana
+#   torch       builds the 4 GB image for the engines `cpu` and `cuda`; select it with EVALUATOR_IMAGE
+#   demo        a whole test network. Prefer compose.yaml at the repository's root, which runs these services as a
+#               separate project: here, `down --volumes` can also delete your slashing-protection database.
 #
-#   docker compose --profile demo --profile monitoring up --build
+#   docker compose --profile operator --profile monitoring up --build --detach
 name: zarathustra
 
 x-logs: &logs {driver: json-file, options: {max-size: 20m, max-file: "5"}} # Docker's default fills the disk
 
 x-own: &own # every container of ours: no rights, nothing to write to but /tmp and its volumes
-  image: ${RUNTIME_IMAGE:-zarathustra}
-  build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: runtime}
+  image: ${RUNTIME_IMAGE:-zarathustra:0.3.0.dev0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
@@ -19,23 +20,27 @@ x-own: &own # every container of ours: no rights, nothing to write to but /tmp a
   restart: unless-stopped # a service that is told to stop ends with status 0: `on-failure` leaves it off after a reboot
   stop_grace_period: 30s
   logging: *logs
-  healthcheck: # Docker starts again only what ends: so a service of which a loop stands is told to stop
-    interval: 1m
+  healthcheck: # only reports: a service that hangs ends itself, and Docker starts it again
     test:
       - CMD
       - python
-      - -c
-      - |
-        import http.client, os, signal
-        service = http.client.HTTPConnection("127.0.0.1", 9100, timeout=5)
-        service.request("GET", "/livez")
-        if service.getresponse().status == 503:
-            os.kill(1, signal.SIGTERM)
+      - -ISc
+      - import urllib.request; urllib.request.urlopen("http://127.0.0.1:9100/readyz", timeout=10)
+    interval: 30s
+    start_period: 5m
+    start_interval: 5s
+
+x-job: &job # runs once, at each `up`
+  <<: *own
+  restart: on-failure:3
+  healthcheck: {disable: true}
+
+x-built: &built {image: {condition: service_completed_successfully}}
 
 x-evaluator: &evaluator
   <<: *own
-  image: ${EVALUATOR_IMAGE:-zarathustra-evaluator}
-  build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: evaluator}
+  image: ${EVALUATOR_IMAGE:-${RUNTIME_IMAGE:-zarathustra:0.3.0.dev0}}
+  depends_on: *built
   command: [services.evaluator]
   environment: # never the whole .env: it has secrets, and strangers' models run here
     HTTP_LISTEN: "0.0.0.0:9100"
@@ -80,7 +85,8 @@ x-operator-3: &operator-3
 x-operator: &operator
   <<: *own
   profiles: [operator]
-  env_file: [{path: .env, required: false}] # the other profiles need none
+  user: "${KEYS_UID:-10001}:10001" # the owner of the files in KEYS
+  env_file: [{path: "${ENV_FILE:-.env}", required: false}] # the other profiles need none
   depends_on: [evaluator]
   volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z"] # z: else SELinux, as on Fedora, lets no container read it
 
@@ -93,6 +99,21 @@ x-operator-settings: &operator-settings
   OPERATOR_KEY_PASSWORD_FILE: /run/zarathustra/password
 
 services:
+  # ---- images. Each has one builder, because builds that write the same tag fail.
+
+  image:
+    <<: *job
+    profiles: [demo, operator]
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: runtime}
+    command: [zarathustra.cli, --version]
+
+  torch-image:
+    <<: *job
+    profiles: [torch]
+    image: ${EVALUATOR_IMAGE:-zarathustra-evaluator:0.3.0.dev0}
+    build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: evaluator}
+    command: [zarathustra.cli, --version]
+
   # ---- demo: what it stands on
 
   chain:
@@ -108,7 +129,10 @@ services:
       - --hardfork=prague
       - --state=/tmp/chain.json
       - --state-interval=10
+      - --prune-history=256 # by default, it writes gigabytes of old states to disk
+      - --quiet
     ports: ["127.0.0.1:8545:8545"]
+    volumes: ["chain:/tmp"] # a volume takes the mode of its folder, and the image's user can write to this one
 
   kafka:
     profiles: [demo]
@@ -120,13 +144,17 @@ services:
       KAFKA_PROCESS_ROLES: broker,controller
       KAFKA_CONTROLLER_QUORUM_VOTERS: 1@localhost:9093
       KAFKA_CONTROLLER_LISTENER_NAMES: CONTROLLER
-      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093
-      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092
-      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+      KAFKA_LISTENERS: PLAINTEXT://:9092,CONTROLLER://:9093,HOST://:9094
+      KAFKA_ADVERTISED_LISTENERS: PLAINTEXT://kafka:9092,HOST://127.0.0.1:9094
+      KAFKA_LISTENER_SECURITY_PROTOCOL_MAP: CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
+      KAFKA_LOG_DIRS: /var/lib/kafka/data
+      KAFKA_HEAP_OPTS: -Xms128m -Xmx512m
       KAFKA_OFFSETS_TOPIC_REPLICATION_FACTOR: "1"
       KAFKA_TRANSACTION_STATE_LOG_REPLICATION_FACTOR: "1" # leases need it: without one, nobody votes or posts
       KAFKA_TRANSACTION_STATE_LOG_MIN_ISR: "1"
       KAFKA_AUTO_CREATE_TOPICS_ENABLE: "false"
+    ports: ["127.0.0.1:9094:9094"]
+    volumes: ["kafka:/var/lib/kafka/data"]
 
   ipfs:
     profiles: [demo]
@@ -135,13 +163,16 @@ services:
     logging: *logs
     command: [daemon, --migrate=true, --offline] # it joins no network
     ports: ["127.0.0.1:5001:5001"]
+    volumes: ["ipfs:/data/ipfs"]
 
   founding: # contracts, operators, topics; does nothing when it finds them
-    <<: *own
+    <<: *job
     profiles: [demo]
-    restart: on-failure # it ends when all is founded
-    healthcheck: {disable: true}
-    depends_on: [chain, kafka, ipfs]
+    depends_on:
+      <<: *built
+      chain: {condition: service_started}
+      kafka: {condition: service_started}
+      ipfs: {condition: service_started}
     command:
       - devnet.testnet
       - --rpc-url=http://chain:8545
@@ -157,6 +188,11 @@ services:
     <<: *demo
     command: [services.indexer]
     environment: {<<: *demo-settings, CONFIRMATIONS: "0"}
+
+  notifier: # it has no receivers; the dashboard "Market" shows its metrics
+    <<: *demo
+    command: [services.notifier]
+    environment: *demo-settings
 
   portal:
     <<: *demo
@@ -179,7 +215,7 @@ services:
     command: [services.performer]
     environment:
       <<: *demo-settings
-      FORMATS: evaluator/2,evaluator/3,float32
+      FORMATS: evaluator/2,evaluator/3,float32,architecture/2
       KEEPER_KEY_FILE: /run/operator/development-keeper.json
       KEEPER_KEY_PASSWORD_FILE: /run/operator/development-password
       KEEPER_SWEEP_BLOCKS: "5"
@@ -264,6 +300,9 @@ networks:
 
 volumes:
   network: # of the demo: deployment, keys, votes
+  chain:
+  kafka:
+  ipfs:
   votes: # of your validator: never delete it
   table:
   prometheus:

@@ -10,6 +10,7 @@ scrape_configs:
         port: 9100
         names:
           - indexer
+          - notifier
           - portal
           - dropbox
           - demo-evaluator

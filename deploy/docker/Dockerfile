@@ -1,6 +1,7 @@
-# Two images from one file: `runtime` has every service but the evaluator, `evaluator` adds torch.
+# Two images from one file. `runtime` runs every service. `evaluator` adds torch, which only the engines `cpu` and
+# `cuda` need.
 #
-#   buildah build -f deploy/docker/Dockerfile --target runtime -t zarathustra .
+#   docker build -f deploy/docker/Dockerfile --target runtime -t zarathustra:0.3.0.dev0 .
 #
 # A release pins the base by digest: --build-arg BASE=docker.io/library/python@sha256:…
 ARG BASE=docker.io/library/python:3.11-slim-bookworm
@@ -21,17 +22,24 @@ COPY ${TORCH_LOCK} /locks/torch.txt
 RUN /opt/venv/bin/pip install --quiet --require-hashes --no-deps -r /locks/torch.txt && \
     cd /opt/venv/lib/python3.11/site-packages && rm -rf triton nvidia/cudnn/lib/libcudnn_*
 
-# Our packages are installed, not on a path: the environment of the jailed worker is empty.
-FROM ${BASE} AS own
 # The compiler of the float32 kernels stays in this stage.
+FROM ${BASE} AS kernels
 COPY locks/compiler.txt /locks/
 RUN python3 -m pip install --quiet --no-cache-dir --require-hashes --no-deps -r /locks/compiler.txt
+COPY zarathustra/scoring/float32/kernels /source/zarathustra/scoring/float32/kernels
+COPY tools/kernels.py /source/tools/
+RUN python3 /source/tools/kernels.py
+
+# Our packages are installed, not on a path: the environment of the sandboxed worker is empty.
+FROM ${BASE} AS own
 COPY zarathustra /own/zarathustra
-COPY tools/kernels.py /own/tools/
-RUN python3 /own/tools/kernels.py && rm -r /own/tools
+COPY --from=kernels /source/zarathustra/scoring/float32/lib /own/zarathustra/scoring/float32/lib
+COPY examples/square /own/zarathustra/sdk/scaffold
 COPY proto/topics.yaml /own/zarathustra/bus/topics.yaml
 COPY services /own/services
 COPY devnet /own/devnet
+# Containers are read-only, so Python would otherwise compile every module at every start.
+RUN python3 -m compileall -q --invalidation-mode=checked-hash /own
 
 FROM ${BASE} AS common
 ARG VERSION=0.3.0.dev0
@@ -41,8 +49,9 @@ LABEL org.opencontainers.image.title="Zarathustra" \
       org.opencontainers.image.version="${VERSION}" \
       org.opencontainers.image.revision="${REVISION}"
 ENV PATH=/opt/venv/bin:$PATH PYTHONDONTWRITEBYTECODE=1 PYTHONUNBUFFERED=1
-# New volumes take the owner of the folder that they are mounted on.
-RUN install -d -o 10001 -g 10001 /var/lib/zarathustra
+# New volumes take the owner and mode of the folder that they are mounted on. Compose's KEYS_UID needs the group's write
+# permission.
+RUN install -d -m 0775 -o 10001 -g 10001 /var/lib/zarathustra
 WORKDIR /tmp
 USER 10001:10001
 STOPSIGNAL SIGTERM

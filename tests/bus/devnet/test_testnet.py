@@ -1,12 +1,16 @@
 """A network is founded on a chain and a Kafka that run elsewhere, once."""
 
+from dataclasses import replace
 from pathlib import Path
+
+import pytest
 
 from devnet.parts.anvil import Anvil
 from devnet.testnet import Parts, run
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.core.errors import Invalid
 from zarathustra.core.types import SetVersion
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.network import load_network
@@ -31,3 +35,7 @@ async def test_run__interrupted_then_repeated__founds_one_network(kafka_bootstra
         password = (tmp_path / "operator-1" / "development-password").read_text()
         await run(parts, tmp_path, None)
         assert (tmp_path / "operator-1" / "development-password").read_text() == password
+
+    async with Anvil() as empty:
+        with pytest.raises(Invalid, match="no longer has this network's contracts"):
+            await run(replace(parts, rpc_url=empty.url), tmp_path, None)

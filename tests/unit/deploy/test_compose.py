@@ -1,6 +1,7 @@
 """Compose gives every service of ours what it needs, and no more rights than that."""
 
 import dataclasses
+import re
 from typing import Any
 
 import pytest
@@ -8,10 +9,14 @@ import yaml
 
 from tests.kit.paths import ROOT
 from tools.pages.settings import SERVICES
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.settings import list_variables
+from zarathustra.runtime.version import VERSION
 
 COMPOSE = ROOT / "deploy" / "compose"
 CONTAINERS: dict[str, Any] = yaml.safe_load((COMPOSE / "compose.yaml").read_text())["services"]
+DEMO: dict[str, Any] = yaml.safe_load((ROOT / "compose.yaml").read_text().replace("!reset ", ""))
+JOBS = {"image", "torch-image", "founding"}
 OWN = {  # container → service
     name: container["command"][0].removeprefix("services.")
     for name, container in CONTAINERS.items()
@@ -51,14 +56,37 @@ def test_containers__each__has_no_rights(container: str) -> None:
 def test_containers__told_to_stop_by_a_reboot__start_again() -> None:
     """They end with status 0 then. Docker takes that for a success, unless it is to start them in any case."""
     policies = {name: container.get("restart") for name, container in CONTAINERS.items()}
-    assert policies.pop("founding") == "on-failure"  # a job: it would begin again for ever
+    assert {policies.pop(name) for name in JOBS} == {"on-failure:3"}  # a job would otherwise run again forever
     assert set(policies.values()) == {"unless-stopped"}
 
 
-def test_containers__a_loop_stands__are_told_to_stop() -> None:
-    """Docker only notes that a container is unhealthy. What ends, it starts again."""
-    assert all("/livez" in CONTAINERS[name]["healthcheck"]["test"][-1] for name in OWN)
-    assert CONTAINERS["founding"]["healthcheck"] == {"disable": True}
+def test_containers__services_but_not_jobs__have_a_health_check() -> None:
+    assert all("/readyz" in CONTAINERS[name]["healthcheck"]["test"][-1] for name in OWN)
+    assert all(CONTAINERS[name]["healthcheck"] == {"disable": True} for name in JOBS)
+
+
+def test_images__each__has_one_builder() -> None:
+    assert sorted(one["build"]["target"] for one in CONTAINERS.values() if "build" in one) == ["evaluator", "runtime"]
+
+
+@pytest.mark.parametrize(
+    "file", ["deploy/compose/compose.yaml", "deploy/docker/Dockerfile", "docs/guides/test-networks.md"]
+)
+def test_images__default_tag__is_the_version(file: str) -> None:
+    assert set(re.findall(r"(?:zarathustra(?:-evaluator)?:|VERSION=)(\d[\w.]*)", (ROOT / file).read_text())) == {
+        VERSION
+    }
+
+
+def test_demo__at_the_root__is_the_demo_profile_in_another_project() -> None:
+    shared = {name for name, one in CONTAINERS.items() if {"demo", "monitoring"} & set(one["profiles"])}
+    assert DEMO["services"].keys() == shared | {"contributor"}
+    assert DEMO["name"] != "zarathustra"
+    assert "votes" not in DEMO["volumes"]
+
+
+def test_demo__performers__enable_every_format() -> None:
+    assert set(CONTAINERS["performer-1"]["environment"]["FORMATS"].split(",")) == set(OPT_IN_FORMATS)
 
 
 def test_containers__logs_of_years__do_not_fill_the_disk() -> None:

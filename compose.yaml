@@ -1,0 +1,56 @@
+# A whole test network, which ends with a paid contributor and prints how to submit a model of your own:
+#
+#   docker compose up --build
+#
+# docs/guides/test-networks.md explains it. Its services are the profile `demo` of the operators' file, in a separate
+# compose project: `docker compose down --volumes` here never touches an operator's slashing-protection database.
+name: zarathustra-demo
+
+x-shared: &shared {file: deploy/compose/compose.yaml}
+x-quiet: &quiet {attach: false} # `docker compose logs SERVICE` shows its output
+x-ours: &ours {<<: *quiet, pull_policy: never} # the service `image` builds its image
+
+services:
+  image: {<<: *quiet, extends: {<<: *shared, service: image}, profiles: !reset []}
+  chain: {<<: *quiet, extends: {<<: *shared, service: chain}, profiles: !reset []}
+  kafka: {<<: *quiet, extends: {<<: *shared, service: kafka}, profiles: !reset []}
+  ipfs: {<<: *quiet, extends: {<<: *shared, service: ipfs}, profiles: !reset []}
+  founding: {pull_policy: never, extends: {<<: *shared, service: founding}, profiles: !reset []}
+  indexer: {<<: *ours, extends: {<<: *shared, service: indexer}, profiles: !reset []}
+  notifier: {<<: *ours, extends: {<<: *shared, service: notifier}, profiles: !reset []}
+  portal: {<<: *ours, extends: {<<: *shared, service: portal}, profiles: !reset []}
+  dropbox: {<<: *ours, extends: {<<: *shared, service: dropbox}, profiles: !reset []}
+  demo-evaluator: {<<: *ours, extends: {<<: *shared, service: demo-evaluator}, profiles: !reset []}
+  performer-1: {<<: *ours, extends: {<<: *shared, service: performer-1}, profiles: !reset []}
+  performer-2: {<<: *ours, extends: {<<: *shared, service: performer-2}, profiles: !reset []}
+  performer-3: {<<: *ours, extends: {<<: *shared, service: performer-3}, profiles: !reset []}
+  validator-1: {<<: *ours, extends: {<<: *shared, service: validator-1}, profiles: !reset []}
+  validator-2: {<<: *ours, extends: {<<: *shared, service: validator-2}, profiles: !reset []}
+  validator-3: {<<: *ours, extends: {<<: *shared, service: validator-3}, profiles: !reset []}
+  aggregator-1: {<<: *ours, extends: {<<: *shared, service: aggregator-1}, profiles: !reset []}
+
+  contributor: # publishes the example project, wins its first reward, and prints the next steps
+    extends: {<<: *shared, service: founding}
+    profiles: !reset []
+    pull_policy: never
+    depends_on: {founding: {condition: service_completed_successfully}}
+    command:
+      - devnet.contributor
+      - --network=/var/lib/zarathustra/network.json
+      - --ipfs-url=http://ipfs:5001
+      - --guest=/var/lib/zarathustra/guest
+
+  # With --profile monitoring
+  prometheus: {<<: *quiet, extends: {<<: *shared, service: prometheus}}
+  grafana: {<<: *quiet, extends: {<<: *shared, service: grafana}}
+
+networks:
+  default:
+  scoring: {internal: true}
+
+volumes:
+  network:
+  chain:
+  kafka:
+  ipfs:
+  prometheus:

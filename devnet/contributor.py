@@ -1,0 +1,179 @@
+"""`python -m devnet.contributor`: the scripted contributor of the compose demo and the Helm testnet.
+
+It publishes the example project, submits a model, withdraws the reward, and prepares a funded account for the user.
+It keeps no state: after a restart, it reads from the chain which steps are still to do.
+"""
+
+import argparse
+import asyncio
+import hashlib
+import runpy
+import shutil
+import sys
+import tempfile
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import replace
+from pathlib import Path
+from typing import Final
+
+import safetensors.numpy
+
+from devnet.cluster import in_cluster, read_files
+from devnet.example import FOLDER
+from devnet.founding import FAUCET
+from devnet.parts.anvil import Anvil
+from devnet.testnet import wait_until_answered
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.stored import RewardStatus
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.project import ProjectStatus
+from zarathustra.core.texts.amounts import format_ether, format_score
+from zarathustra.core.types import ZERO_ADDRESS, ProjectId, SubmissionIndex
+from zarathustra.sdk.client import Client, open_client
+from zarathustra.sdk.contributing.contributor import withdraw
+from zarathustra.sdk.contributing.entering import enter
+from zarathustra.sdk.contributing.extending import Extender
+from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.network import Network, NetworkFile, load_network_file, save_network
+from zarathustra.sdk.owning.folder import create_project, load_artefacts, load_terms
+from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.reading.watch import POLL_SECONDS, wait_for_project_open
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
+from zarathustra.telemetry.log import configure_logging
+
+# The ports that compose publishes, and that the chart's notes forward.
+CHAIN_URL, STORE_URL, PORTAL_URL, UPLOAD_URL = (f"http://127.0.0.1:{port}" for port in (8545, 5001, 9107, 9108))
+PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
+ATTEMPT_BLOCKS: Final = 120  # a small machine is busy while twenty containers start
+OPEN_BLOCKS: Final = 30 * 24 * 3600  # 30 days
+COMPOSE_STEPS: Final = """
+The network is running. Its portal is at {portal}/projects/{project}
+To submit a better model, open a second terminal in this folder. It needs the command line: pip install .
+
+  docker compose cp contributor:{guest} .
+  export ZARATHUSTRA_NETWORK=guest/network.json
+  export ZARATHUSTRA_KEY_FILE=guest/key.json ZARATHUSTRA_KEY_PASSWORD_FILE=guest/password
+  python examples/square/fit.py examples/square/architecture.json guest/model.safetensors
+  zarathustra submission submit {project} guest/model.safetensors --wait
+  zarathustra account withdraw
+
+The account in guest/ has test ETH, so it can also publish projects. docs/guides/test-networks.md has more."""
+
+
+def main() -> int:
+    parser = argparse.ArgumentParser(prog="python -m devnet.contributor", description=__doc__)
+    parser.add_argument("--network", type=Path, required=True, help="the network file that `devnet.testnet` wrote")
+    parser.add_argument("--ipfs-url", required=True, help="the content store, as this process reaches it")
+    parser.add_argument("--guest", type=Path, required=True, help="the folder for the user's network file and key")
+    parser.add_argument("--release", help="also store that folder in the Secret RELEASE-guest of this cluster")
+    arguments = parser.parse_args()
+    configure_logging("contributor", level="WARNING", stream=sys.stdout)
+    file = replace(load_network_file(arguments.network), ipfs_api_url=arguments.ipfs_url)
+    asyncio.run(wait_until_answered(lambda: run(file, arguments.guest, arguments.release)))
+    return 0
+
+
+async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
+    """Do the steps that are still to do, and print their results."""
+    await prepare_guest(file, guest)
+    if release is not None:
+        async with in_cluster(release) as cluster:
+            await cluster.write("Secret", "guest", read_files(guest))
+    async with open_account(file.network, "owner") as owner:
+        project_id = await find_project(owner) or await publish_example(owner, file.network)
+        print(f"Project {project_id} is f(x) = x². The operators evaluate its initial weights.")
+        await wait_for_project_open(owner.reader, project_id)
+    async with open_account(file.network, "contributor") as contributor:
+        index = await find_submission(contributor, project_id) or await submit_model(contributor, project_id)
+        await collect_reward(contributor, project_id, index)
+    if release is None:
+        print(COMPOSE_STEPS.format(portal=PORTAL_URL, project=project_id, guest=guest))
+
+
+async def prepare_guest(file: NetworkFile, folder: Path) -> None:
+    """Write the user's files: a network file with addresses that work outside the containers, and a funded key."""
+    shutil.rmtree(folder, ignore_errors=True)
+    folder.mkdir(mode=0o700)  # noqa: ASYNC240  # nothing else runs
+    outside = replace(file, rpc_urls=(CHAIN_URL,), ipfs_api_url=STORE_URL, upload_url=file.upload_url and UPLOAD_URL)
+    save_network(outside, folder / "network.json")
+    save_ecdsa_keystore(folder / "key.json", derive_key("guest"), PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    (folder / "password").write_text(PASSWORD)
+    async with open_account(file.network, "guest") as guest:
+        print(f"Your account is {format_address(guest.address)}.")
+
+
+async def find_project(owner: Client) -> ProjectId | None:
+    """Return the project that an earlier run published, unless it was cancelled."""
+    for project_id in await owner.reader.market.fetch_project_ids():
+        project = await owner.reader.market.fetch_stored_project(project_id)
+        if project.owner == owner.address and project.status is not ProjectStatus.CANCELLED:
+            return project_id
+    return None
+
+
+async def publish_example(owner: Client, network: Network, *, attempt_blocks: int = ATTEMPT_BLOCKS) -> ProjectId:
+    """Publish the project that `zarathustra project init` writes."""
+    with tempfile.TemporaryDirectory() as name:
+        create_project(folder := Path(name), engines=network.engines, formats=network.formats)
+        artefacts, terms = load_artefacts(folder), load_terms(folder, await owner.reader.market.fetch_limits())
+    return await publish_project(
+        owner, artefacts, replace(terms, attempt_blocks=attempt_blocks, open_blocks=OPEN_BLOCKS)
+    )
+
+
+async def find_submission(contributor: Client, project_id: ProjectId) -> SubmissionIndex | None:
+    """Return the submission that an earlier run revealed. One that it only committed to expires."""
+    market = contributor.reader.market
+    for index in map(SubmissionIndex, range(1, (await market.fetch_stored_project(project_id)).submission_count)):
+        submission = await market.fetch_submission(project_id, index)
+        if submission.contributor == contributor.address and submission.parameters_cid:
+            return index
+    return None
+
+
+async def submit_model(contributor: Client, project_id: ProjectId) -> SubmissionIndex:
+    """Submit a model that predicts x² / 2, which leaves room for the user's model to improve on it."""
+    fitted, _loss = runpy.run_path(str(FOLDER / "fit.py"))["fit"]((FOLDER / "architecture.json").read_bytes(), seed=1)
+    tensors = safetensors.numpy.load(fitted)
+    halved = {name: tensors[name] / 2 for name in ("y.weight", "y.bias")}
+    with tempfile.TemporaryDirectory() as tickets:
+        model = safetensors.numpy.save(tensors | halved)
+        entered = await enter(contributor, TicketFolder(Path(tickets)), project_id, model)
+    print(f"A contributor revealed submission {entered.index}. A performer evaluates it, and the attesters vote.")
+    return entered.index
+
+
+async def collect_reward(contributor: Client, project_id: ProjectId, index: SubmissionIndex) -> None:
+    """Wait for the verdict and the end of its dispute window, and withdraw. Exits if the model did not win."""
+    market = contributor.reader.market
+    submission = await Extender(contributor, project_id, index).wait_for_outcome()
+    if submission.outcome is not Outcome.IMPROVED:
+        sys.exit(f"Submission {index} ended as {submission.outcome.name}. See the logs of performers and validators.")
+    scores = (format_score(score) for score in (submission.champion_score, submission.challenger_score))
+    print(f"Submission {index} improved R² from {' to '.join(scores)}.")
+    while (await market.fetch_withheld(project_id, index)).status is not RewardStatus.NONE:
+        await asyncio.sleep(POLL_SECONDS)
+    if await market.fetch_credit(contributor.address, ZERO_ADDRESS):
+        print(f"The contributor was paid: it withdrew {format_ether(await withdraw(contributor))}, reward and bond.")
+    else:
+        print("The contributor was paid in an earlier run.")
+
+
+@asynccontextmanager
+async def open_account(network: Network, role: str) -> AsyncIterator[Client]:
+    """Open the account of a role, and fund it on first use."""
+    async with open_client(network, derive_key(role)) as client:
+        if await client.reader.market.fetch_balance(client.address) == 0:
+            await Anvil().fund(client.reader.rpc, client.address, FAUCET)
+        yield client
+
+
+def derive_key(role: str) -> EcdsaSecretKey:
+    """Return the key of a role. It is public, like anvil's own keys: never use it on another chain."""
+    return EcdsaSecretKey(hashlib.sha256(f"Zarathustra test network: {role}".encode()).digest())
+
+
+if __name__ == "__main__":
+    sys.exit(main())

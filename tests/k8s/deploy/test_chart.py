@@ -23,6 +23,7 @@ from tests.kit.helm import (
 )
 from tests.kit.paths import ROOT
 from tools.pages.settings import SERVICES
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.runtime.lifecycle import DRAIN_SECONDS
 from zarathustra.runtime.settings import list_variables
 from zarathustra.runtime.web.http import SHUTDOWN_SECONDS
@@ -93,6 +94,27 @@ def test_pods__every_container__has_the_resources_that_values_give(tmp_path: Pat
     pods = [list_containers(pod) for _, pod in list_pods(render(OPERATOR, values))]
     assert {one["resources"]["limits"]["cpu"] for pod in pods for one in pod} == {2}
     assert all(one["resources"] == pod[-1]["resources"] for pod in pods for one in pod)
+
+
+def test_testnet__all_pods_at_once__request_less_than_one_core(rendered: dict[str, list[Object]]) -> None:
+    """The control plane of a local cluster requests most of the other one."""
+    requests = [pod["containers"][0]["resources"]["requests"]["cpu"] for _, pod in list_pods(rendered["testnet"])]
+    assert sum(int(cpu.removesuffix("m")) if cpu.endswith("m") else 1000 * int(cpu) for cpu in requests) < 1000
+
+
+def test_testnet__performers__enable_every_format() -> None:
+    formats = yaml.safe_load(TESTNET.read_text())["services"]["performer"]["settings"]["FORMATS"]
+    assert set(formats.split(",")) == set(OPT_IN_FORMATS)
+
+
+@pytest.mark.parametrize(
+    "evaluator, expected",
+    [("{}", "mine:1"), ("{repository: torch, tag: '2'}", "torch:2"), ("{tag: '2'}", "zarathustra-evaluator:2")],
+)
+def test_evaluator__image__is_the_small_one_unless_set(tmp_path: Path, evaluator: str, expected: str) -> None:
+    values = tmp_path / "values.yaml"
+    values.write_text(f"images: {{runtime: {{repository: mine, tag: '1'}}, evaluator: {evaluator}}}")
+    assert dict(list_pods(render(OPERATOR, values)))["net-evaluator"]["containers"][0]["image"] == expected
 
 
 def test_pods__addresses_of_ipv6_only__services_listen_there(tmp_path: Path) -> None:

@@ -1,5 +1,7 @@
 # A whole network in one namespace, for tests: helm install testnet . -f values-testnet.yaml
-testnet: {enabled: true}
+# It requests less than one core, so it fits on a two-core node beside the control plane (docs/guides/test-networks.md).
+testnet: {enabled: true, contributor: true}
+engines: [float32, exact]
 
 operators:
   "1": {existingSecret: "{{ .Release.Name }}-operator-1"}
@@ -13,11 +15,18 @@ settings:
   IPFS_API_URL: "http://{{ .Release.Name }}-store:9100"
   EVALUATOR_URL: "tcp:{{ .Release.Name }}-evaluator:9100"
 
+serviceDefaults:
+  resources: &small {requests: {cpu: 25m, memory: 128Mi}}
+
 services:
   indexer: {enabled: true, settings: {CONFIRMATIONS: "0"}}
   notifier: {enabled: true}
   portal: {enabled: true}
-  dropbox: {enabled: true}
+  dropbox: {enabled: true, resources: *small}
   store: {enabled: true, disk: {size: 4Gi}}
-  performer: {settings: {FORMATS: "evaluator/2,evaluator/3,float32", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}}
+  evaluator: {resources: {requests: {cpu: 100m, memory: 256Mi}}}
+  performer:
+    resources: *small
+    settings: {FORMATS: "evaluator/2,evaluator/3,float32,architecture/2", SWEEP_SECONDS: "5", KEEPER_SWEEP_BLOCKS: "5"}
+  validator: {resources: *small}
   aggregator: {settings: {COLLECT_BLOCKS: "0", TAKEOVER_BLOCKS: "3"}}

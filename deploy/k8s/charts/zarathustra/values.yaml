@@ -4,10 +4,10 @@
 # ---- images
 
 images:
-  # All services but the evaluator, from your registry. An empty tag is the chart's `appVersion`; a digest wins.
+  # All services, from your registry. An empty tag is the chart's `appVersion`; a digest wins.
   runtime: {repository: zarathustra, tag: "", digest: ""}
-  # The same with torch.
-  evaluator: {repository: zarathustra-evaluator, tag: "", digest: ""}
+  # The evaluator, if anything is set here. The engines `cpu` and `cuda` need torch: {repository: zarathustra-evaluator}.
+  evaluator: {repository: "", tag: "", digest: ""}
 imagePullPolicy: IfNotPresent
 imagePullSecrets: [] # names
 user: 10001 # and group, of all containers; null where the platform chooses it, as OpenShift does
@@ -21,6 +21,9 @@ listen: 0.0.0.0 # the address in the pods; "[::]" where they have IPv6 only
 #   ETH_RPC_URLS: {secret: chain-nodes, key: urls}
 #   DEPLOYMENT_FILE: {configMap: zarathustra-deployment, key: deployment.json}
 settings: {}
+
+# The `engines` of the network file. `helm test` checks that the evaluator has them.
+engines: []
 
 # Operators whose services run here, by a short name. `existingSecret` holds their keys and passwords. With a `tag` of
 # its own for its images, one operator upgrades while the others keep the quorum.
@@ -121,5 +124,6 @@ monitoring: # for the Prometheus operator, and a Grafana that looks for ConfigMa
 testnet:
   enabled: false
   operators: 3
+  contributor: false # a Job that publishes the example project, wins a reward, and funds an account for you
   chain: {image: "ghcr.io/foundry-rs/foundry:v1.7.1", size: 1Gi}
   kafka: {image: "apache/kafka:4.3.1", size: 4Gi}

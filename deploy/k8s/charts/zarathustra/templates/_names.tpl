@@ -20,11 +20,15 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 {{- /* One of our images; dict "root" $ "image" "runtime", and "operator" "main" if it runs for one. */ -}}
 {{- define "zarathustra.image" -}}
 {{- $image := index .root.Values.images .image -}}
+{{- if not (or $image.repository $image.tag $image.digest) -}}
+  {{- $image = .root.Values.images.runtime -}}
+{{- end -}}
+{{- $repository := $image.repository | default "zarathustra-evaluator" -}}
 {{- $own := (get .root.Values.operators (.operator | default "") | default dict).tag -}}
 {{- if and $image.digest (not $own) -}}
-{{ $image.repository }}@{{ $image.digest }}
+{{ $repository }}@{{ $image.digest }}
 {{- else -}}
-{{ $image.repository }}:{{ coalesce $own $image.tag .root.Chart.AppVersion }}
+{{ $repository }}:{{ coalesce $own $image.tag .root.Chart.AppVersion }}
 {{- end -}}
 {{- end }}
 

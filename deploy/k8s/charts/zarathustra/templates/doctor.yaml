@@ -25,6 +25,7 @@ spec:
       # The keys' folder is in memory: it says nothing about the disks of the services.
       args: [zarathustra.cli, operator, doctor, /run/zarathustra, --skip=disk]
       env: {{- include "zarathustra.environment" $pod | trim | nindent 8 }}
+        - {name: NETWORK_ENGINES, value: {{ $root.Values.engines | default list | join "," | quote }}}
       {{- include "zarathustra.containerSecurity" $root | nindent 6 }}
       resources: {{- toYaml $root.Values.serviceDefaults.resources | nindent 8 }}
       volumeMounts:

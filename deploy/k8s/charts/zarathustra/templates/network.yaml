@@ -12,7 +12,12 @@ spec:
   ingress:
     - from:
         - podSelector: {matchLabels: {app.kubernetes.io/instance: {{ .Release.Name }}}}
-      ports: [{port: 9100}, {port: 9110}{{ if .Values.testnet.enabled }}, {port: 8545}, {port: 9092}{{ end }}]
+      ports: [{port: 9100}, {port: 9110}]
+    {{- if .Values.testnet.enabled }}
+    - from: # other releases in the namespace can join the test network
+        - podSelector: {matchLabels: {app.kubernetes.io/name: zarathustra}}
+      ports: [{port: 8545}, {port: 9092}, {port: 9100}]
+    {{- end }}
     {{- with .Values.networkPolicy.metricsFrom }}
     - from: {{- toYaml . | nindent 8 }}
       ports: [{port: 9100}]

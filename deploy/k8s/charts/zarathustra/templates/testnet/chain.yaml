@@ -29,6 +29,8 @@ spec:
             - --hardfork=prague
             - --state=/var/lib/chain/state.json # written when it stops, and every ten seconds
             - --state-interval=10
+            - --prune-history=256 # by default, it writes gigabytes of old states to disk
+            - --quiet
           env: [{name: HOME, value: /tmp}]
           ports: [{name: rpc, containerPort: 8545}]
           readinessProbe: {tcpSocket: {port: rpc}, periodSeconds: 2}
@@ -37,7 +39,7 @@ spec:
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
             - {name: disk, mountPath: /var/lib/chain}
-      volumes: [{name: tmp, emptyDir: {}}]
+      volumes: [{name: tmp, emptyDir: {sizeLimit: 64Mi}}]
   volumeClaimTemplates:
     {{- include "zarathustra.disk" (dict "root" . "size" .Values.testnet.chain.size) | nindent 4 }}
 ---

@@ -36,7 +36,7 @@ spec:
             - --directory=/var/lib/founding
             - --release={{ .Release.Name }}
           {{- include "zarathustra.containerSecurity" . | nindent 10 }}
-          resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}
+          resources: {{- toYaml .Values.serviceDefaults.resources | nindent 12 }}
           volumeMounts:
             - {name: tmp, mountPath: /tmp}
             - {name: keys, mountPath: /var/lib/founding}

@@ -27,7 +27,7 @@ spec:
               ./kafka-storage.sh format --ignore-formatted --standalone \
                 --cluster-id=emFyYXRodXN0cmEtdGVzdA -c /run/kafka/server.properties
               exec ./kafka-server-start.sh /run/kafka/server.properties \
-                --override listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://127.0.0.1:9093
+                --override listeners=PLAINTEXT://0.0.0.0:9092,CONTROLLER://127.0.0.1:9093,HOST://127.0.0.1:9094
           env:
             - {name: LOG_DIR, value: /tmp}
             - {name: KAFKA_HEAP_OPTS, value: "-Xms128m -Xmx512m"}
@@ -56,9 +56,10 @@ data:
     node.id=1
     controller.quorum.bootstrap.servers=127.0.0.1:9093
     controller.listener.names=CONTROLLER
-    listeners=PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093
-    advertised.listeners=PLAINTEXT://{{ include "zarathustra.name" $part }}:9092
-    listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT
+    # HOST is for `kubectl port-forward`.
+    listeners=PLAINTEXT://:9092,CONTROLLER://127.0.0.1:9093,HOST://127.0.0.1:9094
+    advertised.listeners=PLAINTEXT://{{ include "zarathustra.name" $part }}:9092,HOST://127.0.0.1:9094
+    listener.security.protocol.map=CONTROLLER:PLAINTEXT,PLAINTEXT:PLAINTEXT,HOST:PLAINTEXT
     log.dirs=/var/lib/kafka/log
     auto.create.topics.enable=false
     default.replication.factor=1
@@ -79,5 +80,5 @@ metadata:
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
 spec:
   selector: {{- include "zarathustra.selector" $part | nindent 4 }}
-  ports: [{name: kafka, port: 9092, targetPort: kafka}]
+  ports: [{name: kafka, port: 9092, targetPort: kafka}, {name: host, port: 9094}]
 {{- end }}

@@ -46,8 +46,8 @@ class Usage:
 
     def describe(self) -> str:
         """Return both in words."""
-        size = f"{self.size:,} bytes ({self.size / self.max_bytes:.1%} of the ceiling)"
-        return f"{size}, {self.work:,} work per sample ({self.work / self.max_work:.1%})"
+        size = f"{self.size:,} bytes, {self.size / self.max_bytes:.1%} of the ceiling"
+        return f"{size}; {self.work:,} work per sample, {self.work / self.max_work:.1%} of the ceiling"
 
 
 def encode_model(

@@ -15,7 +15,7 @@ from safetensors.numpy import save
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.tensor_file import LENGTH_BYTES, find_shapes, read_tensors
-from zarathustra.sdk.files import describe_content
+from zarathustra.sdk.file_reading import describe_content
 
 PARAMETERS: Final = (np.dtype(np.float32),)
 DATA: Final = tuple(map(np.dtype, (np.float32, np.float16, np.uint8, np.int64)))  # see `formats.evaluators.data_set`

@@ -10,8 +10,10 @@
 
 In a competition on a hidden test set, `submit` only registers the model; call `project.resume()` after the release.
 
-A model is a `torch.nn.Module`, the tensors by name, or the path of a file as `models` reads it. Every call
-raises `ZarathustraError` with a reason. A call that is interrupted stops; what it sent may still be mined.
+In an open-architecture project, a model is a LightGBM, XGBoost, CatBoost or scikit-learn model, a `torch.nn.Module`, or
+the path of an ONNX file or another model's file. With a fixed architecture it is a module, its tensors by name, or the
+path of a checkpoint. Every call raises `ZarathustraError` with a reason. A call that is interrupted stops; what it sent
+may still be mined.
 """
 
 import asyncio
@@ -37,6 +39,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId, SubmissionIndex
 from zarathustra.sdk.client import Client, Reader, open_client, open_reader
 from zarathustra.sdk.contributing.competing import Entrant, Position, register
+from zarathustra.sdk.contributing.converting import convert_model
 from zarathustra.sdk.contributing.entering import enter
 from zarathustra.sdk.contributing.extending import Extender
 from zarathustra.sdk.contributing.tickets import TicketFolder
@@ -193,9 +196,13 @@ class ProjectHandle:
         """Return architecture, evaluator, metadata and champion by the names of their files."""
         return self.network.read(lambda reader: fetch_files(reader, self.project_id))
 
-    def dry_run(self, model: Model) -> Trial:
+    def convert(self, model: Any) -> bytes:
+        """Return the file that `submit` would send for a model. Raises as `converting.convert_model`."""
+        return self.network.read(lambda reader: convert_model(reader, self.project_id, model))[0]
+
+    def dry_run(self, model: Any) -> Trial:
         """Score a model against the champion, on this machine. Raises as `trials.try_model`."""
-        content = encode_model(model)
+        content = self.convert(model)
         return self.network.read(lambda reader: try_model(reader, self.project_id, content))
 
     @property
@@ -204,7 +211,7 @@ class ProjectHandle:
         return self.network.read(lambda reader: reader.holdout.fetch_competition(self.project_id))
 
     def submit(
-        self, model: Model, *, wait: bool = False, max_extensions: int | None = None
+        self, model: Any, *, wait: bool = False, max_extensions: int | None = None
     ) -> "SubmissionHandle | Position":
         """Commit to a model with the bond, and reveal it; with `wait` return once it is final.
 
@@ -213,7 +220,7 @@ class ProjectHandle:
         In a competition on a hidden test set, register the model for gas only, and continue as `resume` does.
         A ticket is kept first. After an interruption, `zarathustra submission resume` goes on without paying twice.
         """
-        content = encode_model(model)
+        content = self.convert(model)
 
         async def work(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
             if await is_in_competition(client.reader, self.project_id):

@@ -6,6 +6,7 @@ holds one mapping of tensors, and names that all begin alike were wrapped. A fil
 """
 
 import json
+import os
 import re
 import zipfile
 from collections import OrderedDict
@@ -22,12 +23,15 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.limits import MAX_PARAMETERS_BYTES
+from zarathustra.formats.model_file import validate_submission
+from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.formats.parameters import DTYPES
 from zarathustra.formats.tensor_file import Shape, find_shapes, read_tensors
 from zarathustra.sdk.arrays import PARAMETERS, decode_arrays, encode_arrays, is_safetensors
 from zarathustra.sdk.checkpoints import restore_parameters
-from zarathustra.sdk.files import describe_content, read_parameters
+from zarathustra.sdk.file_reading import describe_content, read_file
 
+PRETRAINED_FILES: Final = ("model.safetensors", "model.safetensors.index.json", "adapter_model.safetensors")
 MAX_DEPTH: Final = 4  # of mappings around a checkpoint's model
 MAX_INDEX_BYTES: Final = 1024 * 1024  # of a model in parts
 COUNTER: Final = "num_batches_tracked"  # of BatchNorm; numpy may have given it a dimension
@@ -53,15 +57,25 @@ ReadPart: TypeAlias = Callable[[str], bytes]
 def encode_model(model: Model) -> bytes:
     """Return a model's parameters as safetensors.
 
-    Raises Invalid(BAD_SHAPE) for what such a file cannot hold, and as `files.read_parameters` for a path.
+    Raises Invalid(BAD_SHAPE) for what such a file cannot hold, and as `read_file` and `decode_model` for a path.
     """
     if isinstance(model, str | Path):
-        return read_parameters(Path(model))
+        return _read_path(Path(model))
     try:
         return _encode(model if isinstance(model, Mapping) else _take_state(model))
     except (AttributeError, TypeError, ValueError, RuntimeError) as error:
         found, wanted = type(model).__name__, "a module, arrays by name or a path"
         raise Invalid(Reason.BAD_SHAPE, f"found a {found}, wanted {wanted}", cause=error) from error
+
+
+def _read_path(path: Path) -> bytes:
+    if os.path.isdir(path):  # unlike Path.is_dir, it raises nothing
+        path = next((path / name for name in PRETRAINED_FILES if os.path.exists(path / name)), path)
+    content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
+    try:
+        return decode_model(content, lambda name: read_file(path.with_name(name), max_bytes=MAX_PARAMETERS_BYTES))
+    except Invalid as error:
+        raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
 
 
 def _take_state(model: Module) -> Mapping[str, Any]:
@@ -72,6 +86,17 @@ def _take_state(model: Module) -> Mapping[str, Any]:
         return model.state_dict()
     state = graphs[0].state_dict()
     return {name: state[name] for name in graphs[0].architecture.tensors}
+
+
+def fit_submission(content: bytes, architecture: AnyArchitecture) -> bytes:
+    """Return the file to submit: a checkpoint is renamed to a fixed architecture's tensors.
+
+    Raises Invalid if operators would refuse it.
+    """
+    if isinstance(architecture, Architecture):
+        content = fit_parameters(content, architecture)
+    validate_submission(architecture, content)
+    return content
 
 
 def fit_parameters(parameters: bytes, architecture: Architecture) -> bytes:

@@ -9,6 +9,7 @@ from tests.kit.simnet.connections import OperatorStore
 from tests.kit.simnet.projects import TERMS as SIMNET_TERMS
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.owning.owner import Artefacts, Terms, publish_project
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -30,6 +31,8 @@ async def publish(
 ) -> ProjectId:
     """Publish a project, by default the example, and let its baseline pass."""
     owner = open_account(market, ACCOUNTS[OWNER])
+    network = replace(owner.reader.network, formats=OPT_IN_FORMATS)
+    owner = replace(owner, reader=replace(owner.reader, network=network))
     project_id = await publish_project(owner, artefacts or load_artefacts(drop_box=drop_box), terms)
     await market.certify(Verdict())
     return project_id

@@ -39,18 +39,12 @@ def test_resume__no_ticket_in_the_folder__says_where_it_looked(options: list[str
     assert f"no open ticket for this network in {tmp_path / 'tickets'}" in ended.stderr
 
 
-@pytest.mark.parametrize(
-    ("content", "password", "reason"),
-    [(b"PK\x03\x04", "correct horse", Reason.BAD_HEADER), (bytes(8) + b"{}", "battery staple", Reason.BAD_SETTING)],
-)
-def test_submit__wrong_file_or_password__says_that_nothing_was_paid(
-    options: list[str], tmp_path: Path, content: bytes, password: str, reason: Reason
-) -> None:
-    (tmp_path / "model").write_bytes(content)
-    (tmp_path / "password-file").write_text(password)
+def test_submit__wrong_password__says_that_nothing_was_paid(options: list[str], tmp_path: Path) -> None:
+    (tmp_path / "model").write_bytes(bytes(8) + b"{}")
+    (tmp_path / "password-file").write_text("battery staple")
     error = CliRunner().invoke(submission, ["submit", "1", str(tmp_path / "model"), *options]).exception
     assert isinstance(error, Invalid)
-    assert error.reason is reason
+    assert error.reason is Reason.BAD_SETTING
     assert describe_error(error).endswith("\nNothing was paid.")
 
 

@@ -4,7 +4,7 @@ from pathlib import Path
 
 import click
 
-from zarathustra.cli.context import FILE, ID, echo_answer, json_option, network_option, wrap
+from zarathustra.cli.context import FILE, ID, NEW_FILE, echo_answer, json_option, network_option, wrap
 from zarathustra.cli.contributor.notices import print_engine_warning
 from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import read
@@ -12,7 +12,8 @@ from zarathustra.core.outcomes import SCORED, Outcome
 from zarathustra.core.texts.amounts import format_payment, format_score
 from zarathustra.core.types import ProjectId, Wei
 from zarathustra.kit.measures import Measure
-from zarathustra.sdk.files import read_parameters
+from zarathustra.sdk.contributing.converting import convert_model
+from zarathustra.sdk.files import write_file
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.trying.trials import ScoredOn, Trial, try_model
 
@@ -20,19 +21,24 @@ from zarathustra.sdk.trying.trials import ScoredOn, Trial, try_model
 @click.command("dry-run")
 @click.argument("project_id", type=ID)
 @click.argument("parameters", type=FILE)
+@click.option("--save", type=NEW_FILE, help="Write the converted model to this file, as the wallet page needs it.")
 @json_option
 @network_option
-def dry_run(network: Network, project_id: int, parameters: Path, as_json: bool) -> None:
+def dry_run(network: Network, project_id: int, parameters: Path, save: Path | None, as_json: bool) -> None:
     """Score the model in PARAMETERS against the champion with the operators' own code. Nothing is sent or paid.
+
+    PARAMETERS is any model that `submission submit` takes.
 
     In a competition, this scores on training rows until the test set is released, and gives the exact verdict after.
     """
-    content = read_parameters(parameters)
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     with showing_progress("downloading the project and scoring the model"):
+        content, _ = read(network, lambda reader: convert_model(reader, ProjectId(project_id), parameters))
         trial = read(network, lambda reader: try_model(reader, ProjectId(project_id), content))
+    if save is not None:
+        write_file(save, content)
     document = {"project_id": project_id, "is_promoted": trial.is_promoted, **vars(trial)}
-    rows = describe_trial(trial)
+    rows = describe_trial(trial) | ({"size": trial.usage.describe()} if trial.usage else {})
     indent = max(map(len, rows)) + 2
     echo_answer(document, {name: wrap(text, indent=indent) for name, text in rows.items()}, as_json=as_json)
 

@@ -17,11 +17,12 @@ from zarathustra.cli.context import (
     signing_options,
 )
 from zarathustra.cli.contributor.desk import tickets_option
-from zarathustra.cli.running import act
+from zarathustra.cli.running import act, read
 from zarathustra.core.types import Address, ProjectId
+from zarathustra.sdk.contributing.converting import convert_model
 from zarathustra.sdk.contributing.entries import encode_entry, load_entry, pay_entry, prepare_entry, sign_entry
 from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.files import read_parameters, reserve_file
+from zarathustra.sdk.files import reserve_file
 from zarathustra.sdk.network import Network
 
 
@@ -42,12 +43,12 @@ def consent(
     payer: Address,
     file: Path,
 ) -> None:
-    """Let the account PAYER enter PARAMETERS (safetensors) for you, and write your consent to FILE.
+    """Let the account PAYER submit the model in PARAMETERS for you, and write your consent to FILE.
 
     Reward and name stay yours, and FILE tells nothing about the model. You need no coins for this. The ticket is kept:
     once the bond is paid, `zarathustra submission resume` reveals the model, or `sign-reveal` lets the payer do it.
     """
-    content = read_parameters(parameters)
+    content, _ = read(network, lambda reader: convert_model(reader, ProjectId(project_id), parameters))
     key = account.unlock()
     with reserve_file(file) as write:
         ticket = act(network, key, lambda client: prepare_entry(client, tickets, ProjectId(project_id), content))

@@ -22,7 +22,7 @@ def pull(network: Network, project_id: int, folder: Path | None, as_json: bool) 
     """Download a project's files into FOLDER, by default `project-PROJECT_ID`.
 
     Start with brief.md, which explains the rules, and train.py, which trains a model. A project that was built from a
-    table also has its public rows in train.csv.
+    table also has its public rows in train.csv and, if it has an open architecture, in train.parquet.
     """
     chosen = folder or Path(f"project-{project_id}")
     with showing_progress(f"downloading project {project_id}"):

@@ -4,7 +4,7 @@ import asyncio
 import sys
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
-from dataclasses import dataclass, field
+from dataclasses import asdict, dataclass, field
 from functools import partial
 from math import inf
 from pathlib import Path
@@ -22,6 +22,7 @@ from zarathustra.cli.context import (
     echo_json,
     json_option,
     network_option,
+    wrap,
 )
 from zarathustra.cli.contributor.competition import compete, register_model
 from zarathustra.cli.contributor.desk import GO_ON, Desk, is_interruption, tickets_option
@@ -29,18 +30,18 @@ from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
 from zarathustra.cli.contributor.follow import follow_progress, list_command, quote, show, tell_outcome, watch
-from zarathustra.cli.contributor.notices import print_engine_warning, print_notice, print_reveal
+from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice, print_reveal
 from zarathustra.cli.contributor.signed import send, sign
 from zarathustra.cli.errors import describe_error, find_status, to_document
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.contributing.converting import convert_model
 from zarathustra.sdk.contributing.entering import Entered, Standing, enter, fetch_standing, go_on
 from zarathustra.sdk.contributing.extending import Extender
 from zarathustra.sdk.contributing.retrying import Notice, retry
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
-from zarathustra.sdk.files import read_parameters
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import Progress, fetch_progress
@@ -95,7 +96,10 @@ def submit(
     max_extensions: int | None,
     as_json: bool,
 ) -> None:
-    """Submit the model in PARAMETERS (safetensors) to a project.
+    """Submit the model in PARAMETERS to a project.
+
+    An open-architecture project takes an ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked
+    against the original. A project with a fixed architecture takes weights: safetensors, or a torch checkpoint.
 
     If the project has a hidden test set, this registers the model for gas only, and the model stays on your machine.
     Run `zarathustra submission resume` once the test set is released. In other projects it pays the bond, waits for the
@@ -107,11 +111,13 @@ def submit(
     """
     steps = Steps(as_json=as_json)
     with _nothing_paid_before_the_ticket(steps):
-        content = read_parameters(parameters)
         desk = Desk(network, account.unlock(), tickets, as_json)
 
         async def work(client: Client) -> None:
             await print_engine_warning(client.reader, ProjectId(project_id))
+            content, usage = await convert_model(client.reader, ProjectId(project_id), parameters)
+            if usage is not None:
+                steps.add("size", wrap(usage.describe(), indent=INDENT), usage=asdict(usage))
             if await is_in_competition(client.reader, ProjectId(project_id)):
                 await register_model(client, tickets, ProjectId(project_id), content, steps)
                 await compete(client, tickets, ProjectId(project_id), steps, wait)

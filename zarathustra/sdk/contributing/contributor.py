@@ -15,7 +15,7 @@ from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.sending.flights import SentElsewhere
 from zarathustra.chain.sending.wallet import WalletSender
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
-from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.turn import LAST_BLOCKS as LAST_BLOCKS  # noqa: PLC0414  (programs import it from here)
 from zarathustra.core.turn import Action
@@ -29,16 +29,15 @@ from zarathustra.core.types import (
     SubmissionIndex,
     Wei,
 )
-from zarathustra.formats.architecture import parse_architecture
-from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
-from zarathustra.formats.parameters import parse_trained
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.sdk.client import Client, Reader
+from zarathustra.sdk.contributing.converting import fetch_architecture
 from zarathustra.sdk.contributing.drop_box import find_drop_box, find_upload_service, validate_upload
 from zarathustra.sdk.contributing.retrying import retry
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder, draw_salt
 from zarathustra.sdk.contributing.turns import fetch_turn, wait_for_action
 from zarathustra.sdk.files import read_file
-from zarathustra.sdk.models import fit_parameters
+from zarathustra.sdk.models import fit_submission
 from zarathustra.sdk.owning.folder import fetch_named
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment
@@ -63,6 +62,9 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
     if await is_in_competition(client.reader, project_id):
         message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
         raise Invalid(Reason.WRONG_PHASE, message, project_id=project_id)
+    if (await client.reader.market.fetch_stored_project(project_id)).status is ProjectStatus.BASELINE:
+        why = "the project is not open yet: operators are scoring its initial model"
+        raise Invalid(Reason.WRONG_PHASE, f"{why}. Wait with `zarathustra project watch {project_id} --until-open`")
     parameters = await fit_to_project(client.reader, project_id, parameters)
     if client.writer is None:
         await (await find_drop_box(client.reader, project_id)).probe(len(parameters))
@@ -71,12 +73,7 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
 
 async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: bytes) -> bytes:
     """Return the parameters under the architecture's tensor names. Raises Invalid if operators would refuse them."""
-    project = await reader.market.fetch_project(project_id)
-    architecture = await reader.artefacts.fetch(project.params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
-    parsed = parse_architecture(architecture)
-    parameters = fit_parameters(parameters, parsed)
-    parse_trained(parsed, parameters)
-    return parameters
+    return fit_submission(parameters, await fetch_architecture(reader, project_id))
 
 
 async def prepare_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> Cid:

@@ -8,7 +8,7 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid
-from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
@@ -26,9 +26,10 @@ async def fetch_measure(reader: Reader, project_id: ProjectId) -> Measure:
     """Return a project's metric, for showing scores. If its files are not served soon, scores stay as on chain."""
     try:
         async with asyncio.timeout(METADATA_SECONDS):
-            project = await reader.market.fetch_project(project_id)
-            evaluator = await reader.artefacts.fetch(project.params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
-            return describe_evaluator(evaluator, await fetch_preprocessing(reader, project_id))
+            params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
+            evaluator = await fetch(params.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
+            architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+            return describe_evaluator(evaluator, await fetch_preprocessing(reader, project_id), architecture)
     except (ZarathustraError, TimeoutError):
         return UNKNOWN_MEASURE
 

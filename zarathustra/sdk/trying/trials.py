@@ -15,17 +15,18 @@ from zarathustra.core.project import Project
 from zarathustra.core.promotion import ModelRun, Scores
 from zarathustra.core.reasons import LaterReason, Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, Micro, ProjectId, Seed, Wei
-from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.parameters import compute_parameters_limit, parse_trained
+from zarathustra.formats.model_file import Usage, measure_usage
+from zarathustra.formats.open_architecture import OpenArchitecture, parse_any_architecture
+from zarathustra.formats.parameters import compute_parameters_limit
 from zarathustra.formats.report import compute_scores
 from zarathustra.formats.versions import find_level
 from zarathustra.kit.measures import Measure, describe_evaluator
-from zarathustra.scoring.evaluation import Score, evaluate
+from zarathustra.scoring.evaluation import Score, evaluate, tie_failed_rounds
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.client import Reader
-from zarathustra.sdk.models import fit_parameters
+from zarathustra.sdk.models import fit_submission
 from zarathustra.sdk.owning.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING, fetch_files
 from zarathustra.sdk.owning.owner import Artefacts
 from zarathustra.sdk.quotes import compute_reward
@@ -84,6 +85,7 @@ class Trial:
     measure: Measure | None = None
     reward: Wei | None = None
     token: Address = ZERO_ADDRESS  # of the reward
+    usage: Usage | None = None  # in an open-architecture project
 
     @property
     def is_promoted(self) -> bool:
@@ -100,9 +102,8 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
     project = await reader.market.fetch_project(project_id)
     files = await fetch_files(reader, project_id)
     require_torch(files[ARCHITECTURE])
-    architecture = parse_architecture(files[ARCHITECTURE])
-    parameters = fit_parameters(parameters, architecture)
-    parse_trained(architecture, parameters)
+    architecture = parse_any_architecture(files[ARCHITECTURE])
+    parameters = fit_submission(parameters, architecture)
     request = _build_request(project, files, parameters)
     if find_holdout(request.evaluator):
         trial = await _try_in_competition(reader, project_id, project, request)
@@ -114,7 +115,9 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
         trial = replace(trial, scored_on=ScoredOn.PUBLIC_ROWS if request.data else ScoredOn.GENERATED)
     if trial.outcome is Outcome.EVALUATOR_FAILED:  # the evaluator may not even parse
         return trial
-    return replace(trial, measure=describe_evaluator(request.evaluator, files.get(PREPROCESSING, b"")))
+    measure = describe_evaluator(request.evaluator, files.get(PREPROCESSING, b""), request.architecture)
+    usage = measure_usage(architecture, parameters) if isinstance(architecture, OpenArchitecture) else None
+    return replace(trial, measure=measure, usage=usage)
 
 
 async def _try_in_competition(
@@ -123,7 +126,7 @@ async def _try_in_competition(
     """Score a model against the baseline, even if there is a winner: on the test set if it is released."""
     is_released = (await reader.holdout.fetch_competition(project_id)).is_released
     if project.champion_index:
-        limit = compute_parameters_limit(parse_architecture(request.architecture))
+        limit = compute_parameters_limit(parse_any_architecture(request.architecture))
         baseline = await reader.artefacts.fetch(project.params.parameters_cid, max_bytes=limit)
         request = replace(request, champion=baseline)
     if is_released:
@@ -178,7 +181,7 @@ async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tup
         result = await evaluate(keep, replace(request, seed=Seed(secrets.token_bytes(32))), engine)
         if result.code is not Code.VALID:
             return result, []
-        pairs.append((runs[0], runs[-1]))
+        pairs.append((tie_failed_rounds(runs[0], runs[-1]), runs[-1]))
         if len(pairs) == MAX_DRAWINGS or time.monotonic() > end:
             return result, pairs
 
@@ -195,7 +198,7 @@ def require_torch(architecture: bytes | None = None) -> None:
 
     Raises Invalid with the reason why an architecture is refused.
     """
-    needs_torch = architecture is None or not parse_architecture(architecture).is_exact
+    needs_torch = architecture is None or not parse_any_architecture(architecture).is_exact
     if needs_torch and find_spec("torch") is None:
         raise Invalid(Reason.NO_TORCH, "score model")
 

@@ -20,6 +20,7 @@ from tests.kit.portal.market import CONTRIBUTOR, MarketChain, enter, find_task, 
 from tests.kit.portal.site import Site, open_site
 from tests.kit.scoring.artefacts import SQUARE, evaluator
 from tests.kit.scoring.holdout import holdout_evaluator
+from tests.kit.scoring.open_models import open_architecture
 from tests.kit.waiting import until
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.events import GateNamed
@@ -157,6 +158,17 @@ PYTHON = b"def evaluate(model, rng):\n    return 0.0\n"
 PYTHON_WITH_DATA = b'DATA = "%s"\ndef evaluate(model, rng, data):\n    return 0.0\n' % compute_cid(b"rows").encode()
 ROWS = {key: value for key, value in json.loads(holdout_evaluator("accuracy")).items() if key != "holdout"}
 PUBLIC_ROWS = json.dumps({**ROWS, "format": "evaluator/1", "samples": 16}).encode()
+
+
+async def test_pages__open_architecture__show_the_ceilings_and_errors_in_the_targets_unit(tmp_path: Path) -> None:
+    chain, store = MarketChain(), MemoryStore()
+    files = {"architecture_cid": open_architecture(scale=80_000), "evaluator_cid": evaluator(metric="mae")}
+    chain.mine(*publish(**{name: await store.add(content) for name, content in files.items()}))
+    async with open_site(tmp_path, chain, store=store) as site:
+        await site.wait_for("/v1/projects/1/parameters", '"Trees"')
+        await site.wait_for("/v1/projects/1", '"factor":-80000')
+        for path in ("/projects/1", "/projects/1/brief.md"):
+            assert b"up to 16 MiB and 20,000,000 work" in (await site.ask(path))[2]
 
 
 async def test_pages__every_kind_of_test_data__say_where_it_comes_from(tmp_path: Path) -> None:

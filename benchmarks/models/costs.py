@@ -3,12 +3,11 @@
     python -m benchmarks.models.costs                 every op at the corners of its arguments, for each engine
     python -m benchmarks.models.costs float32         for one engine: `float32`, `exact` or `cpu`
     python -m benchmarks.models.costs float32 Conv2d  one op
-    python -m benchmarks.models.costs float32 5000    so many random graphs of a few ops, with extreme shapes
 
 A figure is measured time divided by what the closed form says: 1.00 is exact, and less means that the op is faster. The
 worst are first. More than 2 is a fault of the closed form: a task within the work budget might not end in time.
 Time is CPU time, in multiples of that of a large float64 matrix product in the same run, so that neither the speed nor
-the load of a machine counts. Libraries have the environment of the engine's worker.
+the load of a machine counts. Libraries have the environment of the engine's worker. `search` tries whole graphs.
 """
 
 import os
@@ -16,14 +15,12 @@ import subprocess
 import sys
 import time
 from collections.abc import Callable, Iterator, Mapping, Sequence
-from itertools import chain
 from typing import Any
 
 import numpy as np
 from numpy.typing import NDArray
 
 from benchmarks.models.corners import build_corners
-from benchmarks.models.hostile import draw_graphs
 from zarathustra.formats.architecture import CPU, EXACT, FLOAT32, Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.engines import build_graph
@@ -56,9 +53,8 @@ def measure_corners(engine: str, ops: Sequence[str]) -> Iterator[tuple[float, ob
     """Yield each case that is not refused, with its measured time relative to the closed form."""
     prepare = prepare_torch if engine == CPU else prepare_exact
     flop_seconds = measure_flop(engine)
-    count = sum(int(name) for name in ops if name.isdecimal())
     corners = (pair for pair in build_corners(engine) if not ops or pair[0].op in ops)
-    for case, architecture in chain(corners, draw_graphs(engine, count)):
+    for case, architecture in corners:
         samples = min(architecture.batch_size, MAX_SAMPLES, max(1, RUN_WORK // architecture.work))
         act = prepare(architecture, build_tensors(architecture), draw_inputs(architecture, samples))
         expected = flop_seconds * (samples * architecture.work + architecture.batch_work)

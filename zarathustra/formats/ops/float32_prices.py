@@ -2,35 +2,43 @@
 
 The prices must hold for a graph that was built to be slow, so they count what the kernels really do: whole vectors,
 padded copies, short rows, and reading every weight for each batch. They decide which models are accepted, so they
-cannot change once projects use them. `benchmarks/models/costs.py` compares them with measured times.
+are frozen by `tests/golden/prices.json`. `benchmarks/models/search.py` compares them with measured time and memory.
+
+A task has at least 16 batches, so the work of a batch includes 1/16 of the work to load the model.
 """
 
 from collections.abc import Callable, Mapping, Sequence
-from dataclasses import astuple, dataclass
+from dataclasses import dataclass
 from enum import Enum
 from itertools import compress
 from math import prod
+from operator import add
 from typing import Final
 
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape, get_integer
 
 LANES: Final = 16  # floats in a vector: a partial one takes as long as a full one
 TILE_ROWS: Final = 6  # rows of a product that are computed together
+WALKERS: Final = 8  # rows that walk a tree side by side
+WALKED_ELEMENTS: Final = 2**15  # of the rows and sums in one pass over a forest
 
 # A multiply-add of a large product costs 1.
 ELEMENT: Final = 48  # to read or write an element
 REORDERED: Final = 320  # in addition, for an element of a large value that is copied into another layout
-CACHED_ELEMENTS: Final = 2**16  # a value up to this size is reordered within the cache
+CACHED_ELEMENTS: Final = 2**16  # a value up to this size stays in the second-level cache
 FUNCTION: Final = 32  # an exponential or the like
 ROW: Final = 384  # to start an inner loop
 WEIGHT: Final = 24  # to fetch a weight from memory
+MISS: Final = 1536  # to fetch a cache line at a random address, while other loads are under way
+CACHED_BYTES: Final = 2**21  # a forest up to this size stays in the cache during a batch
 CALL: Final = 600_000  # to call a kernel or numpy from Python
 
 IMAGE_OPS: Final = ("Conv", "MaxPool", "AvgPool", "BatchNorm")  # prefixes
 ELEMENTWISE_OPS: Final = (
     *("ReLU", "LeakyReLU", "GELU", "FastGELU", "SiLU", "Tanh", "Sigmoid", "Add", "Sub", "Mul"),
-    *("Clip", "FillNaN", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf"),
+    *("Clip", "FillNaN", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf", "Div", "Where"),
 )
+PRODUCT_OPS: Final = ("Linear", "Conv", "SelfAttention", "LSTM", "GRU")  # prefixes; `_product` prices their weights
 DENSE_OPS: Final = ("Linear", "MatMul", "Attention", "SelfAttention", "LayerNorm", "RMSNorm", "Rotary", "LSTM", "GRU")
 
 
@@ -52,7 +60,7 @@ class Usage:
     resident: int = 0
 
     def __add__(self, other: "Usage") -> "Usage":
-        return Usage(*(one + two for one, two in zip(astuple(self), astuple(other), strict=True)))
+        return Usage(*map(add, vars(self).values(), vars(other).values()))
 
 
 @dataclass(frozen=True)
@@ -71,13 +79,23 @@ def estimate_usage(
     """Return what a node needs, and the layout of its output. A node holds its own copy even of shared tensors."""
     wanted = _find_wanted_layout(op, arguments, layouts[0], rank=len(inputs[0]))
     is_reordered = [one is not wanted or one is Layout.UNKNOWN for one in layouts]
-    reordered = sum(size for size in compress(map(prod, inputs), is_reordered) if size > CACHED_ELEMENTS)
-    moved = sum(map(_price_pass, (*inputs, cost.shape))) + REORDERED * reordered * (2 if op == "GroupNorm" else 1)
-    usage = Usage(moved, CALL * len(inputs), resident=sum(prod(spec.shape) for spec in cost.tensors))
+    reordered = sum(map(_price_reordering, compress(inputs, is_reordered)))
+    moved = sum(map(_price_pass, (*inputs, cost.shape))) + reordered * (2 if op == "GroupNorm" else 1)
+    stored = sum(prod(spec.shape) for spec in cost.tensors)
+    loaded = 0 if op.startswith(PRODUCT_OPS) else WEIGHT * stored
+    usage = Usage(moved, CALL * (1 + len(inputs) + len(cost.tensors) // 2) + loaded, resident=stored)
     if op in _ARITHMETIC:
         usage += _ARITHMETIC[op](_Op(arguments, inputs, cost.shape))
     is_known = op in DENSE_OPS or op.startswith(IMAGE_OPS) or not any(is_reordered)
     return usage, wanted if is_known else Layout.UNKNOWN
+
+
+def estimate_bytes(*, nodes: int, resident: int, live: int) -> int:
+    """Return the most memory that the engine needs to load a model and run a batch with `live` elements.
+
+    A weight is held as float32 and as a packed copy, and an op may make up to three temporary copies of its values.
+    """
+    return 2**20 + 2**14 * nodes + 8 * resident + 16 * live
 
 
 def _find_wanted_layout(op: str, arguments: Arguments, first: Layout, *, rank: int) -> Layout:
@@ -100,6 +118,12 @@ def _price_pass(shape: Shape) -> int:
     return ELEMENT * prod(shape) + ROW * prod(shape) // shortest
 
 
+def _price_reordering(shape: Shape) -> int:
+    """Return the additional work of a copy into another layout. Only a small value is safe from cache conflicts."""
+    size = prod(shape)
+    return size * (REORDERED if size > CACHED_ELEMENTS else REORDERED // 2 if size > CACHED_ELEMENTS // 16 else 0)
+
+
 def _copy(shape: Shape) -> Usage:
     return Usage(_price_pass(shape), CALL, workspace=prod(shape))
 
@@ -112,7 +136,13 @@ def _product(rows: int, terms: int, outputs: int, *, groups: int = 1, runs: int 
 
 
 def _linear(op: _Op) -> Usage:
-    return _product(prod(op.output[:-1]), op["in_features"], op["out_features"])
+    chunks = op["out_features"] // 1024 if len(op.output) == 2 else 0  # a last layer over positions is split
+    return _product(prod(op.output[:-1]), op["in_features"], op["out_features"]) + Usage(batch_work=2 * CALL * chunks)
+
+
+def _rearrange(weights: int) -> Usage:
+    """Price a temporary copy of weights in another order, which is made when the model is loaded."""
+    return Usage(batch_work=WEIGHT // 2 * weights, resident=weights // 2)
 
 
 def _slide(op: _Op) -> Usage:
@@ -121,17 +151,22 @@ def _slide(op: _Op) -> Usage:
     return _copy((channels, *(size + 2 * op["padding"] for size in space))) + Usage(batch_work=3 * CALL)
 
 
-def _depthwise(rows: int, terms: int, channels: int) -> Usage:
-    return Usage(rows * (terms + 2) * (6 * _round_up(channels) + 96), 2 * CALL + WEIGHT * terms * channels)
+def _depthwise(rows: int, terms: int, channels: int, *, dilation: int = 1) -> Usage:
+    """Price windows of one channel. Many places, far apart in memory, can evict each other from the cache."""
+    lane = 6 if terms <= 9 else 12 if terms <= 49 and channels * dilation <= 2048 else 48
+    return Usage(rows * (terms + 2) * (lane * _round_up(channels) + 96), 2 * CALL + WEIGHT * terms * channels)
 
 
 def _convolution(op: _Op) -> Usage:
     groups, rows, places = op["groups"], prod(op.output[1:]), op["kernel_size"] ** (len(op.output) - 1)
     channels, outputs = op["in_channels"] // groups, op["out_channels"] // groups
+    weights = op["out_channels"] * channels * places
     if groups == 1 or outputs > 1:
-        return _slide(op) + _product(rows, channels * places, outputs, groups=groups, runs=places)
+        runs = places * (4 if groups > 1 and places > 25 else 1)  # as in `_depthwise`
+        return _slide(op) + _rearrange(weights) + _product(rows, channels * places, outputs, groups=groups, runs=runs)
     windows = _copy((rows, places, channels, groups)) if channels > 1 else Usage()
-    return _slide(op) + windows + windows + _depthwise(rows, channels * places, groups)
+    sums = _depthwise(rows, channels * places, groups, dilation=op["dilation"])
+    return _slide(op) + _rearrange(3 * weights) + windows + windows + sums
 
 
 def _transposed_convolution(op: _Op) -> Usage:
@@ -139,7 +174,8 @@ def _transposed_convolution(op: _Op) -> Usage:
     outputs = op["out_channels"]
     product = _product(prod(space), channels // groups, outputs // groups * places, groups=groups)
     sums = Usage(3 * places * _price_pass((outputs, *space)), (6 + places) * CALL, places * outputs * prod(space))
-    return product + sums + _copy((outputs, *(size + 2 * op["padding"] for size in op.output[1:])))
+    weights = _rearrange(2 * channels // groups * outputs * places)
+    return weights + product + sums + _copy((outputs, *(size + 2 * op["padding"] for size in op.output[1:])))
 
 
 def _pool(op: _Op) -> Usage:
@@ -199,28 +235,51 @@ def _rows(shape: Shape, width: int) -> Usage:
 
 
 def _softmax(op: _Op) -> Usage:
-    return _rows(op.output, op.output[-1 if op["dim"] == -1 else op["dim"] - 1])
+    return _rows(op.output, _get_width(op))
+
+
+def _log_softmax(op: _Op) -> Usage:
+    logarithms = Usage(batch_work=6 * CALL, workspace=6 * prod(op.output) // _get_width(op))
+    return _softmax(op) + _softmax(op) + logarithms
+
+
+def _get_width(op: _Op) -> int:
+    return op.output[-1 if op["dim"] == -1 else op["dim"] - 1]
 
 
 def _affine(op: _Op) -> Usage:
-    return _depthwise(prod(op.output[1:]), 1, op.output[0]) + Usage(workspace=prod(op.output))
+    return _depthwise(prod(op.output[1:]), 1, op.output[0]) + Usage(batch_work=CALL, workspace=prod(op.output))
 
 
 def _rotary(op: _Op) -> Usage:
     table = op.output[0] * op["size"]
-    return _rows(op.output, op["size"]) + Usage(batch_work=WEIGHT * table, resident=table)
+    return _rows(op.output, op["size"]) + Usage(batch_work=2 * CALL + 8 * WEIGHT * table, resident=table)
 
 
 def _trees(op: _Op) -> Usage:
-    nodes = op["trees"] + 2 * op["splits"]
-    walk = (160 if op["sets"] else 96) * op["steps"] + op["trees"] * (128 + 32 * op["width"])
-    copies = 4 * ELEMENT * (op["in_features"] + op["out_features"])
-    return Usage(walk + copies, 8 * walk + 6 * CALL + 4 * WEIGHT * nodes, resident=nodes * (6 if op["sets"] else 4))
+    """Price a forest. Rows walk it in groups of WALKERS, so a batch pays for that many more."""
+    has_sets, features, nodes = op["sets"] > 0, op["in_features"], op["trees"] + 2 * op["splits"]
+    walk = (192 if has_sets else 96) * op["steps"] + op["trees"] * (128 + 32 * op["width"])
+    row = walk + ELEMENT * ((16 if has_sets else 4) * features + 4 * op["out_features"])
+    loading = 8 * WEIGHT * nodes + op["depth"] * CALL // 16
+    resident = nodes * (6 if has_sets else 4) + 4 * WALKERS * features
+    return Usage(row + MISS * _count_forest_misses(op), WALKERS * row + 6 * CALL + loading, resident=resident)
+
+
+def _count_forest_misses(op: _Op) -> int:
+    """Return the cache lines that a row may have to fetch from memory. The rows of one pass share them."""
+    has_sets, leaves = op["sets"] > 0, op["trees"] + op["splits"]
+    size = (leaves + op["splits"]) * (24 if has_sets else 16) + op["member_bytes"] + 4 * leaves * op["width"]
+    reads = op["steps"] * (3 if has_sets else 1) + op["trees"] * (2 + op["width"] // LANES)
+    rows = max(WALKERS, WALKED_ELEMENTS // (op["in_features"] + 2 * op["out_features"]))
+    return min(reads, size // 64 // rows) if size > CACHED_BYTES else 0
 
 
 def _lookup(op: _Op) -> Usage:
-    search = prod(op.inputs[0]) * ROW * (2 + op["keys"].bit_length())
-    return Usage(search, 4 * CALL, workspace=6 * prod(op.inputs[0]))
+    """Price a binary search. In a large table, each of its last steps waits for memory."""
+    steps = op["keys"].bit_length()
+    search = ROW * (2 + steps) + 4 * MISS * max(0, steps - CACHED_ELEMENTS.bit_length())
+    return Usage(prod(op.inputs[0]) * search, 4 * CALL, workspace=6 * prod(op.inputs[0]))
 
 
 def _series(op: _Op) -> Usage:
@@ -241,12 +300,13 @@ _ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops on
     **dict.fromkeys(("LSTM", "GRU"), _recurrence),
     "Rotary": _rotary,
     "Softmax": _softmax,
-    "LogSoftmax": lambda op: _softmax(op) + _softmax(op) + Usage(batch_work=6 * CALL),
+    "LogSoftmax": _log_softmax,
     **dict.fromkeys(("LayerNorm", "RMSNorm"), lambda op: _rows(op.output, op.output[-1])),
     "GroupNorm": lambda op: _rows(op.output, prod(op.output) // op["num_groups"]) + _affine(op) + _copy(op.output),
     **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _affine),
     **dict.fromkeys(("Embedding", "PosEmbedding", "LeakyReLU"), lambda op: _copy(op.output)),
-    **dict.fromkeys(("Affine", "Clip", "FillNaN", "Sqrt", "Reciprocal", "Round"), lambda op: _copy(op.output)),
+    **dict.fromkeys(("Affine", "Clip", "Sqrt", "Reciprocal", "Round", "Div"), lambda op: _copy(op.output)),
+    **dict.fromkeys(("FillNaN", "Where"), lambda op: _copy(op.output) + Usage(2 * ELEMENT * prod(op.output))),
     **dict.fromkeys(("Exp", "Log"), _series),
     "Trees": _trees,
     "Lookup": _lookup,

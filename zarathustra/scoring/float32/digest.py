@@ -54,8 +54,8 @@ def _run_cases(kernels: Kernels) -> Iterator[tuple[str, Any]]:
 
 
 def _run_case(kernels: Kernels, case: Case) -> Any:
-    run = OPEN_BUILDERS[case.op](Layer(kernels, case.op, case.arguments, case.tensors))
-    return run(*(prepare_input(kernels, x) for x in case.inputs))
+    layer = Layer(kernels, case.op, case.arguments, case.tensors, shape=case.inputs[0].shape[1:])
+    return OPEN_BUILDERS[case.op](layer)(*(prepare_input(kernels, x) for x in case.inputs))
 
 
 def _build_forest_case(kinds: Sequence[int]) -> Case:

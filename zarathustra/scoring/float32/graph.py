@@ -4,6 +4,7 @@ from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
+from math import prod
 from typing import Any, Final
 
 import numpy as np
@@ -49,10 +50,11 @@ class Graph:
         last_use = compute_last_uses(nodes, architecture.outputs)
         self._steps: list[Step] = []
         for index, node in enumerate(nodes):
-            own = {spec.name: tensors[f"{node.owner}.{spec.name}"] for spec in node.cost.tensors}
-            layer = Layer(self._kernels, node.op, node.arguments, own, node.id in rectified)
+            own = {spec.name: _align(tensors[f"{node.owner}.{spec.name}"]) for spec in node.cost.tensors}
+            layer = Layer(self._kernels, node.op, node.arguments, own, node.id in rectified, node.cost.shape)
             is_head = architecture.outputs == (node.id,) and node.op == "Linear" and len(node.cost.shape) == 2
-            run = self._build_head(layer) if is_head else OPEN_BUILDERS[node.op](layer)
+            with np.errstate(all="ignore"):  # huge weights may overflow
+                run = self._build_head(layer) if is_head else OPEN_BUILDERS[node.op](layer)
             self._steps.append(Step(node, run, tuple(name for name in set(node.sources) if last_use[name] == index)))
 
     def run(self, samples: Samples) -> dict[str, Columns]:
@@ -62,7 +64,7 @@ class Graph:
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, Columns]]]:
         """Yield the samples of each batch, and their outputs as `run` returns them. Raises Invalid(NOT_FINITE)."""
-        for batch, inputs in self._split(samples):
+        for batch, inputs in self._split(samples, choose_batch_size(self._architecture)):
             outputs = self.compute(inputs).items()
             yield batch, {name: _require_finite(x).reshape(len(x), -1).astype(np.float64) for name, x in outputs}
 
@@ -86,7 +88,7 @@ class Graph:
             starts = range(0, vocabulary, VOCABULARY_CHUNK)
             chunks = [partial(_take_chunk, start) for start in starts]
             steps, source, width = self._steps, last.id, vocabulary
-        for batch, inputs in self._split(samples):
+        for batch, inputs in self._split(samples, choose_batch_size(self._architecture, holds_outputs=not self._head)):
             rows = self._compute_values(inputs, steps)[source].reshape(-1, width)
             yield batch, partial(self._compute_token_losses, chunks, rows)
 
@@ -99,9 +101,9 @@ class Graph:
         head = self._head  # not `self`: a reference cycle would keep the weights in memory
         return lambda x: np.concatenate([chunk(x) for chunk in head], axis=-1)
 
-    def _split(self, samples: Samples) -> Iterator[tuple[slice, Samples]]:
+    def _split(self, samples: Samples, size: int) -> Iterator[tuple[slice, Samples]]:
         inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
-        count, size = len(next(iter(inputs.values()))), _choose_batch_size(self._architecture)
+        count = len(next(iter(inputs.values())))
         for start in range(0, count, size):
             batch = slice(start, min(start + size, count))
             yield batch, {name: values[batch] for name, values in inputs.items()}
@@ -138,10 +140,19 @@ def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array
     return losses
 
 
-def _choose_batch_size(architecture: Architecture) -> int:
+def choose_batch_size(architecture: Architecture, *, holds_outputs: bool = True) -> int:
     """Let a large model's batch fill 32 MiB, so that each weight is read for more samples than its price assumes."""
     elements = min(architecture.parameters, 2 * BATCH_ELEMENTS)
-    return max(architecture.batch_size, elements // architecture.live_elements)
+    size = max(architecture.batch_size, elements // architecture.live_elements)
+    if not holds_outputs:
+        return size
+    # `live_elements` leaves out a language model's logits, which other metrics than next_token need all at once.
+    return max(1, min(size, 2 * BATCH_ELEMENTS // sum(map(prod, architecture.output_shapes))))
+
+
+def _align(tensor: NDArray[Any]) -> NDArray[Any]:
+    """Copy a tensor that lies at an odd offset of its file: numpy would copy it in every batch."""
+    return tensor if tensor.flags.aligned else tensor.copy()
 
 
 def _take_chunk(start: int, logits: Array) -> Array:

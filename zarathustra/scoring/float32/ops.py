@@ -7,7 +7,7 @@ come last in memory, and elementwise ops keep that layout.
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
-from functools import cache, partial
+from functools import partial
 from typing import Any, Final, cast
 
 import numpy as np
@@ -16,7 +16,7 @@ from numpy.typing import NDArray
 
 from zarathustra.exact import functions
 from zarathustra.exact.windows import cut_windows
-from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
+from zarathustra.formats.ops.costs import Arguments, Shape, get_integer, get_shape
 from zarathustra.scoring.float32.twin import Array, Kernels, Product, Windows, flush
 
 EPSILON: Final = 1e-5  # added to a variance
@@ -34,6 +34,7 @@ class Layer:
     arguments: Arguments
     tensors: Mapping[str, Array]
     rectify: bool = False
+    shape: Shape = ()  # of one sample's output
 
     def __getitem__(self, name: str) -> int:
         return get_integer(self.arguments, name)
@@ -223,18 +224,17 @@ def _build_recurrence(layer: Layer, step: Callable[[Array, Array, Array, Array],
 
 def build_embedding(layer: Layer) -> Run:
     weight, kernels = layer.tensors["weight"], layer.kernels
-    return lambda indices: kernels.activate("Identity", weight[indices])
+    return lambda indices: kernels.activate("Identity", weight.take(indices, axis=0))
 
 
 def build_position_embedding(layer: Layer) -> Run:
-    weight = flush(layer.tensors["weight"])
+    weight = layer.flush(layer.tensors["weight"])
     return lambda x: layer.flush(x + weight[: x.shape[1]])
 
 
 def build_rotation(layer: Layer) -> Run:
-    size, base = layer["size"], cast(float, layer.arguments["base"])
-    get_tables = cache(partial(compute_rotation_tables, size=size, base=base))  # a node sees one length only
-    return lambda x: layer.kernels.rotate(x, *get_tables(x.shape[1]))
+    tables = compute_rotation_tables(layer.shape[0], size=layer["size"], base=cast(float, layer.arguments["base"]))
+    return partial(layer.kernels.rotate, cosines=tables[0], sines=tables[1])
 
 
 def compute_rotation_tables(length: int, *, size: int, base: float) -> tuple[Array, Array]:

@@ -1,16 +1,22 @@
-"""The float32 prices count what a hostile graph really needs. `benchmarks/models/costs.py` measures the times."""
+"""The float32 prices count what a hostile graph really needs. `benchmarks/models/search.py` measures the times."""
 
 import json
-import tracemalloc
+from random import Random
 from typing import Any
 
 import numpy as np
 import pytest
 
-from benchmarks.models.hostile import draw_graphs
+from benchmarks.models.ceilings import keep_slices
+from benchmarks.models.extremes import EXTREMES, build_chain
+from benchmarks.models.hostile import OPS, Genes, build_model
+from benchmarks.models.search import Case, draw_case, measure_bytes
+from benchmarks.models.weights import build_file
 from tests.kit.scoring.artefacts import node
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import FLOAT32, FORMAT, Architecture, parse_architecture
+from zarathustra.formats.nodes import Input
+from zarathustra.formats.work import MAX_ROUND_ELEMENTS
 from zarathustra.scoring.engines import build_graph
 
 
@@ -40,13 +46,32 @@ def test_parse__inputs_in_different_layouts__cost_more_than_in_one() -> None:
     assert price(node("h", "Transpose", "x")) > 2 * price(node("h", "ReLU", "x"))
 
 
-def test_parse__hostile_graphs__bound_the_memory_that_they_allocate() -> None:
-    for description, architecture in draw_graphs(FLOAT32, 150):
-        if architecture.work + architecture.batch_work < 10**8:
-            tensors = {name: np.ones(spec.shape, np.float32) for name, spec in architecture.tensors.items()}
-            graph, x = build_graph(architecture, tensors), np.zeros((1, *architecture.inputs[0].shape), np.float32)
-            tracemalloc.start()
-            graph.run({"x": x})
-            _, peak = tracemalloc.get_traced_memory()
-            tracemalloc.stop()
-            assert peak < 16 * architecture.live_elements + 2**17, description  # four times its float32 values
+def test_run__slices_of_one_number__keep_no_large_value_alive() -> None:
+    nodes = keep_slices(140)
+    model = build_model([Input("one", (1,), False)], nodes, {nodes[-1]["id"]: (1,)})
+    case = Case("Slice", Genes(Random()), model, model.graph.batch_size, "normal", "F32", "normal")
+    assert measure_bytes(case, build_file(model)) <= case.max_bytes
+
+
+@pytest.mark.parametrize(
+    "name", ["one pixel, widely padded", "logarithms of short rows", "weights to rearrange", "categories in long rows"]
+)
+def test_parse__extreme_graph__bounds_its_memory(name: str) -> None:
+    model = build_chain(*EXTREMES[name])
+    case = Case("", Genes(Random()), model, 1, "normal", "F16", "normal")
+    assert measure_bytes(case, build_file(model, layout="F16")) <= case.max_bytes
+
+
+def test_parse__random_graphs_and_mutations_over_all_ops__bound_their_memory() -> None:
+    random = Random(0)
+    for op in OPS:
+        first = draw_case(random, op, budget=3e8)
+        for case in (first, draw_case(random, op, [first.genes], budget=3e8)):
+            assert measure_bytes(case, build_file(case.model, case.weights, case.layout)) <= case.max_bytes, str(case)
+
+
+def test_iter_batches__logits_that_live_elements_leaves_out__fit_into_a_batch() -> None:
+    parsed = parse([512, 1], node("h", "ReLU", "x"), node("y", "Linear", "h", in_features=1, out_features=4096))
+    graph = build_graph(parsed, {name: np.ones(spec.shape, np.float32) for name, spec in parsed.tensors.items()})
+    _, outputs = next(graph.iter_batches({"x": np.ones((8, 512, 1))}))
+    assert outputs["y"].size == MAX_ROUND_ELEMENTS < 8 * 512 * 4096 < parsed.batch_size * 512 * 4096

@@ -1,0 +1,56 @@
+"""Handwritten graphs that once exceeded their price. Most are too large or too special for a random search to meet."""
+
+from collections.abc import Iterator, Mapping, Sequence
+from typing import Any, Final
+
+from benchmarks.models.hostile import Fields, Model, build_model, describe_forest
+from zarathustra.formats.architecture import FLOAT32
+from zarathustra.formats.model_file import MAX_NODES
+from zarathustra.formats.nodes import GraphRules, Input, parse_nodes
+from zarathustra.formats.ops.costs import Shape
+from zarathustra.formats.ops.open_ops import OPEN_OPERATIONS
+
+Step = tuple[str, Fields]
+
+
+def convolve(op: str, channels: int, outputs: int, kernel: int, **more: int) -> Step:
+    return op, {"in_channels": channels, "out_channels": outputs, "kernel_size": kernel, **more}
+
+
+def grow(features: int, trees: int, depth: int, **more: Any) -> Step:
+    return "Trees", describe_forest(features, trees, depth, **more)
+
+
+EXTREMES: Final[Mapping[str, tuple[Shape, Sequence[Step]]]] = {
+    "one pixel, widely padded": ((64, 1, 1), [convolve("Conv2d", 64, 64, 1, stride=64, padding=64)]),
+    "pool of padding": ((4, 1, 3), [("MaxPool2d", {"kernel_size": 32, "stride": 1, "padding": 16})]),
+    "short groups": ((16, 2, 3), [("Transpose", {}), ("GroupNorm", {"num_groups": 2, "num_channels": 2})]),
+    "short rows": ((1, 64, 64, 2), [("MeanPool", {"dim": 3})]),
+    "logarithms of short rows": ((65_536, 1), [("LogSoftmax", {})]),
+    "windows in one cache set": ((1024, 32, 64), [convolve("Conv2d", 1024, 1024, 5, groups=1024)]),
+    "long windows in one cache set": ((16_384, 128), [convolve("Conv1d", 16_384, 16_384, 49, groups=16_384)]),
+    "huge windows": ((1024, 36, 36), [convolve("Conv2d", 1024, 1024, 32, groups=1024)]),
+    "huge windows of small groups": ((1024, 36, 36), [convolve("Conv2d", 1024, 2048, 32, groups=1024)]),
+    "weights to rearrange": ((1024, 3, 3), [convolve("Conv2d", 1024, 1024, 3)]),
+    "weights to transpose": ((4096, 1, 1), [convolve("ConvTranspose2d", 4096, 4096, 1)]),
+    "logits in many chunks": ((1, 1), [("Linear", {"in_features": 1, "out_features": 65_536})]),
+    "many keys": ((4096,), [("Lookup", {"keys": 2**22})]),
+    "many large trees": ((64,), [grow(64, 1024, 10)]),
+    "many large trees on long rows": ((4096,), [grow(4096, 1024, 10)]),
+    "deep trees": ((64,), [grow(64, 16, 256, breadth=512)]),
+    "wide leaves": ((4096,), [grow(4096, 1024, 8, width=32)]),
+    "large category sets": ((64,), [grow(64, 64, 10, set_bytes=512)]),
+    "categories in long rows": ((65_536,), [grow(65_536, 1, 6, set_bytes=16)]),
+}
+
+
+def build_extremes() -> Iterator[Model]:
+    return (build_chain(shape, steps) for shape, steps in EXTREMES.values())
+
+
+def build_chain(shape: Shape, steps: Sequence[Step]) -> Model:
+    """Return a model whose ops follow one another. Raises Invalid."""
+    inputs = (Input("n0", shape, is_integer=False),)
+    nodes = [{"id": f"n{n + 1}", "op": op, "in": [f"n{n}"], "args": args} for n, (op, args) in enumerate(steps)]
+    last = parse_nodes(nodes, inputs, GraphRules(FLOAT32, OPEN_OPERATIONS, MAX_NODES))[-1]
+    return build_model(inputs, nodes, {last.id: last.cost.shape})

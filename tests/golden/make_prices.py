@@ -1,0 +1,48 @@
+"""Write `prices.json`: graphs over every op, and what they cost on the float32 engine.
+
+    python -m tests.golden.make_prices
+
+Champions sit at their project's ceilings, so a changed price would make operators of two releases disagree on whether
+a model is valid. This program therefore keeps every graph of the file, and only adds some for new ops.
+"""
+
+import json
+from pathlib import Path
+from random import Random
+from typing import Any
+
+from benchmarks.models.extremes import build_extremes
+from benchmarks.models.hostile import OPS, Model, build_model
+from benchmarks.models.search import draw_case
+from zarathustra.formats.nodes import Input
+
+GOLDEN_FILE = Path(__file__).parent / "prices.json"
+
+
+def main() -> None:
+    cases = json.loads(GOLDEN_FILE.read_text()) if GOLDEN_FILE.exists() else list(map(describe, build_extremes()))
+    for op in OPS:
+        if not any(case["op"] == op for case in cases):
+            models = [draw_case(Random(f"{op}{seed}"), op, budget=3e8).model for seed in range(40)]
+            short = [model for model in models if len(model.nodes) <= 3 and model.nodes[-1]["op"] == op]
+            cases += [describe(model) | {"op": op} for model in short[:3]]
+    lines = (json.dumps(case | {"price": compute_price(case)}, separators=(",", ":")) for case in cases)
+    GOLDEN_FILE.write_text("[\n" + ",\n".join(lines) + "\n]\n")
+
+
+def describe(model: Model) -> dict[str, Any]:
+    inputs = [[item.id, item.shape, item.is_integer, item.num_values] for item in model.project.inputs]
+    outputs = dict(zip(model.project.outputs, model.project.output_shapes, strict=True))
+    return {"op": None, "inputs": inputs, "nodes": model.nodes, "outputs": outputs}
+
+
+def compute_price(case: dict[str, Any]) -> list[int]:
+    """Return the work of a sample and of a batch, the batch size, and the live and the resident elements."""
+    inputs = [Input(name, tuple(shape), *more) for name, shape, *more in case["inputs"]]
+    graph = build_model(inputs, case["nodes"], {name: tuple(shape) for name, shape in case["outputs"].items()}).graph
+    resident = sum(node.resident for node in graph.nodes)
+    return [graph.work, graph.batch_work, graph.batch_size, graph.live_elements, resident]
+
+
+if __name__ == "__main__":
+    main()

@@ -19,6 +19,7 @@ LOCK: Final = ROOT / "locks" / "models.txt"  # what the libraries need and `.ven
 SUITES: Final = (
     "tests/unit/sdk/test_public_models.py",
     "tests/unit/sdk/test_torch_language.py",
+    "tests/unit/sdk/importing/test_onnx_public.py",
     "tests/e2e/devnet/test_examples.py",
 )
 
@@ -33,6 +34,7 @@ MODELS: Final = {
         "1110a243fdf4706b3f48f1d95db1a4f5529b4d41",
         *("config.json", "model.safetensors", "tokenizer.json", "tokenizer_config.json"),
     ),
+    "Xenova/all-MiniLM-L6-v2": ("751bff37182d3f1213fa05d7196b954e230abad9", "onnx/model.onnx"),
     "distilbert/distilgpt2": (
         "2290a62682d06624634c1f46a6ad5be0f47f38aa",
         *("config.json", "model.safetensors", "tokenizer.json"),

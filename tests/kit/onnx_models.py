@@ -1,8 +1,10 @@
-"""Runs imported ONNX models on the float32 engine, without the adaptation and self-check of `import_model`."""
+"""Projects for ONNX models, and the outputs of what was imported for them."""
 
+import os
 from collections.abc import Sequence
 
 import numpy as np
+import pytest
 
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.nodes import Input
@@ -16,11 +18,14 @@ from zarathustra.formats.ops.prices import FLOAT32_PRICE
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.sdk.importing.builder import Array, Value, write_model
 
+IS_NIGHTLY = os.environ.get("ONNX_CASES") == "all"
+nightly = pytest.mark.skipif(not IS_NIGHTLY, reason="slow: set ONNX_CASES=all")
 
-def build_project(inputs: Sequence[Input], shape: tuple[int, ...] = (1,), output: str = "y") -> OpenArchitecture:
+
+def build_project(inputs: Sequence[Input], shape: tuple[int, ...] = (1,)) -> OpenArchitecture:
     """Return an open architecture with one output and the highest ceilings."""
     ceilings = {"max_bytes": 2**27, "max_work": FLOAT32_PRICE.max_work}
-    return parse_open_architecture(encode_open_architecture(inputs, [Output(output, shape)], **ceilings))
+    return parse_open_architecture(encode_open_architecture(inputs, [Output("y", shape)], **ceilings))
 
 
 def list_inputs(*batches: Array) -> list[Input]:
@@ -28,11 +33,15 @@ def list_inputs(*batches: Array) -> list[Input]:
 
 
 def compute(value: Value, inputs: Sequence[Input], batches: Sequence[Array]) -> Array:
-    """Write a value as a model file, read it as an operator does, and return its unclipped output."""
-    graph, tensors = read_model(build_project(inputs, value.shape), write_model({"y": value}))
+    """Return a converted value, without the adaptation and self-check of `import_model`."""
+    return predict(write_model({"y": value}), build_project(inputs, value.shape), *batches)
+
+
+def predict(content: bytes, project: OpenArchitecture, *batches: Array) -> Array:
+    """Read a model file as an operator does, and return its unclipped output."""
     samples = {
         item.id: batch.reshape(-1, *item.shape).astype(np.int64 if item.is_integer else np.float32)
-        for item, batch in zip(inputs, batches, strict=True)
+        for item, batch in zip(project.inputs, batches, strict=True)
     }
-    (output,) = Graph(graph, tensors).compute(samples).values()
+    (output,) = Graph(*read_model(project, content)).compute(samples).values()
     return output

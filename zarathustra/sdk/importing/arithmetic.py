@@ -31,7 +31,7 @@ FLUSH_LIMIT: Final = MIN_KEY  # the engine flushes smaller magnitudes to zero
 
 def elementwise(op: str, x: Value, **arguments: float) -> Value:
     """Apply an op such as ReLU or Log."""
-    return apply(op, Value(x.node, x.node.shape), **arguments).reshape(x.shape)
+    return apply(op, Value(x.node, x.node.shape), tensors=None, **arguments).reshape(x.shape)
 
 
 def combine(op: str, *operands: Operand) -> Value:

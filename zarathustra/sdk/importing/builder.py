@@ -37,6 +37,7 @@ class Node:
     arguments: Arguments = field(default_factory=dict)
     tensors: Mapping[str, Array] = field(default_factory=dict, repr=False)
     input_id: str = ""
+    is_integer_input: bool = False  # it is the Embedding through which `declare_input` reads one
 
 
 @dataclass(frozen=True, eq=False)
@@ -78,7 +79,7 @@ def declare_input(item: Input) -> Value:
     # Only Embedding reads integers, so an identity table turns them into floats. `shaping.embed` bypasses it.
     table = {"weight": np.arange(count)[:, None]}
     numbers = apply("Embedding", value, tensors=table, num_embeddings=count, embedding_dim=1)
-    return Value(numbers.node, item.shape, np.dtype(np.int64))
+    return Value(replace(numbers.node, is_integer_input=True), item.shape, np.dtype(np.int64))
 
 
 def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | None = None, **given: Any) -> Value:

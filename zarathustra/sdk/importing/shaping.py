@@ -91,7 +91,7 @@ def lookup(x: Value, keys: ArrayLike, rows: ArrayLike, *, default: ArrayLike = 0
     Keys may have any order. The result's shape is that of `x` followed by that of a row.
     """
     table = np.asarray(rows, np.float64)
-    unique, first = np.unique(np.asarray(keys, np.float32), return_index=True)
+    unique, first = np.unique(np.asarray(keys, np.float32) + 0, return_index=True)
     values = np.concatenate([table[first], np.broadcast_to(default, (1, *table.shape[1:]))])
     values = values.reshape(len(values), -1)
     tensors = {"key": unique, "value": values}
@@ -102,9 +102,8 @@ def lookup(x: Value, keys: ArrayLike, rows: ArrayLike, *, default: ArrayLike = 0
 def embed(table: Array, indices: Value) -> Value:
     """Return `table[indices]`, for indices that are not negative."""
     node = indices.node
-    if node.op != "Embedding" or not np.array_equal(node.tensors["weight"][:, 0], range(len(node.tensors["weight"]))):
+    if not node.is_integer_input:
         return lookup(indices, np.arange(len(table)), table)
-    # The indices are an integer input of the project: see `declare_input`.
     count, source = len(node.tensors["weight"]), node.sources[0]
     require(count <= len(table), f"the table has {len(table)} rows, but the project's input has {count} values")
     weight = table[:count].reshape(count, -1)

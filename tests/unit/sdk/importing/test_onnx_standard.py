@@ -1,8 +1,8 @@
 """ONNX's own node tests: every output is right or refused. The gate runs a sample, and ONNX_CASES=all runs all."""
 
-import os
 import pkgutil
 import random
+import re
 import warnings
 from collections import defaultdict
 from collections.abc import Iterator, Sequence
@@ -14,13 +14,12 @@ from onnx import numpy_helper
 from onnx.backend.test.case import node as standard
 from onnx.backend.test.case.test_case import TestCase as Case
 
-from tests.kit.onnx_models import build_project, compute, list_inputs
+from tests.kit.onnx_models import IS_NIGHTLY, build_project, compute, list_inputs
 from zarathustra.core.errors import Invalid
 from zarathustra.sdk.importing.builder import Array
 from zarathustra.sdk.importing.onnx import convert_onnx
 
-IS_WHOLE = os.environ.get("ONNX_CASES") == "all"
-MIN_RIGHT = 1_000 if IS_WHOLE else 100
+MIN_RIGHT = 1_000 if IS_NIGHTLY else 100
 SAMPLED_OPS = 40
 SLOW_TO_GENERATE = {"attention", "averagepool", "lppool", "maxpool"}
 
@@ -28,7 +27,7 @@ SLOW_TO_GENERATE = {"attention", "averagepool", "lppool", "maxpool"}
 def list_cases() -> list[Case]:
     """Return the tests of all ops, or of a seeded sample. Importing an op's module generates its tests."""
     with warnings.catch_warnings(action="ignore"):
-        if IS_WHOLE:
+        if IS_NIGHTLY:
             return standard.collect_testcases()
         names = sorted({module.name for module in pkgutil.iter_modules(standard.__path__)} - SLOW_TO_GENERATE)
         for name in random.Random(0).sample(names, SAMPLED_OPS):
@@ -37,7 +36,7 @@ def list_cases() -> list[Case]:
 
 
 def judge(case: Case) -> set[str]:
-    """Try a case with all its inputs, its float inputs and only its first input as the model's. Others are constants."""
+    """Try a case with all inputs, the float inputs and the first input as the model's. The others are constants."""
     given, wanted = (
         [numpy_helper.to_array(one) if isinstance(one, onnx.TensorProto) else one for one in tensors]
         for tensors in case.data_sets[0]
@@ -73,7 +72,7 @@ def judge_outputs(
             conversion = convert_onnx(model, build_project(inputs))
             found = compute(conversion.outputs[0], inputs, batches)[0]
         except Invalid as error:
-            yield f"crashed: {error}" if "malformed" in error.message else "refused"
+            yield f"crashed: {error}" if re.search("malformed|damaged", error.message) else "refused"
             continue
         yield "right" if is_close(found, np.atleast_1d(np.squeeze(expected)), case) else "wrong"
 

@@ -1,6 +1,7 @@
 """Converts an ONNX model for a project, and prepares the original for the self-check."""
 
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
 from dataclasses import dataclass
 from functools import partial
 from math import prod
@@ -17,8 +18,15 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing
 from zarathustra.sdk.importing.builder import INPUT, Array, Value, sort_nodes
 from zarathustra.sdk.importing.onnx.inputs import Binding, bind_inputs, list_declarations
-from zarathustra.sdk.importing.onnx.interpreter import Interpreter, Result, get_result
-from zarathustra.sdk.importing.onnx.loading import Source, iter_nodes, iter_tensors, load_model
+from zarathustra.sdk.importing.onnx.interpreter import MALFORMED, Interpreter, Result, get_result
+from zarathustra.sdk.importing.onnx.loading import (
+    UPGRADED_OPSET,
+    Source,
+    iter_nodes,
+    iter_tensors,
+    load_model,
+    read_opsets,
+)
 from zarathustra.sdk.importing.onnx.outputs import (
     choose_outputs,
     ends_in_probabilities,
@@ -58,6 +66,16 @@ class Conversion:
         return all(node.op in EXACT_OPS for node in features)
 
 
+@contextmanager
+def _reporting_damage() -> Iterator[None]:
+    """Raise Invalid for a file that protobuf can parse, but whose names, tensors or attributes make no sense."""
+    try:
+        yield
+    except MALFORMED as error:
+        raise Invalid(Reason.BAD_HEADER, f"the ONNX file is damaged: {summarize_error(error)}") from error
+
+
+@_reporting_damage()
 def convert_onnx(
     source: Source, architecture: OpenArchitecture, preprocessing: Preprocessing | None = None
 ) -> Conversion:
@@ -77,10 +95,11 @@ def convert_onnx(
     return Conversion(outputs, run, classes, is_probabilities, _estimate_precision(model))
 
 
+@_reporting_damage()
 def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:
     """Return the inputs and output shapes of a project for this model, and whether it is a classifier."""
     model = load_model(source)
-    inputs = describe_inputs(model)
+    inputs = _describe_inputs(model)
     _, results = _interpret(model, inputs, ())
     first, *others = outputs = [require_value(name, result) for name, result in results.items()]
     shapes = {f"y{number}" if others else "y": output.shape for number, output in enumerate(outputs)}
@@ -88,7 +107,7 @@ def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], 
     return inputs, shapes, has_classes or bool(find_classes(model.graph, first.size))
 
 
-def describe_inputs(model: ModelProto) -> tuple[Input, ...]:
+def _describe_inputs(model: ModelProto) -> tuple[Input, ...]:
     """Return one input for each of the model's. Scalar inputs are the columns of one table."""
     declared = list_declarations(model)
     if len(declared) > 1 and all(one.width == 1 for one in declared):
@@ -149,17 +168,16 @@ def _estimate_precision(model: ModelProto) -> float:
 
 
 def _prepare_original(model: ModelProto, names: Sequence[str]) -> ModelProto:
-    """Return a copy of the model that has only these outputs, and no ZipMap, which ONNX's reference lacks.
-
-    Its one-hot encoders accept unknown categories, as the converted ones do.
-    """
+    """Return a copy of the model with only these outputs, as tensors. Like ours, it accepts unknown categories."""
     copy = ModelProto()
     copy.CopyFrom(model)
-    del copy.graph.output[:]
+    del copy.graph.output[:], copy.graph.value_info[:]
     copy.graph.output.extend(map(helper.make_empty_tensor_value_info, names))
-    for node in [node for node in copy.graph.node if node.op_type == "ZipMap"]:
-        copy.graph.node.remove(node)
+    if "" not in read_opsets(model.opset_import):
+        copy.opset_import.append(helper.make_opsetid("", UPGRADED_OPSET))
     for node in copy.graph.node:
+        if node.op_type == "ZipMap":
+            node.CopyFrom(helper.make_node("Identity", node.input, node.output))
         for attribute in node.attribute:
             if (node.op_type, attribute.name) == ("OneHotEncoder", "zeros"):
                 attribute.i = 1

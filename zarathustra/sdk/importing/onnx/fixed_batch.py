@@ -37,8 +37,9 @@ def shrink_batch(op: str, inputs: Sequence[Tensor | None], batch_size: int) -> S
         return [x, _shrink_shape(constant, x, batch_size)]
     if op == "Expand" and constant[0] == batch_size and x.shape[0] == 1:
         return [x, np.array([1, *constant[1:]])]
-    if op == "GatherND" and len(constant) == batch_size and x.shape[0] == 1:  # its first index counts the samples
-        return [x, constant[:1]]
+    has_rows = constant.ndim > 1 and len(constant) == batch_size
+    if has_rows and ((op == "GatherND" and x.shape[0] == 1) or (op == "Gather" and constant.max() >= x.size)):
+        return [x, constant[:1]]  # the other rows point into other samples
     return inputs
 
 
@@ -48,16 +49,17 @@ def _shrink_rows(constant: Array, like: Value, batch_size: int) -> Array:
 
 
 def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
-    sizes = shape.tolist()
-    if min(sizes, default=0) < 1:  # the size that is -1 adapts by itself, unless the batch is spelled out
-        return np.array([1, *sizes[1:]]) if sizes[:1] == [batch_size] and x.shape[0] == 1 else shape
-    if prod(sizes) != batch_size * x.size:
+    """Divide one size of a Reshape's target by the batch size, if the target holds a whole batch."""
+    given = [size or x.shape[axis] for axis, size in enumerate(shape.tolist())]
+    sizes = [batch_size * x.size // -prod(given) if size == -1 else size for size in given]
+    axes = [axis for axis, size in enumerate(sizes) if size % batch_size == 0]
+    if prod(sizes) != batch_size * x.size or not axes:
         return shape
-    candidates = [
-        [*sizes[:axis], size // batch_size, *sizes[axis + 1 :]]
-        for axis, size in enumerate(sizes)
-        if size % batch_size == 0
-    ]
-    # A reshape splits or merges axes, so the best candidate keeps most of the boundaries between them.
+    candidates = {axis: [*sizes[:axis], sizes[axis] // batch_size, *sizes[axis + 1 :]] for axis in axes}
     boundaries = set(accumulate(x.shape, mul))
-    return np.array(max(candidates, key=lambda one: len(boundaries & set(accumulate(one, mul))), default=sizes))
+
+    def rate(axis: int) -> tuple[int, bool, bool]:
+        """A reshape splits or merges axes, so the right candidate keeps most of the boundaries between them."""
+        return len(boundaries & set(accumulate(candidates[axis], mul))), given[axis] == batch_size, given[axis] == -1
+
+    return np.array(candidates[max(axes, key=rate)])

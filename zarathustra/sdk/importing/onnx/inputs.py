@@ -117,9 +117,10 @@ def bind_inputs(model: ModelProto, inputs: Sequence[Input], columns: Sequence[Ra
     declared, ids = list_declarations(model), [item.id for item in inputs]
     size, missing = prod(inputs[0].shape), _choose_missing_string(model)
     named = [_find_columns(one.name, columns) for one in declared]
-    is_whole = len(declared) == len(inputs) and (not columns or declared[0].width == size or not all(named))
-    if is_whole or (len(inputs) > 1 and all(one.name in ids for one in declared)):
-        is_named = all(one.name in ids for one in declared)
+    places: list[tuple[int, Sequence[int], Shape]]
+    is_named = all(one.name in ids for one in declared)
+    is_one_column = len(declared) == 1 and len(named[0]) == 1 < size and declared[0].sizes in ((None,), (None, 1))
+    if (len(declared) == len(inputs) and not is_one_column) or (len(inputs) > 1 and is_named):
         sources = [ids.index(one.name) if is_named else position for position, one in enumerate(declared)]
         places = [(source, range(prod(inputs[source].shape)), inputs[source].shape) for source in sources]
     elif len(inputs) == 1 and len(inputs[0].shape) == 1 and declared:

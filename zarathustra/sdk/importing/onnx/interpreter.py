@@ -3,7 +3,7 @@
 import re
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, replace
-from typing import Final
+from typing import Any, Final
 
 import numpy as np
 from onnx import AttributeProto, FunctionProto, GraphProto, ModelProto, NodeProto, defs, helper, numpy_helper
@@ -42,14 +42,9 @@ class Interpreter:
         return cls(read_opsets(model.opset_import), functions, vocabulary, batch_size)
 
     def run_graph(self, graph: GraphProto, given: Mapping[str, Result]) -> Scope:
-        """Return every tensor of a graph by its name. Raises Invalid(BAD_HEADER) if an initializer is damaged."""
-        scope = dict(given)
-        for tensor in graph.initializer:
-            try:
-                scope[tensor.name] = numpy_helper.to_array(tensor)
-            except MALFORMED as error:
-                raise Invalid(Reason.BAD_HEADER, "a tensor of the ONNX file is damaged", tensor=tensor.name) from error
-        return self._run_nodes(graph.node, scope)
+        """Return every tensor of a graph by its name."""
+        stored = {tensor.name: numpy_helper.to_array(tensor) for tensor in graph.initializer}
+        return self._run_nodes(graph.node, {**given, **stored})
 
     def _run_nodes(self, nodes: Sequence[NodeProto], scope: Scope) -> Scope:
         for number, node in enumerate(nodes):
@@ -72,7 +67,9 @@ class Interpreter:
         except Invalid as error:
             return [error] * len(node.output)
         except (*MALFORMED, defs.SchemaError) as error:
-            return [Invalid(Reason.BAD_GRAPH, f"the node is malformed: {summarize_error(error)}")] * len(node.output)
+            advice = ". Try exporting with a dynamic batch size" if self.batch_size > 1 else ""
+            why = f"the node is malformed: {summarize_error(error)}{advice}"
+            return [Invalid(Reason.BAD_GRAPH, why)] * len(node.output)
 
     def _run_node(self, node: NodeProto, inputs: list[Tensor | None], scope: Scope) -> Sequence[Result]:
         if function := self.functions.get((node.domain, node.op_type, node.overload)):
@@ -134,14 +131,14 @@ def _locate(error: Invalid, node: NodeProto, number: int) -> Invalid:
         return error
     place = {"node": node.name or f"#{number}"}
     for item in node.metadata_props:
-        if item.key == MODULE_KEY and (modules := re.findall("'([^']+)'", item.value)[:-1]):  # the last is the op
+        if item.key == MODULE_KEY and (modules := re.findall("'([^']*)'", item.value)[1:-1]):  # root, …, op
             place["module"] = modules[-1]
     return Invalid(error.reason, f"cannot convert {node.op_type}: {error.message}", op=node.op_type, **place)
 
 
-def _find_definition(schema: defs.OpSchema, node: NodeProto, inputs: Sequence[Tensor | None]) -> FunctionProto:
+def _find_definition(schema: Any, node: NodeProto, inputs: Sequence[Tensor | None]) -> FunctionProto:
     """Return the function by which ONNX defines an op, with the defaults of its attributes."""
-    is_dependent = schema.has_context_dependent_function
+    is_dependent = schema.has_context_dependent_function  # an OpSchema, whose stubs lack these members
     require(is_dependent or schema.has_function, "this op is not supported")
     if is_dependent:
         types = [b"" if given is None else _encode_type(given) for given in inputs]

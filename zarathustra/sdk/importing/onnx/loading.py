@@ -43,7 +43,7 @@ def _upgrade(model: ModelProto) -> ModelProto:
         why = f"the model has opset {opset}, but the installed `onnx` ends at {newest}: export an older opset"
         raise Invalid(Reason.UNKNOWN_OP, why)
     if opset < MIN_OPSET:
-        with suppress(RuntimeError, version_converter.ConvertError):  # old attributes are then refused by name
+        with suppress(Exception):  # its errors have no base class; old attributes are then refused by name
             return version_converter.convert_version(model, UPGRADED_OPSET)
     return model
 

@@ -19,16 +19,9 @@ FLOAT_TYPES: Final = (TensorProto.FLOAT, TensorProto.DOUBLE, TensorProto.FLOAT16
 
 
 def list_predictions(graph: GraphProto) -> list[str]:
-    """Return the outputs without a classifier's labels. In place of a ZipMap, it is the tensor that it wraps."""
-    producers = {name: node for node in graph.node for name in node.output}
-    names, floats = [], []
-    for output in graph.output:
-        node = producers.get(output.name)
-        is_map = node is not None and node.op_type == "ZipMap" and len(node.input) == 1
-        names.append(node.input[0] if node is not None and is_map else output.name)
-        if is_map or output.type.tensor_type.elem_type in FLOAT_TYPES:
-            floats.append(names[-1])
-    return floats or names
+    """Return the outputs without a classifier's labels. An output that is no tensor comes from a ZipMap."""
+    kinds = {output.name: output.type.tensor_type.elem_type for output in graph.output}
+    return [name for name, kind in kinds.items() if kind in (*FLOAT_TYPES, TensorProto.UNDEFINED)] or list(kinds)
 
 
 def choose_outputs(results: Mapping[str, Result], architecture: OpenArchitecture) -> list[str]:

@@ -6,6 +6,7 @@ import warnings
 from collections.abc import Sequence
 from dataclasses import replace
 from functools import partial
+from typing import Any
 
 import numpy as np
 import torch
@@ -61,7 +62,7 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
     logger.setLevel(logging.ERROR)  # it warns about optional packages
     try:
         with warnings.catch_warnings(action="ignore"):
-            program = torch.onnx.export(module, inputs, dynamo=True, verbose=False)
+            program: Any = torch.onnx.export(module, inputs, dynamo=True, verbose=False)
     except torch.onnx.OnnxExporterError as error:
         cause: BaseException = error
         while cause.__cause__ is not None:
@@ -69,7 +70,8 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
         raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {summarize_error(cause)}") from error
     finally:
         logger.setLevel(level)
-    return program.model_proto
+    model: ModelProto = program.model_proto
+    return model
 
 
 def _run(module: Prepared, shapes: Sequence[Shape], batches: Sequence[Array]) -> list[Array]:

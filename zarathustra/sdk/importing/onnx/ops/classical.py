@@ -41,6 +41,11 @@ LABEL_TYPES: Final = {"strings": (object, "_Unused"), "int64s": (np.int64, -1), 
 Floats = Sequence[float]
 
 
+@converts("ZipMap")
+def convert_zip_map(x: Value, **labels: object) -> Value:
+    return x
+
+
 @converts("Scaler")
 def convert_scaler(x: Value, *, offset: Floats = (0,), scale: Floats = (1,)) -> Value:
     return multiply(subtract(x, offset), scale)  # in two steps, so that a tree after it sees the same bits

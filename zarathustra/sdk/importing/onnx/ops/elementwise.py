@@ -250,7 +250,7 @@ def _cast(x: Value, dtype: np.dtype[Any]) -> Value:
         if dtype.kind == "b":
             x = lookup(x, [0], [0], default=1)
         elif is_wide and x.dtype.kind not in "iub":
-            x = truncate(x)
+            x = truncate(fill_nan(x, np.iinfo(dtype).min))  # as on x86, which `x.long().clamp(0)` relies on
     return replace(x, dtype=dtype)
 
 

@@ -88,7 +88,8 @@ def _contract(operands: Sequence[Tensor], terms: Sequence[str], output: str) -> 
     first, second = terms
     batch, inner = ([one for one in first if one in second and (one in output) == is_kept] for is_kept in (True, False))
     rows, columns = [one for one in first if one not in second], [one for one in second if one not in first]
-    sizes, matrices = {}, []
+    sizes: dict[str, int] = {}
+    matrices = []
     for operand, term, (before, after) in zip(operands, terms, ((rows, inner), (inner, columns)), strict=True):
         sizes |= dict(zip(term, operand.shape, strict=True))
         shape = [*(sizes[one] for one in batch), *(prod(sizes[one] for one in group) for group in (before, after))]

@@ -104,7 +104,7 @@ def convert_gather(x: Tensor, indices: Tensor, *, axis: int = 0) -> Value:
         require(not isinstance(indices, Value), "either the data or the indices must be a constant")
         return take(x, np.asarray(indices), axis)
     indices, axis = find_value(indices), axis % x.ndim
-    if indices.node.op != "Embedding":  # a project's integer input is never negative
+    if not indices.node.is_integer_input:  # which is never negative
         indices = add(indices, affine(greater(0, indices), x.shape[axis]))
     y, rank = embed(np.moveaxis(x, axis, 0), indices), indices.ndim
     return transpose(y, [*range(rank, rank + axis), *range(rank), *range(rank + axis, y.ndim)])
@@ -122,7 +122,8 @@ def convert_one_hot(indices: Value, depth: Array, values: Array, *, axis: int = 
 def convert_traced(*inputs: Tensor, call: Call, **attributes: object) -> Value:
     require(attributes.get("reduction", "none") == "none", "a reduction is not supported")
     like = find_value(*inputs)
-    sources, traced = [], []
+    sources: list[Value] = []
+    traced = []
     for position, given in enumerate(inputs):
         if position in TRACED_OPS[call.op]:
             start = 1 + sum(source.size for source in sources)  # 0 is what Trilu fills in

@@ -44,7 +44,7 @@ class Columns:
         self.indices = _match_names(names, described) if names and described else list(range(x.size))
         self.probes: dict[int, list[Array]] = {index: [] for index in range(x.size)}  # values worth checking
         self.accepted: dict[int, Array] = {}  # the only values of a column that the original does not reject
-        self.is_exact = True  # false if a tree splits on a computed number, whose last bits differ from the original's
+        self.is_exact = True  # see `Original`
         self._spelled: dict[int, Feature] = {}
         self._categories: dict[int, Sequence[Any]] = {}
         self.frame = Frame(tuple(map(self._declare, self.indices)))
@@ -80,16 +80,16 @@ class Columns:
         known = list(known)
         fills = [value for function, value in feature.steps if function is FILL]
         present = [one for one in known if not _is_missing(one)]
-        if feature.keys is None:
+        if not feature.is_discrete:
             is_plain = self.is_input(feature) and all(function in (FILL, WIDEN) for function, _ in feature.steps)
             require(is_plain, "a scaled or computed number cannot be used as a category")
             feature = self._spell_numbers(feature, present, fills)
         elif any(isinstance(one, str | bool | np.bool_) for one in present):
             feature = self._spell_labels(feature, present, fills)
         elif -1 in present and not fills:  # pandas gives this code to a missing value
-            feature = replace(feature, values=np.append(feature.values[:-2], np.float32([-1, -1])))  # type: ignore[index]
+            feature = replace(feature, values=np.append(feature.values[:-2], np.full(2, -1, np.float32)))
         if any(one is None for one in known):
-            feature = replace(feature, values=np.array([*feature.values[:-1], None], object))  # type: ignore[index]
+            feature = replace(feature, values=np.array([*feature.values[:-1], None], object))
         self._spelled[feature.index] = feature
         if is_dtype:
             self._categories[feature.index] = known
@@ -109,7 +109,7 @@ class Columns:
         keys = numbers[~np.isnan(numbers)].astype(np.float32)
         table = np.array([*values, other, missing], object)
         self.probes[feature.index].append(keys)
-        return replace(feature, keys=keys if len(keys) else np.float32([0]), values=table)
+        return replace(feature, keys=keys if len(keys) else np.zeros(1, np.float32), values=table)
 
     def _spell_labels(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
         labels = self.get_labels(feature)
@@ -117,7 +117,7 @@ class Columns:
         codes = match_categories(labels, np.array([str(one) for one in known], object))
         own = [one for one in known if one != missing and one not in fills]
         if own and (codes < 0).all():
-            codes = find_codes(_to_numbers(known), feature.values[:-2].tolist())  # type: ignore[index]
+            codes = find_codes(_to_numbers(known), feature.values[:-2].tolist())
         if own and (codes < 0).all():
             why = f"{self.describe(feature)} has the categories {format_some(labels)}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, but the model was fitted on {format_some(known)}")
@@ -167,7 +167,7 @@ def format_some(values: Iterable[Any]) -> str:
 
 
 def _decode(feature: Feature, x: Array, read: Reading) -> Array:
-    if feature.keys is None or feature.values is None:
+    if not feature.is_discrete:
         return read(x)
     found, values = find_codes(x, feature.keys.tolist()), feature.values
     cells = values[np.where(np.isnan(x), -1, np.where(found < 0, -2, found))]

@@ -124,8 +124,7 @@ def _is_module(model: Any) -> bool:
 
 
 def _import_torch_converter() -> Any:
-    for package in ("onnx", "onnxscript"):
-        require_library(package)
+    require_library("onnxscript", source="'zarathustra-avs[torch]'")  # torch's exporter needs it, and onnx
     from zarathustra.sdk.importing.onnx import torch_modules
 
     return torch_modules
@@ -146,7 +145,7 @@ def _convert_network(
     predictions = [Prediction(first, kind, found.classes), *(Prediction(one, Kind.SCORES) for one in others)]
     described = _get_columns(preprocessing)
     columns = _declare_columns(architecture, described, None, real) if described else None
-    return predictions, Original(found.run, columns, found.precision)
+    return predictions, Original(found.run, columns, found.is_exact, found.precision)
 
 
 def _convert_tabular(
@@ -168,7 +167,7 @@ def _convert_tabular(
     def run(batches: Sequence[Array]) -> list[Array]:
         return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size)))]
 
-    return [prediction], Original(run, columns)
+    return [prediction], Original(run, columns, columns.is_exact)
 
 
 def _get_columns(preprocessing: Preprocessing | None) -> Sequence[RawColumn]:

@@ -5,17 +5,19 @@ exact, and `project` turns them into nodes for all other models.
 """
 
 from collections import defaultdict
-from collections.abc import Callable, Iterator, Mapping, Sequence
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Mapping, Sequence
+from dataclasses import dataclass, field, replace
 from functools import reduce
 from typing import Any, Final
 
 import numpy as np
 from numpy.typing import ArrayLike
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.sdk.importing import arithmetic
 from zarathustra.sdk.importing.arithmetic import affine, clip, elementwise, fill_nan
-from zarathustra.sdk.importing.builder import Array, Value, require
+from zarathustra.sdk.importing.builder import Array, Value
 from zarathustra.sdk.importing.shaping import concatenate, lookup, take
 
 MISSING_KEY: Final = -3e38  # stands for NaN, which a Lookup cannot tell from other numbers without a key
@@ -52,9 +54,13 @@ class Feature:
     source: Value
     index: int
     steps: tuple[tuple[Function, Any], ...] = ()
-    keys: Array | None = None
-    values: Array | None = None
+    keys: Array = field(default_factory=lambda: np.empty(0, np.float32))
+    values: Array = field(default_factory=lambda: np.empty(0, np.float32))
     is_encoded: bool = False
+
+    @property
+    def is_discrete(self) -> bool:
+        return len(self.keys) > 0
 
     def then(self, function: Function, parameter: Any = None) -> "Feature":
         return replace(self, steps=(*self.steps, (function, parameter)))
@@ -73,7 +79,6 @@ class Feature:
 
     def tabulate(self, read: Callable[[Array], Array] = np.asarray) -> Array:
         """Return a discrete feature's values after its steps. `read` sets the precision of an input column."""
-        assert self.values is not None  # noqa: S101
         return self.transform(read(self.values) if self.values.dtype == np.float32 else self.values)
 
     @property
@@ -106,13 +111,12 @@ def to_frame(value: Value) -> Frame:
 def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
     """Put frames side by side. As with `numpy.hstack`, one float64 column makes all of them float64."""
     frame = Frame(tuple(feature for one in frames for feature in one.features), is_sparse)
-    is_double = any(one.values is not None and one.values.dtype == np.float64 for one in frame.features)
+    is_double = any(one.values.dtype == np.float64 for one in frame.features)
     return frame.then(WIDEN) if is_double else frame
 
 
 def map_values(feature: Feature, rows: Array) -> Value:
     """Return the row that belongs to a discrete feature's value. `rows` is ordered like `Feature.values`."""
-    assert feature.keys is not None  # noqa: S101
     if np.array_equal(rows[-2], rows[-1]):
         return lookup(feature.value, feature.keys, rows[:-2], default=rows[-2]).reshape((rows[0].size,))
     keys, x = [*feature.keys, MISSING_KEY], fill_nan(feature.value, MISSING_KEY)
@@ -138,23 +142,24 @@ def to_vector(frame: Frame) -> Value:
     return project(frame, np.eye(len(frame.features)))
 
 
-def _group(features: Sequence[Feature]) -> Iterator[list[list[int]]]:
-    """Yield the positions of the numeric features that can share nodes, then those of the discrete ones."""
+def _group(features: Sequence[Feature]) -> tuple[list[list[int]], list[list[int]]]:
+    """Return the positions of the numeric features that can share nodes, then those of the discrete ones."""
     numeric: Mapping[object, list[int]] = defaultdict(list)
     discrete: Mapping[object, list[int]] = defaultdict(list)
     for position, one in enumerate(features):
-        if one.keys is None:
+        if not one.is_discrete:
             steps = [(function, parameter if function is CLIP else None) for function, parameter in one.steps]
             numeric[one.source, *steps].append(position)
         else:
             discrete[one.source, one.index, id(one.keys)].append(position)
-    yield from (list(numeric.values()), list(discrete.values()))
+    return list(numeric.values()), list(discrete.values())
 
 
 def _compute(features: Sequence[Feature]) -> Value:
     x = take(features[0].source, [feature.index for feature in features])
     for steps in zip(*(feature.steps for feature in features), strict=True):
         function = steps[0][0]
-        require(function.convert, f"{function.name} is supported only before a tree model")
-        x = function.convert(x, [parameter for _, parameter in steps])  # type: ignore[misc]
+        if function.convert is None:
+            raise Invalid(Reason.UNKNOWN_OP, f"{function.name} is supported only before a tree model")
+        x = function.convert(x, [parameter for _, parameter in steps])
     return x

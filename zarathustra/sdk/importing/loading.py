@@ -61,12 +61,14 @@ def load_model(model: Any) -> Any:
         raise Invalid(Reason.BAD_HEADER, why) from error
 
 
-def require_library(package: str) -> None:
+def require_library(package: str, *, source: str = "") -> None:
     """Raise Invalid(BAD_SETTING) with an install hint unless the package can be imported."""
     try:
         import_module(package)
     except ImportError as error:
-        raise Invalid(Reason.BAD_SETTING, f"importing this model needs {package}: pip install {package}") from error
+        raise Invalid(
+            Reason.BAD_SETTING, f"importing this model needs {package}: pip install {source or package}"
+        ) from error
     except OSError as error:
         why = f"{package} cannot load its native library. Install OpenMP (libgomp1 on Debian, libomp on macOS)"
         raise Invalid(Reason.BAD_SETTING, why, cause=summarize(error)) from error

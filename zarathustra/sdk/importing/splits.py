@@ -20,6 +20,7 @@ from zarathustra.sdk.importing.precision import READINGS, Reading, find_last, ro
 from zarathustra.sdk.importing.shaping import concatenate
 
 FAR: Final = 1e38  # moves a number past every threshold
+MIN_LEAF: Final = 1e-4
 MAX_SET_KEYS: Final = 64  # an encoded column with more categories is ranked, because a threshold is smaller than a set
 MAX_SAMPLE: Final = 256  # thresholds of each feature that help to detect the training precision
 TIE_MARGIN: Final = 2e-6  # of a computed feature's range: covers float32 rounding, so that XGBoost's ties go right
@@ -42,13 +43,13 @@ def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
     for index, at in nodes.items():
         feature, missing = frame.features[index], forest.missing.get(index, ())
         codes = {code for node in at.tolist() for code in splits.categories.get(node, ())}
-        if codes and feature.keys is None:
+        if codes and not feature.is_discrete:
             feature = columns.discretize(feature, sorted(codes))
-        if feature.keys is None:
-            splits.fold_numeric(feature, at, missing)
-        else:
-            splits.fold_discrete(feature, at, missing)
-    return sum_trees(concatenate(list(splits.offsets) or [columns.x]), splits.list_groups())
+        (splits.fold_discrete if feature.is_discrete else splits.fold_numeric)(feature, at, missing)
+    # The engine flushes tiny numbers to 0, so the leaves of a tiny target are stored larger, by a power of two.
+    largest = max(np.abs(tree.value).max() for group in forest.groups for tree in group)
+    unit = 2.0 ** np.floor(np.log2(largest)) if 0 < largest < MIN_LEAF else 1.0
+    return affine(sum_trees(concatenate(list(splits.offsets) or [columns.x]), splits.list_groups(unit)), unit)
 
 
 def make_stump(feature: int, threshold: float, *, missing_right: bool = False) -> Tree:
@@ -108,7 +109,7 @@ class _Splits:
             self._columns.is_exact = False
             last -= self._forest.splits_at_values * TIE_MARGIN * np.abs(last[np.abs(last) < FAR]).max(initial=0)
         self.threshold[at], self.feature[at] = last[inverse], self._locate(feature.source) + feature.index
-        (filled,) = self._compute(feature, np.float32([np.nan]), read)
+        (filled,) = self._compute(feature, np.full(1, np.nan, np.float32), read)
         if not np.isnan(filled) and filled not in missing:
             self.missing_right[at] = filled > thresholds
         if missing:
@@ -162,12 +163,12 @@ class _Splits:
             self.offsets[part] = sum(one.size for one in self.offsets)
         return self.offsets[part]
 
-    def list_groups(self) -> list[list[Tree]]:
+    def list_groups(self, unit: float) -> list[list[Tree]]:
         bounds = zip(self._starts[:-1].tolist(), self._starts[1:].tolist(), strict=True)
-        return [[self._rewrite(tree, *next(bounds)) for tree in group] for group in self._forest.groups]
+        return [[self._rewrite(tree, unit, *next(bounds)) for tree in group] for group in self._forest.groups]
 
-    def _rewrite(self, tree: Tree, start: int, stop: int) -> Tree:
+    def _rewrite(self, tree: Tree, unit: float, start: int, stop: int) -> Tree:
         nodes = range(start, stop) if self.categories else ()
         categories = {node - start: self.categories[node] for node in nodes if node in self.categories}
         arrays = (self.feature[start:stop], self.threshold[start:stop], self.missing_right[start:stop])
-        return Tree(tree.left, tree.right, *arrays, tree.value, categories)
+        return Tree(tree.left, tree.right, *arrays, np.divide(tree.value, unit), categories)

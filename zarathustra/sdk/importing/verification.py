@@ -31,10 +31,14 @@ Batch = list[Array]  # the same rows of each input
 
 @dataclass(frozen=True)
 class Original:
-    """A model before its import. `run` computes its outputs, with the relative rounding error `precision`."""
+    """A model before its import. `run` computes its outputs, with the relative rounding error `precision`.
+
+    `is_exact` is false if a tree splits on a computed number, whose last bits differ from the original's.
+    """
 
     run: Callable[[Sequence[Array]], list[Array]]
     columns: Columns | None = None
+    is_exact: bool = True
     precision: float = 0.0
 
 
@@ -60,8 +64,7 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
         found = _run_engine(engine, graph, batch, outputs)
         parts = zip(found, expected, outputs, strict=True)
         differences = np.max([_compare(*part, precision=original.precision) for part in parts], axis=0)
-        is_exact = original.columns is None or original.columns.is_exact
-        if (wrong := int((differences > 1).sum())) > (0 if is_exact else NEAR_THRESHOLDS * len(differences)):
+        if (wrong := int((differences > 1).sum())) > (0 if original.is_exact else NEAR_THRESHOLDS * len(differences)):
             why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
 
@@ -129,7 +132,7 @@ def _vary(base: Array, columns: Columns, random: np.random.Generator, *, share: 
     rows = np.resize(base, (max(len(base), MIN_ROWS), columns.x.size))
     rows = rows if share < 1 else np.abs(rows)  # within the domain of a logarithm
     for index, parts in columns.probes.items():
-        probes = np.concatenate([np.float32([]), *parts])
+        probes = np.concatenate([np.empty(0, np.float32), *parts])
         probes = np.where(np.abs(probes) < PROBE_RANGE[0], 0, probes)[np.abs(probes) < PROBE_RANGE[1]]
         if len(probes):
             chosen = random.random(len(rows)) < share

@@ -45,7 +45,7 @@ def _list_styles(feature: Feature, columns: Columns) -> list[list[str]]:
         return [[_spell(value) for value in feature.tabulate()]]
     labels = list(columns.get_labels(feature))
     numbers = feature.values if labels else np.union1d(columns.rows[:, feature.index], SMALL_NUMBERS).astype(np.float32)
-    present = [number for number in numbers if not np.isnan(number)]  # type: ignore[union-attr]
+    present = [number for number in numbers if not np.isnan(number)]
     styles = [list(map(_spell, present)), list(map(str, present))]
     if not labels:
         return [*styles, ["False", "True"]]
@@ -122,7 +122,7 @@ def _read_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
 
 def compute_counters(
     dump: Dump, frame: Frame, hashed: Sequence[Feature], columns: Columns
-) -> Iterator[tuple[Feature, Sequence[float]]]:
+) -> Iterator[tuple[Feature, list[float]]]:
     """Yield a feature and its borders for each CTR, in the dump's order."""
     ctrs = dump["features_info"].get("ctrs", ())
     projections: dict[str, list[Dump]] = defaultdict(list)
@@ -142,12 +142,12 @@ def compute_counters(
             row[list(digits).index(name)] = prod(map(len, parts[position + 1 :]))
         tables.append(_tabulate(dump, group, _combine(parts)))
     keys = project(Frame(tuple(digit for digit, _ in digits.values())), weights)
-    found = {}
+    found: dict[int, Feature] = {}
     for index, (group, (present, bins)) in enumerate(zip(projections.values(), tables, strict=True)):
         value = lookup(take(keys, [index]), present, bins[:-1], default=bins[-1]).reshape((len(group),))
         found |= {id(ctr): Feature(value, position, is_encoded=True) for position, ctr in enumerate(group)}
     for ctr in ctrs:
-        yield found[id(ctr)], np.arange(len(ctr["borders"])) + 0.5
+        yield found[id(ctr)], [index + 0.5 for index in range(len(ctr["borders"]))]
 
 
 def _convert_elements(

@@ -89,7 +89,8 @@ def _dump(model: Any, spellings: set[str]) -> Dump:
 
 def _list_splits(dump: Dump, frame: Frame, columns: Columns) -> tuple[list[Feature], Array]:
     """Return the trees' features, and (feature, threshold, missing_right) for each `split_index` of the dump."""
-    info, features = dump["features_info"], []
+    info = dump["features_info"]
+    features: list[Feature] = []
     splits: list[tuple[int, float, bool]] = []
 
     def add(feature: Feature, borders: Sequence[float], *, missing_right: bool = False) -> None:
@@ -112,12 +113,10 @@ def _read_oblivious(dump: Dump, splits: Array) -> Tree:
     """Return a symmetric tree as a complete binary one. Its last split is the root: the leaf number's highest bit."""
     levels = [split["split_index"] for split in reversed(dump["splits"] or ())]
     count = 2 ** len(levels) - 1
-    chosen = np.concatenate(
-        [splits[np.repeat(levels, 2 ** np.arange(len(levels))).astype(int)], np.zeros((count + 1, 3))]
-    )
+    chosen = np.pad(splits[np.repeat(levels, 2 ** np.arange(len(levels))).astype(int)], [(0, count + 1), (0, 0)])
     left = np.append(2 * np.arange(count) + 1, np.full(count + 1, -1))
     leaves = np.reshape(dump["leaf_values"], (count + 1, -1))
-    return Tree(left, left + 1, *chosen.T, np.pad(leaves, [(count, 0), (0, 0)]))  # type: ignore[call-arg]
+    return _build_tree(left, chosen, np.pad(leaves, [(count, 0), (0, 0)]))
 
 
 def _read_nested(root: Mapping[str, Any], splits: Array) -> Tree:
@@ -127,4 +126,9 @@ def _read_nested(root: Mapping[str, Any], splits: Array) -> Tree:
         nodes += [node["left"], node["right"]] if "split" in node else []
     chosen = np.array([splits[node["split"]["split_index"]] if "split" in node else np.zeros(3) for node in nodes])
     values = np.array(np.broadcast_arrays(*(np.atleast_1d(node.get("value", 0)) for node in nodes)))
-    return Tree(left, np.add(left, 1), *chosen.T, values)  # type: ignore[call-arg]
+    return _build_tree(np.array(left), chosen, values)
+
+
+def _build_tree(left: Array, splits: Array, values: Array) -> Tree:
+    feature, threshold, missing_right = splits.T
+    return Tree(left, left + 1, feature, threshold, missing_right, values)

@@ -78,11 +78,11 @@ def _parse_tree(dump: Mapping[str, str]) -> Tree:
     words = np.split(_parse_array(dump, "cat_threshold").astype("<u4"), _parse_array(dump, "cat_boundaries")[1:])
     sets = [np.flatnonzero(np.unpackbits(one.view(np.uint8), bitorder="little")).tolist() for one in words]
     # LightGBM sends the members of a set left, and everything else right, so the children change places.
-    arrays = [np.where(is_set, right, left), np.where(is_set, left, right), _parse_array(dump, "split_feature")]
-    arrays += [thresholds, missing_right & ~is_set]
-    padded = [np.append(array, np.full(len(leaves), -1, np.int64)) for array in arrays]
+    left, right = np.where(is_set, right, left), np.where(is_set, left, right)
+    arrays = (left, right, _parse_array(dump, "split_feature"), thresholds, missing_right & ~is_set)
+    left, right, features, padded, missing_right = (np.append(one, np.full(len(leaves), -1)) for one in arrays)
     categories = {node: sets[int(thresholds[node])] for node in np.flatnonzero(is_set).tolist()}
-    return Tree(*padded, np.append(np.zeros(len(thresholds)), leaves)[:, None], categories)  # type: ignore[call-arg]
+    return Tree(left, right, features, padded, missing_right, np.pad(leaves, (len(thresholds), 0))[:, None], categories)
 
 
 def _list_zero_as_missing(dump: Mapping[str, str]) -> list[int]:

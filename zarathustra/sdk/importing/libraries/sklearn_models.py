@@ -229,7 +229,7 @@ def _convert_calibrated(model: Any, frame: Frame, columns: Columns) -> Predictio
 def _calibrate(calibrator: Any, score: Value) -> Value:
     if hasattr(calibrator, "a_"):
         return elementwise("Sigmoid", affine(score, -calibrator.a_, -calibrator.b_))
-    x, y = np.float64(calibrator.X_thresholds_), np.float64(calibrator.y_thresholds_)
+    x, y = calibrator.X_thresholds_.astype(np.float64), calibrator.y_thresholds_.astype(np.float64)
     ramps = clip(affine(affine(score, shift=-x[:-1]), 1 / np.diff(x)), 0, 1)
     return linear(ramps, [np.diff(y)], y[0])
 

@@ -90,10 +90,10 @@ def _impute(step: Any, frame: Frame, _: Columns) -> Frame:
 
 
 def _indicate_missing(feature: Feature) -> Feature:
-    if feature.keys is not None:
+    if feature.is_discrete:
         return feature.encode(np.isnan(feature.tabulate()).astype(np.float32))
-    is_missing = np.isnan(feature.transform(np.float32([1, 1, np.nan])))
-    return replace(feature, keys=np.float32([0])).encode(is_missing.astype(np.float32))
+    is_missing = np.isnan(feature.transform(np.array([1, 1, np.nan], np.float32)))
+    return replace(feature, keys=np.zeros(1, np.float32)).encode(is_missing.astype(np.float32))
 
 
 def _standardize(step: Any, frame: Frame, _: Columns) -> Frame:
@@ -101,11 +101,11 @@ def _standardize(step: Any, frame: Frame, _: Columns) -> Frame:
     probe = copy.deepcopy(step).set_params(with_mean=True, with_std=False).set_output(transform="default")
     probe.mean_ = np.full(step.n_features_in_, 1 + 2.0**-30)
     is_rounded = not probe.transform(np.ones((1, step.n_features_in_), np.float32)).any()
-    unpack: Callable[[Array], Any] = np.ndarray.tolist if is_rounded else np.asarray
-    frame = frame.then(ADD, unpack(-step.mean_)) if step.with_mean else frame
+    mean, scale = (one.tolist() if is_rounded and one is not None else one for one in (step.mean_, step.scale_))
+    frame = frame.then(ADD, [-one for one in mean]) if step.with_mean else frame
     if step.with_std and frame.is_sparse:
         return frame.then(MULTIPLY, 1 / step.scale_)
-    return frame.then(DIVIDE, unpack(step.scale_)) if step.with_std else frame
+    return frame.then(DIVIDE, scale) if step.with_std else frame
 
 
 def _scale_to_range(step: Any, frame: Frame, _: Columns) -> Frame:
@@ -164,15 +164,12 @@ def _encode(step: Any, frame: Frame, columns: Columns) -> Frame:
     length = max(map(len, values))
     table = encoder.transform(np.column_stack([np.resize(found, length).astype(object) for found in values]))
     is_sparse = hasattr(table, "toarray")
-    starts, encoded = np.cumsum([0, *_count_outputs(step)]), []
+    starts, dtype = np.cumsum([0, *_count_outputs(step)]), np.result_type(table.dtype, np.float32)
+    encoded: list[Feature] = []
     for feature, found, start, stop in zip(features, values, starts, starts[1:], strict=False):
         block = table[: len(found), start:stop]
-        encoded += map(feature.encode, (block.toarray() if is_sparse else block).T.astype(_get_float_type(table)))
+        encoded += map(feature.encode, (block.toarray() if is_sparse else block).T.astype(dtype))
     return Frame(tuple(encoded), is_sparse)
-
-
-def _get_float_type(table: Any) -> Any:
-    return np.result_type(table.dtype, np.float32)
 
 
 def _count_outputs(encoder: Any) -> Sequence[int]:
@@ -185,7 +182,7 @@ def _count_outputs(encoder: Any) -> Sequence[int]:
 def _restrict_to_known(feature: Feature, values: Array, known: Array, columns: Columns) -> None:
     is_known = find_codes(values, known.tolist()) >= 0
     is_known[-1] |= values[-1] != values[-1] and known[-1] != known[-1]  # both are NaN
-    columns.accepted[feature.index] = np.append(feature.keys, np.float32(np.nan))[np.delete(is_known, -2)]  # type: ignore[arg-type]
+    columns.accepted[feature.index] = np.append(feature.keys, np.float32(np.nan))[np.delete(is_known, -2)]
 
 
 def _reduce_dimensions(step: Any, frame: Frame, _: Columns) -> Frame:

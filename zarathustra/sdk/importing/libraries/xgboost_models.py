@@ -107,15 +107,13 @@ def _read_tree(dump: Dump, weight: float) -> Tree:
 def _encode_categories(frame: Frame, learner: Dump, columns: Columns) -> Frame:
     """Replace pandas categoricals by the model's codes. XGBoost stores their categories since version 3.1."""
     dump, features = learner["gradient_booster"], list(frame.features)
-    stored = dump.get("gbtree", dump)["model"].get("cats", {}).get("enc", [])
-    for index, kind in enumerate(learner.get("feature_types", ())):
-        labels = columns.get_labels(features[index])
-        if kind == "c" and stored and stored[index]["values"]:
-            known = _read_categories(stored[index], features[index], columns)
+    stored = dump.get("gbtree", dump)["model"].get("cats")
+    for index in [index for index, kind in enumerate(learner.get("feature_types", ())) if kind == "c"]:
+        why = f"the model does not store the categories of {columns.describe(features[index])}"
+        require(stored or not learner["feature_names"], f"{why}: fit it with XGBoost 3.1 or later")
+        if stored and stored["enc"] and stored["enc"][index]["values"]:
+            known = _read_categories(stored["enc"][index], features[index], columns)
             features[index] = encode_codes(columns.discretize(features[index], known, is_dtype=True), known)
-        elif kind == "c" and labels:
-            why = f"the model does not store the categories of {columns.describe(features[index])}"
-            require(not learner.get("feature_names"), f"{why}: fit it with XGBoost 3.1 or later")
     return replace(frame, features=tuple(features))
 
 

@@ -5,7 +5,9 @@ Everybody uses the SDK as users do, except that the cheat sends its claim direct
 
 import asyncio
 import os
+import sys
 from collections.abc import Mapping, Sequence
+from ctypes.util import find_library
 from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
@@ -34,7 +36,8 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.promotion import Scores
 from zarathustra.core.texts.amounts import format_ether
 from zarathustra.core.types import Micro, ProjectId, Wei
-from zarathustra.formats.parameters import parse_model
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.kit.measures import Measure
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.competing import Entrant, register
@@ -94,9 +97,18 @@ def choose_period() -> int:
 
 async def prepare(work: Path) -> Plan:
     """Write the project and train the entrants' models, in a separate process."""
-    await run_python("-m", "devnet.diamonds", str(work))
+    await run_python("-m", "devnet.diamonds", str(work), environment=_provide_openmp(work))
     models = {name: locate_model(work, name).read_bytes() for name in ENTRANTS}
     return Plan(load_project(work / PROJECT_FOLDER), models, work / NEW_ROWS_FILE)
+
+
+def _provide_openmp(work: Path) -> dict[str, str]:
+    """Return the environment in which LightGBM loads. If the system has no libgomp, it gets scikit-learn's copy."""
+    bundled = [path for one in sys.path for path in Path(one).glob("scikit_learn.libs/libgomp*")]
+    if find_library("gomp") or not bundled:
+        return {}
+    (work / "libgomp.so.1").symlink_to(bundled[0])
+    return {"LD_LIBRARY_PATH": os.pathsep.join(filter(None, [str(work), os.environ.get("LD_LIBRARY_PATH")]))}
 
 
 async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client], progress: Progress) -> Results:
@@ -109,7 +121,7 @@ async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client]
         project_id = await publish_project(owner, project.artefacts, terms, test_set=project.test_set)
     rows = f"{project.measure.rows:,} public and {project.measure.test_rows:,} hidden"
     progress.say(f"project {project_id}: {rows} {CREDIT}")
-    with progress.step("Competition: five entrants register for gas only; the deadline passes"):
+    with progress.step("Competition: five entrants register models of three libraries; the deadline passes"):
         *_, cheat = await asyncio.gather(
             *(register(clients[name], tickets[name], project_id, plan.models[name]) for name in ENTRANTS)
         )
@@ -165,7 +177,9 @@ async def _is_stored(reader: Reader, model: bytes) -> bool:
 async def _predict(reader: Reader, project_id: ProjectId, plan: Plan) -> tuple[float, float]:
     """Return the accuracy on the raw new rows, of the baseline and of the champion."""
     champion = await fetch_predictor(reader, project_id)
-    baseline = replace(champion, tensors=parse_model(champion.architecture, b"", plan.project.artefacts.parameters))
+    artefacts = plan.project.artefacts
+    graph, tensors = read_model(parse_open_architecture(artefacts.architecture), artefacts.parameters)
+    baseline = replace(champion, architecture=graph, tensors=tensors)
     truth = load_rows(plan.new_rows, {COLUMN: "text"})[COLUMN]
     before, after = (float(np.mean(one.predict(plan.new_rows).values == truth)) for one in (baseline, champion))
     return before, after

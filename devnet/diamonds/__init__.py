@@ -10,10 +10,10 @@ NEW_ROWS: Final = 500  # the project never sees the table's last rows; the owner
 
 PROJECT_FOLDER: Final = "diamonds"
 NEW_ROWS_FILE: Final = "new-diamonds.csv"
-# What each entrant does, and for how many epochs it trains. The cheat enters a copy of the baseline.
+# The entrants, by their models. The cheat enters a copy of the baseline.
+NETWORK, XGBOOST, LIGHTGBM = "scikit-learn neural network", "XGBoost", "LightGBM"
 MEMORIZER, CHEAT = "memorizes the training rows", "claims a gain it does not have"
-EPOCHS: Final = {"trains for 1 epoch": 1, "trains for 5 epochs": 5, "trains for 20 epochs": 20, MEMORIZER: 100}
-ENTRANTS: Final = (*EPOCHS, CHEAT)
+ENTRANTS: Final = (NETWORK, XGBOOST, LIGHTGBM, MEMORIZER, CHEAT)
 
 
 def locate_model(work: Path, entrant: str) -> Path:

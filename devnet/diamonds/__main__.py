@@ -1,28 +1,42 @@
 """`python -m devnet.diamonds FOLDER`: the offline part of the demo's competition.
 
-The owner runs `project init --holdout 0.3 --baseline linear`, and the entrants train on the public rows.
+The owner runs `project init --holdout 0.3 --baseline linear`, which leaves the architecture open. The entrants fit
+models of three libraries on the public rows, and import them.
 """
 
 import sys
 import time
 from pathlib import Path
+from typing import Any, cast
 
+from lightgbm import LGBMClassifier
 from safetensors.numpy import load
+from sklearn.compose import make_column_selector, make_column_transformer
+from sklearn.neural_network import MLPClassifier
+from sklearn.pipeline import make_pipeline
+from sklearn.preprocessing import OneHotEncoder, StandardScaler
+from sklearn.tree import DecisionTreeClassifier
+from xgboost import XGBClassifier
 
 from devnet.diamonds import (
     CHEAT,
     COLUMN,
-    EPOCHS,
+    LIGHTGBM,
     MEMORIZER,
+    NETWORK,
     NEW_ROWS,
     NEW_ROWS_FILE,
     PROJECT_FOLDER,
     TABLE,
+    XGBOOST,
     locate_model,
 )
+from zarathustra.formats.open_architecture import parse_open_architecture
+from zarathustra.formats.preprocessing import RawPreprocessing, parse_preprocessing
+from zarathustra.kit.table import INPUT, TARGET, build_frame
+from zarathustra.sdk.importing import import_model
+from zarathustra.sdk.owning.folder import PREPROCESSING
 from zarathustra.sdk.tables.competition import Options, init_competition
-from zarathustra.sdk.tables.start import INPUT, TARGET
-from zarathustra.sdk.tables.training import Training, train_mlp
 
 
 def prepare(work: Path) -> None:
@@ -31,12 +45,27 @@ def prepare(work: Path) -> None:
     (work / NEW_ROWS_FILE).write_text("".join([header, *rows[-NEW_ROWS:]]), encoding="utf-8")
     options = Options(deadline=int(time.time()), holdout=0.3, target=COLUMN, baseline="linear")
     artefacts = init_competition(work / PROJECT_FOLDER, work / TABLE.name, options).artefacts
-    public = load(artefacts.data)
-    for entrant, epochs in EPOCHS.items():
-        training = Training(epochs, l2=0, early_stopping=False) if entrant == MEMORIZER else Training(epochs)
-        model = train_mlp(artefacts.architecture, public[INPUT], public[TARGET], training)
-        locate_model(work, entrant).write_bytes(model)
+    architecture, public = parse_open_architecture(artefacts.architecture), load(artefacts.data)
+    table = cast(RawPreprocessing, parse_preprocessing((work / PROJECT_FOLDER / PREPROCESSING).read_bytes()))
+    frame = build_frame(table, public[INPUT])  # what `project pull` gives them
+    for entrant, model in build_models().items():
+        content = import_model(model.fit(frame, public[TARGET]), architecture, rows=public, preprocessing=table)
+        locate_model(work, entrant).write_bytes(content)
     locate_model(work, CHEAT).write_bytes(artefacts.parameters)
+
+
+def build_models() -> dict[str, Any]:
+    def encode() -> Any:
+        categories = (OneHotEncoder(handle_unknown="ignore"), make_column_selector(dtype_include="category"))
+        return make_column_transformer(categories, remainder=StandardScaler())
+
+    network = MLPClassifier(hidden_layer_sizes=(32,), learning_rate_init=0.01, early_stopping=True, random_state=0)
+    return {
+        NETWORK: make_pipeline(encode(), network),
+        XGBOOST: XGBClassifier(n_estimators=12, max_depth=3, enable_categorical=True),
+        LIGHTGBM: LGBMClassifier(n_estimators=70, learning_rate=0.06, num_leaves=10, verbose=-1),
+        MEMORIZER: make_pipeline(encode(), DecisionTreeClassifier(random_state=0)),
+    }
 
 
 if __name__ == "__main__":

@@ -86,11 +86,11 @@ async def spawn_child(
         )
 
 
-async def run_python(*arguments: str) -> None:
+async def run_python(*arguments: str, environment: Mapping[str, str] | None = None) -> None:
     """Run Python to its end, on one thread: the network needs the other cores. Raises RuntimeError if it fails."""
     child = await asyncio.create_subprocess_exec(
         *(sys.executable, *arguments),
-        env={**os.environ, "OMP_NUM_THREADS": "1"},
+        env={**os.environ, "OMP_NUM_THREADS": "1", **(environment or {})},
         stdout=subprocess.DEVNULL,
         preexec_fn=die_with_parent,
     )

@@ -45,9 +45,9 @@ async def test_demo__services_killed_in_the_middle__every_outcome_is_still_read_
             "3": "NOT_IMPROVED",
         }
         assert summary["competition"]["stages"] == {
-            "trains for 1 epoch": "no_gain",
-            "trains for 5 epochs": "outranked",
-            "trains for 20 epochs": "won",
+            "scikit-learn neural network": "outranked",
+            "XGBoost": "outranked",
+            "LightGBM": "won",
             "memorizes the training rows": "no_gain",
             "claims a gain it does not have": "failed",
         }

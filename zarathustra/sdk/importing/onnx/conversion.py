@@ -36,7 +36,7 @@ from zarathustra.sdk.importing.onnx.outputs import (
     require_value,
 )
 from zarathustra.sdk.importing.onnx.registry import Vocabulary
-from zarathustra.sdk.importing.onnx.runtime import open_session
+from zarathustra.sdk.importing.onnx.runtime import open_session, summarize_error
 
 ROUNDING: Final[Mapping[int, float]] = {TensorProto.FLOAT16: 1e-3, TensorProto.BFLOAT16: 1e-2}
 FLOAT32_ROUNDING: Final = 1e-7

@@ -99,9 +99,8 @@ def parse_server(url: str) -> Server:
     if len(servers := _take_hosts(parameters)) > 1:
         parameters.setdefault("target_session_attrs", "read-write")  # the portal cannot use a standby
     timeout_s = int(parameters.pop("connect_timeout", 0)) or CONNECT_S
-    return Server(
-        servers, {name: value for name, value in parameters.items() if not IGNORED.fullmatch(name)}, timeout_s
-    )
+    known = {name: value for name, value in parameters.items() if not IGNORED.fullmatch(name)}
+    return Server(servers, known, timeout_s)
 
 
 def _validate(parameters: Mapping[str, str]) -> None:
@@ -120,11 +119,8 @@ def _take_hosts(parameters: dict[str, str]) -> tuple[tuple[str, str], ...]:
     hosts = []
     for at in range(max(len(names), len(addresses))):
         found, address = HOST.fullmatch(names[at % len(names)]), addresses[at % len(addresses)]
-        if (
-            not found
-            or not re.fullmatch("[0-9]{0,5}", port := found[2] or ports[at % len(ports)])
-            or int(port or 0) >> 16
-        ):
+        port = (found and found[2]) or ports[at % len(ports)]
+        if not found or (port and not (port.isdecimal() and int(port) < 2**16)):
             raise Invalid(Reason.BAD_SETTING, "DATABASE_URL has a wrong host or port; write @ in a password as %40")
         host = address if address and parameters.get("sslmode") != "verify-full" else found[1]  # which needs the name
         hosts.append((f"[{host}]" if ":" in host and host[0] not in "/[" else host, port))

@@ -8,7 +8,8 @@ from typing import Any
 import pytest
 
 from devnet.parts.anvil import Anvil
-from tests.kit.chain.market import ACCOUNTS, DEV_KEYS, ETHER, OPERATOR_KEYS, OWNER, build_parameters, make_sender
+from tests.kit.chain.market import ACCOUNTS, DEV_KEYS, ETHER, OWNER, build_parameters, make_sender
+from tests.kit.signing.key_folder import PASSWORD, write_key_folder
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import create_topics
 from zarathustra.bus.topics import Profile
@@ -20,7 +21,7 @@ from zarathustra.core.types import Wei
 from zarathustra.sdk.network import NetworkFile, save_network
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
-from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore, write_private
+from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 pytest_plugins = ["tests.kit.bus.kafka_fixture", "tests.kit.chain.anvil_fixture"]
 
@@ -43,7 +44,9 @@ async def test_init__repeated__lists_what_is_missing_then_asks_and_pays_once(
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path))
     save_network(NetworkFile((anvil.url,), "http://ipfs:5001", record, engines=("float32",)), tmp_path / "network.json")
-    write_keys(tmp_path)
+    write_key_folder(tmp_path / "keys")
+    for name, secret in {"admin.json": ACCOUNTS[OWNER], "owner.json": ACCOUNT}.items():
+        save_ecdsa_keystore(tmp_path / name, secret, PASSWORD, cost=KeystoreCost.DEVELOPMENT)
 
     def run(*arguments: str, key: str = "owner.json", status: int = 0) -> Any:
         capsys.readouterr()
@@ -85,12 +88,3 @@ async def test_init__repeated__lists_what_is_missing_then_asks_and_pays_once(
 
     (tmp_path / "keys" / "compose.env").rename(tmp_path / "keys" / "values.yaml")
     assert (await asyncio.to_thread(run, *init, node, status=1))["error"]["details"].keys() == {"move"}
-
-
-def write_keys(folder: Path) -> None:
-    """Write keystores that open quickly: the administrator's, an empty account's, and an operator's without keeper."""
-    (folder / "keys").mkdir()
-    write_private(folder / "keys" / "password", "secret")
-    save_bls_keystore(folder / "keys" / "voting.json", OPERATOR_KEYS[0].bls, "secret", cost=KeystoreCost.DEVELOPMENT)
-    for name, key in {"admin": ACCOUNTS[OWNER], "owner": ACCOUNT, "keys/signing": EcdsaSecretKey.generate()}.items():
-        save_ecdsa_keystore(folder / f"{name}.json", key, "secret", cost=KeystoreCost.DEVELOPMENT)

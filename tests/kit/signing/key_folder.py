@@ -1,0 +1,19 @@
+"""An operator's key folder, with keystores that open quickly."""
+
+from pathlib import Path
+
+from zarathustra.sdk.operating.key_folder import KeyFolder
+from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
+from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_ecdsa_keystore, write_private
+
+PASSWORD = "correct horse"
+
+
+def write_key_folder(path: Path) -> KeyFolder:
+    """Write new keys of an operator without a keeper."""
+    keys = KeyFolder(path)
+    path.mkdir()
+    write_private(keys.password_file, PASSWORD)
+    save_ecdsa_keystore(keys.signing_file, EcdsaSecretKey.generate(), PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    save_bls_keystore(keys.voting_file, BlsSecretKey.generate(), PASSWORD, cost=KeystoreCost.DEVELOPMENT)
+    return keys

@@ -105,6 +105,7 @@ HISTORIES: Mapping[str, History] = {
         {"zarathustra_store_used_bytes": "99x90", "zarathustra_store_quota_bytes": "100x90"},
         {"zarathustra_store_used_bytes": "90x90", "zarathustra_store_quota_bytes": "100x90"},
     ),
+    "ChampionsUnpinned": count("zarathustra_performer_unpinned_tasks_total", 'job="zarathustra"'),
     "PortalDiffers": count("zarathustra_portal_differences", 'job="zarathustra"', many="2x90", few="0x90"),
 }
 

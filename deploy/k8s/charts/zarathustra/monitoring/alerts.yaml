@@ -299,6 +299,13 @@ groups:
         annotations:
           summary: "{{ $labels.instance }} holds {{ $value | humanize1024 }}B, nearly all that its quota allows"
           runbook: docs/guides/runbooks.md#storequotaused
+      - alert: ChampionsUnpinned
+        expr: increase(zarathustra_performer_unpinned_tasks_total[1h]) > 0
+        for: 1m
+        labels: {severity: warning}
+        annotations:
+          summary: "{{ $labels.instance }} cannot pin champions, because pins have filled the IPFS quota"
+          runbook: docs/guides/runbooks.md#championsunpinned
 
   - name: zarathustra-portal
     rules:

@@ -26,6 +26,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape
+from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.runtime.settings import _PARSERS, list_variables, setting
 from zarathustra.scoring.legacy.pinned.warmup import build_every_op
@@ -346,7 +347,7 @@ SHARE = 0.75  # of the members: a file that names as many has to learn of a new 
 
 FACTS = get_args(events.Fact)
 VOCABULARIES: Mapping[str, Collection[str]] = {
-    "add an op": OPERATIONS.keys(),
+    "add an op": NEW_OPERATIONS.keys(),
     "add a reason": [reason.code for reason in Reason],
     "add a contract event": [fact.__name__ for fact in FACTS],
     "add a message": [message.__name__ for message in get_args(messages.Message)],

@@ -45,7 +45,7 @@ spec:
         {{- if hasKey .workload.settings "SIGNER_LISTEN" }}
         - {name: signer, containerPort: 9600}
         {{- end }}
-      startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, failureThreshold: 60}
+      startupProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 2, timeoutSeconds: 5, failureThreshold: 150}
       livenessProbe: {httpGet: {path: /livez, port: http}, periodSeconds: 10, timeoutSeconds: 5, failureThreshold: 12}
       readinessProbe: {httpGet: {path: /readyz, port: http}, periodSeconds: 5, timeoutSeconds: 5}
       {{- include "zarathustra.containerSecurity" .root | nindent 6 }}

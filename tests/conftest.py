@@ -8,8 +8,8 @@ from pathlib import Path
 import pytest
 import structlog
 
-TIERS = frozenset({"unit", "property", "golden", "conformance", "sandbox", "chain", "bus", "simnet", "e2e", "k8s"})
 SOCKETLESS_TIERS = frozenset({"unit", "property", "golden"})
+TIERS = SOCKETLESS_TIERS | {"conformance", "sandbox", "chain", "bus", "simnet", "e2e", "k8s", "containers"}
 TESTS = Path(__file__).parent
 
 # torch reads both at its import. Threads that wait for each other in a loop would take the cores from other checks.

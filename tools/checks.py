@@ -134,6 +134,8 @@ def build_nightly_checks() -> list[Check]:
         ),
         _pytest_whole("every crash point", "tests/simnet/test_crashes.py", {"SIMNET_CRASH_POINTS": "all"}),
         _pytest_whole("sixteen contributors and outages", "tests/simnet/test_contributors.py", {"CONTRIBUTORS": "16"}),
+        _pytest_whole("a replaced broker", "tests/bus/services/aggregator/test_outages.py", {"OUTAGES": "all"}),
+        _pytest_whole("a fenced broker", "tests/bus/bus/test_clients.py", {"OUTAGES": "all"}),
         _pytest_whole(
             "a thousand histories of the portal", "tests/property/services/portal", {"PORTAL_EXAMPLES": "1000"}
         ),
@@ -141,7 +143,21 @@ def build_nightly_checks() -> list[Check]:
             _pytest_whole(f"float32 kernels: {name}", f"tests/property/scoring/test_float32_{name}.py", NETWORKS)
             for name in ("bits", "isolation", "sanitizers")
         ),
+        Check(
+            "hostile graphs stay within their prices",
+            "property",
+            (sys.executable, "-m", "benchmarks.models.search", "20000", "--max-ratio", "10"),  # 2 needs a quiet machine
+            deadline_s=NIGHTLY_DEADLINE_S,
+        ),
+        Check(
+            "models at the memory limits, in the sandbox",
+            "sandbox",
+            (sys.executable, "-m", "benchmarks.models.ceilings"),
+        ),
         _pytest_whole("guides with torch", "tests/chain/docs/test_guides.py", {"GUIDES": "all"}),
+        _pytest_whole(
+            "all of ONNX's node tests, and the slow exporters", "tests/unit/sdk/importing", {"ONNX_CASES": "all"}
+        ),
         _pytest_whole("examples on a whole network", "tests/e2e/devnet/test_examples.py", {"EXAMPLES": "all"}),
         _pytest_whole(
             "hostile programs in every place", "tests/sandbox/sandbox/test_siege.py", {"SIEGE_PLACES": "all"}
@@ -159,6 +175,16 @@ def build_nightly_checks() -> list[Check]:
             "e2e",
             (sys.executable, "-m", "devnet", "chaos"),
             cores=os.cpu_count() or 1,
+        ),
+        *(
+            Check(
+                f"{suite} in real containers",
+                "containers",
+                (sys.executable, "-m", "tools.containers", "test", suite, "-q"),
+                cores=os.cpu_count() or 1,
+                deadline_s=NIGHTLY_DEADLINE_S,
+            )
+            for suite in ("compose", "chart")
         ),
         Check(
             "coverage of the contracts",

@@ -22,11 +22,14 @@ jobs:
       - uses: actions/checkout@v5
         with:
           persist-credentials: false
+          fetch-depth: 0 # the upgrade test builds the previous release
       - uses: actions/setup-python@v6
         with:
           python-version: "3.11"
       - name: Let `make nightly` install the real parts of its tests, from Go, Debian and conda-forge
         uses: mamba-org/setup-micromamba@v3
+      - name: Start a local cluster for the chart's tests
+        uses: helm/kind-action@v1
       - run: sudo apt-get update
       - run: make nightly
       - name: Install the Helm chart; only root may mount what pods mount

@@ -1,0 +1,100 @@
+"""The chart's test network on a real cluster. The scenarios share one release, and each can run alone."""
+
+import json
+from collections.abc import Iterator
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from devnet.contributor import open_account
+from devnet.demo import TERMS
+from devnet.example import load_artefacts
+from tests.kit.containers.release import (
+    ATTEMPT_BLOCKS,
+    NAME,
+    PODS,
+    Release,
+    build_image,
+    deploy,
+    kubectl,
+    open_namespace,
+    replace_pods,
+)
+from tests.kit.containers.terminal import follow_steps, list_empty_panels, query, run, wait_until_empty
+from tests.kit.helm import CHART
+from tests.kit.signing.certificates import make_certificates
+from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.owning.owner import publish_project
+
+
+@pytest.fixture(scope="module")
+def release(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Release]:
+    """The installed network, after its scripted contributor has finished."""
+    with open_namespace(tmp_path_factory.mktemp("chart")) as opened:
+        build_image()
+        deploy("--wait-for-jobs")
+        yield opened
+
+
+@pytest.mark.usefixtures("release")
+def test_install__following_the_notes__passes_helm_test_and_pays_the_user(tmp_path: Path) -> None:
+    output = follow_steps(run("helm", "get", "notes", NAME), tmp_path)
+    assert "Succeeded" in output.split()
+    assert "The contributor was paid: it withdrew" in output
+    assert "IMPROVED" in output.split()
+
+
+async def test_dashboards__after_a_payment__have_data_in_every_panel(release: Release) -> None:
+    await release.pay_during(lambda: None)
+    wait_until_empty(lambda: list_empty_panels(release.prometheus_url), deadline_s=120)
+
+
+@pytest.mark.parametrize(
+    "components",
+    [("performer-1", "validator-2", "aggregator-3", "evaluator", "indexer", "store"), ("kafka", "chain")],
+    ids=["services", "kafka and chain"],
+)
+async def test_pods__deleted_during_a_submission__lose_no_vote(release: Release, components: tuple[str, ...]) -> None:
+    before = list_crashes()
+    await release.pay_during(lambda: replace_pods(*components))
+    assert list_crashes() <= before
+
+
+async def test_evaluator__two_replicas__share_one_long_evaluation(release: Release) -> None:
+    deploy("--reuse-values", "--set=services.evaluator.replicas=2")
+    wait_until_empty(lambda: query(release.prometheus_url, "count(zarathustra_evaluator_peers > 0)") != [2])
+    example = load_artefacts()
+    wide = example.architecture.replace(b": 32", b": 1024")
+    evaluator = json.dumps({**json.loads(example.evaluator), "samples": 16_384}).encode()
+    long = replace(example, architecture=wide, parameters=build_random_parameters(wide, seed=1), evaluator=evaluator)
+    async with open_account(release.read_network(), "test owner") as owner:
+        await publish_project(owner, long, replace(TERMS, attempt_blocks=ATTEMPT_BLOCKS))
+    await release.wait_until_settled()
+    borrowed = "zarathustra_evaluator_borrowed_rounds_total > 0"
+    wait_until_empty(lambda: not query(release.prometheus_url, borrowed), deadline_s=120)
+    release.audit()
+    deploy("--reuse-values", "--set=services.evaluator.replicas=1")
+
+
+async def test_validators__replicas_with_a_signer__vote_once(release: Release, tmp_path: Path) -> None:
+    files = make_certificates(tmp_path, *(f"{NAME}-signer-{number}" for number in (1, 2, 3)))
+    named = {"tls.key": files.key_file, "tls.crt": files.cert_file, "ca.crt": files.ca_file}
+    kubectl("create", "secret", "generic", "signer", *(f"--from-file={name}={file}" for name, file in named.items()))
+    values = "--set=settings.SIGNER_CA_FILE.key=ca.crt,services.validator.replicas=2"
+
+    def add_signers_and_disrupt() -> None:
+        deploy("--reuse-values", f"--values={CHART}/ci/signer.yaml", values)
+        replace_pods("validator-1", "signer-2")
+
+    await release.pay_during(add_signers_and_disrupt)
+    await release.pay_during(lambda: None)
+    signing = "count(zarathustra_signer_signed_votes_total > 0) >= 2"  # a quorum
+    wait_until_empty(lambda: not query(release.prometheus_url, signing), deadline_s=120)
+
+
+def list_crashes() -> set[tuple[str, int]]:
+    """Return the pods whose container was restarted, and how often."""
+    pods = json.loads(kubectl("get", "pods", PODS, "--output=json"))["items"]
+    statuses = [(pod["metadata"]["name"], one) for pod in pods for one in pod["status"].get("containerStatuses", [])]
+    return {(name, status["restartCount"]) for name, status in statuses if status["restartCount"]}

@@ -1,0 +1,84 @@
+"""`docker compose up --build` at the repository's root, in real containers."""
+
+import json
+from collections.abc import Iterator
+from pathlib import Path
+
+import pytest
+
+from tests.kit.containers.terminal import (
+    IMAGE_REPOSITORY,
+    IMAGE_TAG,
+    follow_steps,
+    list_empty_panels,
+    run,
+    wait_until_empty,
+)
+from tests.kit.paths import ROOT
+
+JOBS = {"image", "founding", "contributor"}
+AUDIT = (
+    "devnet.audit",
+    "--rpc-url=http://chain:8545",
+    "--bootstrap-servers=kafka:9092",
+    "--deployment-file=/run/zarathustra/deployment.json",
+)
+
+
+@pytest.fixture(scope="module")
+def first_output(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
+    """Start the demo as a separate compose project; yield what its contributor printed."""
+    with pytest.MonkeyPatch.context() as environment:
+        environment.setenv("COMPOSE_FILE", str(ROOT / "compose.yaml"))
+        environment.setenv("COMPOSE_PROJECT_NAME", "zarathustra-containers-test")
+        environment.setenv("RUNTIME_IMAGE", f"{IMAGE_REPOSITORY}:{IMAGE_TAG}")
+        try:
+            yield start_demo("--build")
+        finally:
+            (tmp_path_factory.getbasetemp() / "compose.log").write_text(compose("logs"))
+            compose("--profile=monitoring", "down", "--volumes")
+
+
+def test_up__first_start__pays_a_contributor(first_output: str) -> None:
+    assert "The contributor was paid: it withdrew" in first_output
+    compose("exec", "indexer", "python", "-m", *AUDIT)
+
+
+@pytest.mark.usefixtures("first_output")
+def test_image__evaluator__loads_the_c_kernels() -> None:
+    load = "from zarathustra.scoring.float32.native import load_kernels; print(load_kernels())"
+    assert "NativeKernels" in compose("exec", "demo-evaluator", "python", "-c", load)
+
+
+@pytest.mark.usefixtures("first_output")
+def test_up__after_down__continues_and_its_steps_pay_the_user(tmp_path: Path) -> None:
+    compose("down")
+    output = start_demo()
+    compose("up", "--detach", "prometheus")
+    assert "paid in an earlier run" in output
+    assert "IMPROVED" in follow_steps(output, tmp_path).split()
+    compose("exec", "indexer", "python", "-m", *AUDIT)
+    wait_until_empty(lambda: list_empty_panels("http://127.0.0.1:9090"), deadline_s=120)
+
+
+def start_demo(*options: str) -> str:
+    """Return the contributor's output, once it has ended and all services are healthy."""
+    compose("up", "--detach", *options)
+    wait_until_empty(lambda: "contributor" in compose("ps", "--services"))
+    wait_until_empty(list_unhealthy, deadline_s=300)
+    return run("docker", "logs", compose("ps", "--all", "--quiet", "contributor").strip())
+
+
+def list_unhealthy() -> list[str]:
+    containers = [json.loads(line) for line in compose("ps", "--all", "--format=json").splitlines()]
+    return [
+        f"{one['Service']}: {one['Status']}"
+        for one in containers
+        if one["State"] != ("exited" if one["Service"] in JOBS else "running")
+        or one["ExitCode"] != 0
+        or one["Health"] not in ("", "healthy")
+    ]
+
+
+def compose(*arguments: str) -> str:
+    return run("docker", "compose", *arguments)

@@ -1,0 +1,30 @@
+# Stand-ins for third-party images, for a node without a registry. docker.py adds the programs to the build context.
+ARG BASE=docker.io/library/python:3.11-slim-bookworm
+
+FROM ${BASE} AS pause
+CMD ["sleep", "infinity"]
+
+FROM ${BASE} AS anvil
+COPY anvil /usr/local/bin/
+USER 1000
+ENTRYPOINT ["/bin/sh", "-c"]
+
+FROM ${BASE} AS kafka
+COPY kafka /opt/kafka
+RUN install -d -o 1000 /var/lib/kafka/data && cd /opt/kafka/bin && \
+    for name in kafka-storage.sh kafka-server-start.sh; do ln -s run $name; done
+USER 1000
+CMD ["/opt/kafka/bin/run"]
+
+FROM ${BASE} AS kubo
+COPY ipfs start_ipfs /usr/local/bin/
+ENV IPFS_PATH=/data/ipfs IPFS_TELEMETRY=off
+VOLUME /data/ipfs
+ENTRYPOINT ["start_ipfs"]
+
+FROM ${BASE} AS prometheus
+COPY prometheus /usr/local/bin/
+RUN install -d -o 65534 /prometheus
+USER 65534
+ENTRYPOINT ["prometheus"]
+CMD ["--config.file=/etc/prometheus/prometheus.yml", "--storage.tsdb.path=/prometheus"]

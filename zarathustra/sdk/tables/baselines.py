@@ -48,6 +48,7 @@ from zarathustra.sdk.tables.training import (
 
 LINEAR, BOOSTED, MLP, OWN = "linear model", "boosted trees", "MLP", "your model"
 UNTUNED: Final = "untuned boosting"
+REFERENCES: Final = (CONSTANT, LINEAR, BOOSTED)
 OWN_REMARK: Final = "If your model was trained on these rows, its score is too good, and the estimates are too low."
 # These limits keep `project init` to seconds.
 MAX_ROWS: Final = 50_000
@@ -102,8 +103,7 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
     """
     with threadpool_limits(THREADS):
         models = _choose_models(problem, progress)
-        has_mlp = isinstance(models, _Networks) and not is_linear
-        runs = _validate(problem, models, (*models.references, MLP) if has_mlp else models.references, progress)
+        runs = _validate(problem, models, REFERENCES if is_linear else models.candidates, progress)
         name = LINEAR if is_linear else models.choose_baseline(runs)
         progress(f"training the baseline ({name})")
         return models.build_baseline(name), Validation(len(problem.validation_rows), runs, name, models.remark)
@@ -112,8 +112,7 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
 def validate_references(problem: Problem, progress: Progress) -> Mapping[str, PseudoValues]:
     """Return the validation scores of the constant, linear and boosted models."""
     with threadpool_limits(THREADS):
-        models = _choose_models(problem, progress)
-        return _validate(problem, models, models.references, progress)
+        return _validate(problem, _choose_models(problem, progress), REFERENCES, progress)
 
 
 def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Validation:
@@ -154,7 +153,7 @@ class _Estimators:
 
     remark = ""
     # Untuned boosting errs as an entrant's trees will, so it shows how small a gain over the baseline can be proven.
-    references: Sequence[str] = (CONSTANT, LINEAR, UNTUNED, BOOSTED)
+    candidates: Sequence[str] = (CONSTANT, LINEAR, UNTUNED, BOOSTED)
 
     def __init__(self, problem: Problem, table: RawPreprocessing) -> None:
         self._problem, self._table = problem, table
@@ -192,7 +191,7 @@ class _Estimators:
 class _Networks:
     """The models that can be trained for the fixed architecture, on its flat features."""
 
-    references: Sequence[str] = (CONSTANT, LINEAR, BOOSTED)
+    candidates: Sequence[str] = (*REFERENCES, MLP)
 
     def __init__(self, problem: Problem, progress: Progress) -> None:
         self._problem = problem

@@ -128,12 +128,12 @@ class Columns:
                 values[code] = one
         return replace(feature, values=values)
 
-    def build_table(self, rows: Array) -> Any:
+    def build_table(self, rows: Array, read: Reading) -> Any:
         """Return rows of the project as the model takes them: an array, or a DataFrame with its names and dtypes."""
         features = [self._spelled.get(one.index, one) for one in self.frame.features]
         names = self.names or range(len(features))
         cells = {
-            name: _decode(one, rows[:, one.index], self.read)
+            name: _decode(one, rows[:, one.index], read)
             for name, one in zip(names, features, strict=True)
             if name != ""
         }

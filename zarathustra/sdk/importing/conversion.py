@@ -5,6 +5,7 @@ import warnings
 from collections.abc import Iterator, Mapping, Sequence
 from contextlib import contextmanager
 from dataclasses import dataclass
+from functools import partial
 from math import prod
 from typing import Any, Final
 
@@ -22,9 +23,9 @@ from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPrepr
 from zarathustra.sdk.importing.builder import Array, declare_input, write_model
 from zarathustra.sdk.importing.columns import Columns
 from zarathustra.sdk.importing.libraries import find_converter
-from zarathustra.sdk.importing.loading import OnnxFile, load_model, require_library
+from zarathustra.sdk.importing.loading import OnnxFile, load_model, require_library, summarize
 from zarathustra.sdk.importing.outputs import Kind, Prediction, Wanted, adapt
-from zarathustra.sdk.importing.precision import Reading, read_as_float32
+from zarathustra.sdk.importing.precision import READINGS, Reading, read_as_float32
 from zarathustra.sdk.importing.verification import Original, verify
 
 DEFAULT_NAME: Final = re.compile(r"(Column_|f)?(\d+)")  # what libraries call the columns of an array
@@ -67,7 +68,8 @@ def import_model(
         if isinstance(loaded, OnnxFile) or _is_module(loaded):
             predictions, original = _convert_network(loaded, architecture, preprocessing, real, wanted)
         else:
-            predictions, original = _convert_tabular(loaded, architecture, preprocessing, real)
+            with _reading(loaded):
+                predictions, original = _convert_tabular(loaded, architecture, preprocessing, real)
         labels, has_names = getattr(target, "classes", ()), bool(original.columns and original.columns.names)
         pairs = zip(predictions, architecture.output_shapes, strict=True)
         adapted = [adapt(one, shape, wanted, labels, has_names=has_names) for one, shape in pairs]
@@ -89,9 +91,9 @@ def describe_model(model: Any, *, example: Any = None) -> Signature:
         if example is None:
             raise Invalid(Reason.BAD_SETTING, "a torch module needs an example input")
         return Signature(*_import_torch_converter().describe_module(loaded, example))
-    count, names = _list_inputs(loaded, ())
-    item = Input("x", (count,), False)
-    with _quietly():
+    with _quietly(), _reading(loaded):
+        count, names = _list_inputs(loaded, ())
+        item = Input("x", (count,), False)
         columns = Columns(declare_input(item), (), names)
         prediction = find_converter(loaded).convert(loaded, columns.frame, columns)
     size = max(prediction.value.size, 2 if prediction.is_classifier else 1)
@@ -103,6 +105,16 @@ def _quietly() -> Iterator[None]:
     """Silence the libraries, which warn about the unusual rows of the self-check."""
     with warnings.catch_warnings(action="ignore"), np.errstate(all="ignore"):
         yield
+
+
+@contextmanager
+def _reading(model: Any) -> Iterator[None]:
+    """Refuse a model whose attributes are not those that its converter knows."""
+    try:
+        yield
+    except (AttributeError, LookupError, TypeError, ValueError) as error:
+        why = f"the {type(model).__name__} is not fitted, or has an unsupported setting or library version"
+        raise Invalid(Reason.UNKNOWN_OP, f"{why}: {summarize(error)}") from error
 
 
 def _select_rows(rows: Array | Mapping[str, Array] | None, architecture: OpenArchitecture) -> list[Array]:
@@ -145,7 +157,7 @@ def _convert_network(
     predictions = [Prediction(first, kind, found.classes), *(Prediction(one, Kind.SCORES) for one in others)]
     described = _get_columns(preprocessing)
     columns = _declare_columns(architecture, described, None, real) if described else None
-    return predictions, Original(found.run, columns, found.is_exact, found.precision)
+    return predictions, Original([found.run], columns, found.is_exact, found.precision)
 
 
 def _convert_tabular(
@@ -164,10 +176,12 @@ def _convert_tabular(
         columns = _declare_columns(architecture, described, names, real, read)
         prediction = converter.convert(model, columns.frame, columns)
 
-    def run(batches: Sequence[Array]) -> list[Array]:
-        return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size)))]
+    def run(read: Reading, batches: Sequence[Array]) -> list[Array]:
+        return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size), read))]
 
-    return [prediction], Original(run, columns, columns.is_exact)
+    # Thresholds on computed numbers do not tell the training precision, so the original may have had any.
+    runs = [partial(run, one) for one in ([read] if columns.is_exact else READINGS)]
+    return [prediction], Original(runs, columns, columns.is_exact)
 
 
 def _get_columns(preprocessing: Preprocessing | None) -> Sequence[RawColumn]:
@@ -190,9 +204,8 @@ def _declare_columns(
     read: Reading = read_as_float32,
 ) -> Columns:
     x = declare_input(architecture.inputs[0])
-    return Columns(
-        x.reshape((x.size,)), described, names, rows=real[0].reshape(-1, x.size) if real else None, read=read
-    )
+    rows = real[0].reshape(-1, x.size) if real else None
+    return Columns(x.reshape((x.size,)), described, names, rows=rows, read=read)
 
 
 def _read_within_ceilings(architecture: OpenArchitecture, content: bytes) -> tuple[Architecture, Tensors]:

@@ -62,6 +62,8 @@ class Evidence:
     attained: Array = field(default_factory=lambda: np.zeros(len(READINGS)))
 
     def choose_reading(self) -> Reading:
+        if not self.total:  # a model without trees is checked against its most precise predictions
+            return read_as_float64
         if self.short.max() > self.total / 4 or not self.at_values:
             return READINGS[self.short.argmax()]
         # The data has many digits. If it was float32, nearly every threshold is attained.

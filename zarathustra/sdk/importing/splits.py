@@ -132,6 +132,7 @@ class _Splits:
                 self.threshold[nodes] = np.clip(self.threshold[nodes], -FAR / 2, FAR / 2)
 
     def fold_discrete(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
+        self._columns.evidence.total += 1
         values = feature.tabulate(self._columns.read).astype(self._forest.dtype).astype(np.float64)
         is_missing = np.isnan(values) | np.isin(values, list(missing))
         is_ranked = len(values) > MAX_SET_KEYS and len(np.unique(values)) > 3 and int(at[0]) not in self.categories

@@ -2,6 +2,7 @@
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 import numpy as np
@@ -27,16 +28,18 @@ MISSING_SHARE: Final = 0.15
 PROBE_RANGE: Final = (1e-11, 1e30)  # the engine flushes smaller magnitudes, and larger ones only separate NaN
 
 Batch = list[Array]  # the same rows of each input
+Run = Callable[[Sequence[Array]], list[Array]]
 
 
 @dataclass(frozen=True)
 class Original:
-    """A model before its import. `run` computes its outputs, with the relative rounding error `precision`.
+    """A model before its import. Each of `runs` computes its outputs, and a row may agree with any of them.
 
-    `is_exact` is false if a tree splits on a computed number, whose last bits differ from the original's.
+    `precision` is its relative rounding error. `is_exact` is false if a tree splits on a computed number, whose last
+    bits differ from the original's.
     """
 
-    run: Callable[[Sequence[Array]], list[Array]]
+    runs: Sequence[Run]
     columns: Columns | None = None
     is_exact: bool = True
     precision: float = 0.0
@@ -51,7 +54,7 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
     count = int(np.clip(BATCH_FLOPS // max(graph.flops, 1), MIN_ROWS, MAX_ROWS))
     for number, (name, batch) in enumerate(_list_batches(graph.inputs, original.columns, real, count)):
         try:
-            expected = _run_original(original, batch, outputs, is_real=bool(real) and number == 0)
+            results = [_run_original(run, batch, outputs, is_real=bool(real) and number == 0) for run in original.runs]
         except Invalid:
             raise
         except Exception as error:  # each library has its own errors
@@ -62,15 +65,15 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
             why = f"the original model fails on {name}: {summarize(error)}{advice}"
             raise Invalid(Reason.BAD_SHAPE, why) from error
         found = _run_engine(engine, graph, batch, outputs)
-        parts = zip(found, expected, outputs, strict=True)
-        differences = np.max([_compare(*part, precision=original.precision) for part in parts], axis=0)
+        compare = partial(_compare, precision=original.precision)
+        differences = np.min([np.max(list(map(compare, found, one, outputs)), axis=0) for one in results], axis=0)
         if (wrong := int((differences > 1).sum())) > (0 if original.is_exact else NEAR_THRESHOLDS * len(differences)):
             why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
             raise Invalid(Reason.BAD_SHAPE, f"{why}, by up to {differences.max():.3g} times the tolerance")
 
 
-def _run_original(original: Original, batch: Batch, outputs: Sequence[Adapted], *, is_real: bool) -> list[Array]:
-    pairs = zip(outputs, original.run(batch), strict=True)
+def _run_original(run: Run, batch: Batch, outputs: Sequence[Adapted], *, is_real: bool) -> list[Array]:
+    pairs = zip(outputs, run(batch), strict=True)
     expected = [output.expect(np.asarray(x, np.float64)).reshape(len(batch[0]), -1) for output, x in pairs]
     is_finite = np.all([np.isfinite(x).all(axis=1) for x in expected], axis=0)
     if not (is_finite.all() if is_real else is_finite.any()):

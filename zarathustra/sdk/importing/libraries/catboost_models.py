@@ -8,8 +8,6 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
 from zarathustra.sdk.importing.arithmetic import affine, elementwise
 from zarathustra.sdk.importing.builder import Array, require
 from zarathustra.sdk.importing.columns import Columns
@@ -39,8 +37,6 @@ def load(content: bytes) -> Any:
 
 
 def list_inputs(model: Any) -> tuple[int, Sequence[str] | None]:
-    if not model.is_fitted():
-        raise Invalid(Reason.BAD_SHAPE, f"the {type(model).__name__} is not fitted")
     return len(model.feature_names_), model.feature_names_
 
 

@@ -27,6 +27,8 @@ NOTHING_MISSING, ZERO_MISSING = 0, 1
 def load(content: bytes) -> Any:
     import lightgbm
 
+    if b"\nend of parameters" not in content:  # LightGBM can crash on it
+        raise ValueError("it is truncated")
     return lightgbm.Booster(model_str=content.decode().replace("\r\n", "\n"))
 
 

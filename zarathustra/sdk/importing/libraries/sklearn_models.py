@@ -7,8 +7,6 @@ from typing import Any, Final
 
 import numpy as np
 
-from zarathustra.core.errors import Invalid
-from zarathustra.core.reasons import Reason
 from zarathustra.sdk.importing.arithmetic import (
     add,
     affine,
@@ -45,8 +43,6 @@ def list_inputs(model: Any) -> tuple[int, Sequence[str] | None]:
         return find_converter(first).list_inputs(first)
     if hasattr(model, "best_estimator_"):
         return find_converter(model.best_estimator_).list_inputs(model.best_estimator_)
-    if not hasattr(model, "n_features_in_"):
-        raise Invalid(Reason.BAD_SHAPE, f"the {type(model).__name__} is not fitted, or not on a table")
     names = getattr(model, "feature_names_in_", None)
     if names is not None and hasattr(model, "transformers_"):  # the project need not have a column that it drops
         kept = [model._transformer_to_input_indices[name] for name, step, _ in model.transformers_ if step != "drop"]

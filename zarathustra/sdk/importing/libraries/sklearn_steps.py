@@ -121,27 +121,30 @@ def _scale(step: Any, frame: Frame, _: Columns) -> Frame:
     return frame.then(CLIP, [(-1, 1)] * len(frame.features)) if getattr(step, "clip", False) else frame
 
 
-def _transform_power(step: Any, frame: Frame, columns: Columns) -> Frame:
+def _transform_power(step: Any, frame: Frame, _: Columns) -> Frame:
+    """The mean is subtracted in the same step: for a negative power, it nearly cancels the formula's constant."""
     from scipy import special, stats
 
-    if step.method == "box-cox":
-        function = Function("Box-Cox", special.boxcox, _convert_box_cox)
-    else:
-        function = Function(
-            "Yeo-Johnson", getattr(step, "_yeo_johnson_transform", stats.yeojohnson), _convert_yeo_johnson
-        )
-    frame = frame.then(function, step.lambdas_)
-    return _standardize(step._scaler, frame, columns) if step.standardize else frame
+    is_box_cox = step.method == "box-cox"
+    compute = special.boxcox if is_box_cox else getattr(step, "_yeo_johnson_transform", stats.yeojohnson)
+    function = Function(
+        "PowerTransformer",
+        lambda x, parameter: compute(x, parameter[0]).astype(x.dtype) - parameter[1],
+        lambda x, parameters: (_convert_box_cox if is_box_cox else _convert_yeo_johnson)(x, *np.transpose(parameters)),
+    )
+    if not step.standardize:
+        return frame.then(function, [(power, 0.0) for power in step.lambdas_])
+    parameters = list(zip(step.lambdas_, step._scaler.mean_.tolist(), strict=True))
+    return frame.then(function, parameters).then(DIVIDE, step._scaler.scale_.tolist())
 
 
-def _convert_box_cox(x: Value, powers: Sequence[float]) -> Value:
-    exponent = np.asarray(powers, np.float64)
-    return affine(elementwise("Exp", affine(elementwise("Log", x), exponent)), 1 / exponent, -1 / exponent)
+def _convert_box_cox(x: Value, powers: Array, means: Array) -> Value:
+    return affine(elementwise("Exp", affine(elementwise("Log", x), powers)), 1 / powers, -1 / powers - means)
 
 
-def _convert_yeo_johnson(x: Value, powers: Sequence[float]) -> Value:
-    positive = _convert_box_cox(clip(affine(x, 1, 1), 1), powers)
-    return subtract(positive, _convert_box_cox(clip(affine(x, -1, 1), 1), [2 - power for power in powers]))
+def _convert_yeo_johnson(x: Value, powers: Array, means: Array) -> Value:
+    positive = _convert_box_cox(clip(affine(x, 1, 1), 1), powers, means)
+    return subtract(positive, _convert_box_cox(clip(affine(x, -1, 1), 1), 2 - powers, 0 * means))
 
 
 def _transform_quantiles(step: Any, frame: Frame, _: Columns) -> Frame:

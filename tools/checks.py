@@ -156,7 +156,9 @@ def build_nightly_checks() -> list[Check]:
         ),
         _pytest_whole("guides with torch", "tests/chain/docs/test_guides.py", {"GUIDES": "all"}),
         _pytest_whole(
-            "all of ONNX's node tests, and the slow exporters", "tests/unit/sdk/importing", {"ONNX_CASES": "all"}
+            "all of ONNX's node tests, the slow exporters, and the rarer models of each library",
+            "tests/unit/sdk/importing",
+            {"ONNX_CASES": "all", "IMPORT_CASES": "all"},
         ),
         _pytest_whole("examples on a whole network", "tests/e2e/devnet/test_examples.py", {"EXAMPLES": "all"}),
         _pytest_whole(

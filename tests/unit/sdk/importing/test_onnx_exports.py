@@ -2,7 +2,7 @@
 
 import copy
 import io
-import warnings
+from pathlib import Path
 from typing import Any
 
 import numpy as np
@@ -78,7 +78,7 @@ def test_import_model__skl2onnx_pipeline__predicts_the_same_classes(model: Any, 
 
 
 @nightly
-def test_import_model__catboost_export__gives_its_predictions(tmp_path: Any) -> None:
+def test_import_model__catboost_export__gives_its_predictions(tmp_path: Path) -> None:
     from catboost import CatBoostRegressor
 
     model = CatBoostRegressor(iterations=20, verbose=0, allow_writing_files=False).fit(TABLE, CODES)
@@ -179,14 +179,13 @@ def assert_imports(model: Any, module: nn.Module, rows: np.ndarray) -> None:
 MODULES = ["tabular", "lstm", "gru", "transformer", "conv1d", "conv2d"]
 
 
-@pytest.mark.parametrize("name", MODULES)
+@pytest.mark.parametrize("name", MODULES if IS_NIGHTLY else MODULES[:2])
 @pytest.mark.parametrize("batch_size", [pytest.param(1, marks=nightly), 4])
 @pytest.mark.parametrize("dynamo", [False, pytest.param(True, marks=nightly)])
 def test_import_model__torch_export__gives_the_modules_outputs(name: str, batch_size: int, dynamo: bool) -> None:
     module, rows = build_module(name)
     file, example = io.BytesIO(), (torch.from_numpy(rows[:batch_size]),)
-    with warnings.catch_warnings(action="ignore"):
-        torch.onnx.export(module.eval(), example, file, dynamo=dynamo, external_data=False, verbose=False)
+    torch.onnx.export(module.eval(), example, file, dynamo=dynamo, external_data=False, verbose=False)
 
     assert_imports(file.getvalue(), module, rows)
 

@@ -59,7 +59,7 @@ PRODUCTS = {
         w=WEIGHT,
     ),
     "float64": build("y = MatMul(x, w)", "(double[N,4] x) => (double[N,4] y)", w=WEIGHT.astype(np.float64)),
-    "float16": build("h = Cast<to=10>(x) p = MatMul(h, w) y = Cast<to=1>(p)", w=WEIGHT.astype(np.float16)),
+    "float16, unsorted": build("p = MatMul(h, w) y = Cast<to=1>(p) h = Cast<to=10>(x)", w=WEIGHT.astype(np.float16)),
     "opset 6": build(
         "y = Gemm<broadcast=1>(x, w, b)", "(float[1,4] x) => (float[1,4] y)", opset=6, w=WEIGHT, b=[0.0] * 4
     ),

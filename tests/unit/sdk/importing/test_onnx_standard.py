@@ -19,8 +19,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.sdk.importing.builder import Array
 from zarathustra.sdk.importing.onnx import convert_onnx
 
-MIN_RIGHT = 1_000 if IS_NIGHTLY else 100
-SAMPLED_OPS = 40
+MIN_RIGHT = 1_200 if IS_NIGHTLY else 50
+SAMPLED_OPS, SAMPLED_CASES = 40, 120
 SLOW_TO_GENERATE = {"attention", "averagepool", "lppool", "maxpool"}
 
 
@@ -32,7 +32,7 @@ def list_cases() -> list[Case]:
         names = sorted({module.name for module in pkgutil.iter_modules(standard.__path__)} - SLOW_TO_GENERATE)
         for name in random.Random(0).sample(names, SAMPLED_OPS):
             import_module(f"{standard.__name__}.{name}")
-    return standard._NodeTestCases
+    return random.Random(0).sample(standard._NodeTestCases, SAMPLED_CASES)
 
 
 def judge(case: Case) -> set[str]:

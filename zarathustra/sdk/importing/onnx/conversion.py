@@ -22,6 +22,7 @@ from zarathustra.sdk.importing.onnx.interpreter import MALFORMED, Interpreter, R
 from zarathustra.sdk.importing.onnx.loading import (
     UPGRADED_OPSET,
     Source,
+    copy_model,
     iter_nodes,
     iter_tensors,
     load_model,
@@ -169,8 +170,7 @@ def _estimate_precision(model: ModelProto) -> float:
 
 def _prepare_original(model: ModelProto, names: Sequence[str]) -> ModelProto:
     """Return a copy of the model with only these outputs, as tensors. Like ours, it accepts unknown categories."""
-    copy = ModelProto()
-    copy.CopyFrom(model)
+    copy = copy_model(model)
     del copy.graph.output[:], copy.graph.value_info[:]
     copy.graph.output.extend(map(helper.make_empty_tensor_value_info, names))
     if "" not in read_opsets(model.opset_import):

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Iterator
 from contextlib import suppress
+from graphlib import TopologicalSorter
 from pathlib import Path
 from typing import Final
 
@@ -34,7 +35,29 @@ def load_model(source: Source) -> ModelProto:
         raise Invalid(Reason.BAD_HEADER, "the ONNX file is incomplete: it has no outputs or no opset")
     if any(tensor.data_location == TensorProto.EXTERNAL for tensor in iter_tensors(model)):
         raise Invalid(Reason.BAD_HEADER, "the ONNX model keeps its weights in another file: pass the model's path")
-    return _upgrade(model)
+    return _upgrade(_sort_nodes(model))
+
+
+def _sort_nodes(model: ModelProto) -> ModelProto:
+    """Return the model with each node after its inputs. The standard demands that, but float16 converters ignore it."""
+    nodes = model.graph.node
+    producers = {name: number for number, node in enumerate(nodes) for name in node.output if name}
+    needs = {
+        number: {producers[name] for inner in _walk([node]) for name in inner.input if name in producers}
+        for number, node in enumerate(nodes)
+    }
+    if all(source < number for number, sources in needs.items() for source in sources):
+        return model
+    ordered = copy_model(model)
+    del ordered.graph.node[:]
+    ordered.graph.node.extend(nodes[number] for number in TopologicalSorter(needs).static_order())
+    return ordered
+
+
+def copy_model(model: ModelProto) -> ModelProto:
+    copy = ModelProto()
+    copy.CopyFrom(model)
+    return copy
 
 
 def _upgrade(model: ModelProto) -> ModelProto:
@@ -59,7 +82,10 @@ def normalize_domain(domain: str) -> str:
 
 def iter_nodes(model: ModelProto) -> Iterator[NodeProto]:
     """Yield all nodes, including those of subgraphs and local functions."""
-    pending = [*model.graph.node, *(node for function in model.functions for node in function.node)]
+    return _walk([*model.graph.node, *(node for function in model.functions for node in function.node)])
+
+
+def _walk(pending: list[NodeProto]) -> Iterator[NodeProto]:
     for node in pending:
         yield node
         pending += [inner for attribute in node.attribute for inner in attribute.g.node]

@@ -114,6 +114,8 @@ UNARY: Final[Mapping[str, Callable[[Value], Value]]] = {
 
 @converts(*UNARY, "Tanh", "Sigmoid", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")
 def convert_unary(x: Value, *, call: Call) -> Value:
+    is_too_precise = call.op in ("Log1p", "Expm1") and x.dtype == np.float64
+    require(not is_too_precise, "in float64 it serves for digits that the engine's float32 does not have")
     return UNARY[call.op](x) if call.op in UNARY else elementwise(call.op, x)
 
 

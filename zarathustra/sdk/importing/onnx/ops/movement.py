@@ -1,11 +1,13 @@
 """ONNX ops that only move elements: reshapes, slices, gathers, padding and resizing."""
 
 from collections.abc import Mapping
+from dataclasses import replace
 from itertools import pairwise
 from math import prod
 from typing import Any, Final
 
 import numpy as np
+from onnx import helper
 
 from zarathustra.sdk.importing.arithmetic import add, affine, find_value, greater, linear, to_value
 from zarathustra.sdk.importing.builder import Array, Value, require
@@ -164,8 +166,10 @@ def convert_resize(
     x: Value, roi: Array | None, scales: Array | None = None, sizes: Array | None = None, *, call: Call, **options: Any
 ) -> Value:
     """Resize one axis at a time. Resizing an identity matrix gives the weights of the interpolation."""
+    if call.opset == 10:  # its second input was the scales
+        return convert_upsample(x, np.asarray(roi), call=call, **options)
     is_plain = "axes" not in options and options.get("keep_aspect_ratio_policy", "stretch") == "stretch"
-    require(call.opset > 10 and is_plain, "opset 10, `axes` and `keep_aspect_ratio_policy` are not supported")
+    require(is_plain, "`axes` and `keep_aspect_ratio_policy` are not supported")
     require(options.get("coordinate_transformation_mode") != "tf_crop_and_resize", "cropping is not supported")
     has_sizes, empty = sizes is not None and sizes.size > 0, np.empty(0, np.float32) if call.opset < 13 else None
     for axis, (size, target) in enumerate(zip(x.shape, np.asarray(sizes if has_sizes else scales), strict=True)):
@@ -173,6 +177,14 @@ def convert_resize(
             given = (empty, np.array([size, target])) if has_sizes else (np.array([1, target], np.float32),)
             x = mix_along(x, axis, call.evaluate(np.eye(size, dtype=np.float32), empty, *given).T)
     return x
+
+
+@converts("Upsample")
+def convert_upsample(x: Value, scales: Array | list[float], *, mode: str = "nearest", call: Call) -> Value:
+    require(min(scales) >= 1, "shrinking needs opset 11")
+    options: dict[str, Any] = {"mode": mode, "coordinate_transformation_mode": "asymmetric", "nearest_mode": "floor"}
+    resize = replace(call, node=helper.make_node("Resize", [], ["y"], **options), opsets={"": 13})
+    return convert_resize(x, None, np.array(scales, np.float32), call=resize)
 
 
 def mix_along(x: Value, axis: int, weight: Array) -> Value:

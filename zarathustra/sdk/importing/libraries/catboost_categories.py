@@ -6,6 +6,7 @@ hashes. All combinations that the project's columns can form are enumerated, and
 
 from collections import defaultdict
 from collections.abc import Iterator, Mapping, Sequence
+from dataclasses import dataclass, replace
 from math import prod
 from typing import Any, Final
 
@@ -13,10 +14,10 @@ import numpy as np
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sdk.importing.builder import Array, require
+from zarathustra.sdk.importing.builder import Array, Value, require
 from zarathustra.sdk.importing.columns import MISSING_LABELS, MISSING_WORDS, Columns
 from zarathustra.sdk.importing.features import FILL, Feature, Frame, project, to_frame
-from zarathustra.sdk.importing.shaping import lookup, take
+from zarathustra.sdk.importing.shaping import lookup
 from zarathustra.sdk.importing.splits import Forest, convert_forest, make_stump
 
 MULTIPLIER: Final = np.uint64(0x4906BA494954CB65)  # of CatBoost's hash of a combination
@@ -120,34 +121,72 @@ def _read_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
     return hashes[order], np.pad(cells[order, 1:].astype(np.float32), [(0, 1), (0, 0)])
 
 
+@dataclass(frozen=True)
+class _Combination:
+    """The CTRs of one combination of features. Its key is `strides` · digits, and is less than `size`.
+
+    `bins` has each CTR's bin for each of the `present` keys, and a last row for all others.
+    """
+
+    ctrs: Sequence[Dump]
+    strides: Array
+    size: int
+    present: Array
+    bins: Array
+
+
 def compute_counters(
     dump: Dump, frame: Frame, hashed: Sequence[Feature], columns: Columns
-) -> Iterator[tuple[Feature, list[float]]]:
-    """Yield a feature and its borders for each CTR, in the dump's order."""
+) -> list[tuple[Feature, Array]]:
+    """Return a feature and its borders for each CTR, in the dump's order."""
     ctrs = dump["features_info"].get("ctrs", ())
-    projections: dict[str, list[Dump]] = defaultdict(list)
+    groups: dict[str, list[Dump]] = defaultdict(list)
     for ctr in ctrs:
-        projections[repr(ctr["elements"])].append(ctr)
-    if not ctrs:
-        return
+        groups[repr(ctr["elements"])].append(ctr)
     elements = {repr(element): element for ctr in ctrs for element in ctr["elements"]}
     digits = dict(zip(elements, _convert_elements(dump, list(elements.values()), frame, hashed, columns), strict=True))
-    weights, tables = np.zeros((len(projections), len(digits))), []
-    for row, group in zip(weights, projections.values(), strict=True):
-        names = [repr(element) for element in group[0]["elements"]]
-        parts = [digits[name][1] for name in names]
-        why = "a combination of CatBoost's categorical features has too many values: lower max_ctr_complexity"
-        require(prod(map(len, parts)) <= MAX_COMBINATIONS, why)
-        for position, name in enumerate(names):
-            row[list(digits).index(name)] = prod(map(len, parts[position + 1 :]))
-        tables.append(_tabulate(dump, group, _combine(parts)))
-    keys = project(Frame(tuple(digit for digit, _ in digits.values())), weights)
-    found: dict[int, Feature] = {}
-    for index, (group, (present, bins)) in enumerate(zip(projections.values(), tables, strict=True)):
-        value = lookup(take(keys, [index]), present, bins[:-1], default=bins[-1]).reshape((len(group),))
-        found |= {id(ctr): Feature(value, position, is_encoded=True) for position, ctr in enumerate(group)}
-    for ctr in ctrs:
-        yield found[id(ctr)], [index + 0.5 for index in range(len(ctr["borders"]))]
+    combinations = [_enumerate(dump, group, digits) for group in groups.values()]
+    digit_frame, found = Frame(tuple(digit for digit, _ in digits.values())), {}
+    for pack in _pack(combinations):
+        features = iter(to_frame(_look_up(pack, digit_frame)).features)
+        for one in pack:
+            for ctr, default in zip(one.ctrs, one.bins[-1], strict=True):
+                found[id(ctr)] = (
+                    replace(next(features), is_encoded=True),
+                    np.arange(len(ctr["borders"])) + 0.5 - default,
+                )
+    return [found[id(ctr)] for ctr in ctrs]
+
+
+def _enumerate(dump: Dump, ctrs: Sequence[Dump], digits: Mapping[str, tuple[Feature, Array]]) -> _Combination:
+    names = [repr(element) for element in ctrs[0]["elements"]]
+    parts = [digits[name][1] for name in names]
+    sizes = list(map(len, parts))
+    why = "a combination of CatBoost's categorical features has too many values: lower max_ctr_complexity"
+    require(prod(sizes) <= MAX_COMBINATIONS, why)
+    strides = np.array([prod(sizes[names.index(name) + 1 :]) if name in names else 0 for name in digits])
+    return _Combination(ctrs, strides, prod(sizes), *_tabulate(dump, ctrs, _combine(parts)))
+
+
+def _pack(combinations: Sequence[_Combination]) -> list[list[_Combination]]:
+    """Group the combinations that can share a Lookup. A model has hundreds, and a graph's nodes are limited."""
+    packs: list[list[_Combination]] = []
+    for one in sorted(combinations, key=lambda one: (len(one.ctrs), one.size)):
+        last = packs[-1] if packs and len(packs[-1][0].ctrs) == len(one.ctrs) else []
+        if last and sum(other.size for other in last) + one.size <= MAX_COMBINATIONS:
+            last.append(one)
+        else:
+            packs.append([one])
+    return packs
+
+
+def _look_up(pack: Sequence[_Combination], digits: Frame) -> Value:
+    """Return the bins of all CTRs, each less its bin for an unseen key, so that one default row serves them all."""
+    offsets = np.cumsum([0, *(one.size for one in pack[:-1])])
+    keys = np.concatenate([one.present + offset for one, offset in zip(pack, offsets, strict=True)])
+    rows = np.concatenate([one.bins[:-1] - one.bins[-1] for one in pack])
+    bins = lookup(project(digits, [one.strides for one in pack], offsets), keys, rows)
+    return bins.reshape((bins.size,))
 
 
 def _convert_elements(

@@ -1,7 +1,7 @@
 """Converter for CatBoost. It reads the JSON dump; `catboost_categories` converts the categorical features."""
 
 import json
-from collections.abc import Mapping, Sequence
+from collections.abc import Iterable, Mapping, Sequence
 from pathlib import Path
 from tempfile import TemporaryDirectory
 from typing import Any, Final
@@ -89,7 +89,7 @@ def _list_splits(dump: Dump, frame: Frame, columns: Columns) -> tuple[list[Featu
     features: list[Feature] = []
     splits: list[tuple[int, float, bool]] = []
 
-    def add(feature: Feature, borders: Sequence[float], *, missing_right: bool = False) -> None:
+    def add(feature: Feature, borders: Iterable[float], *, missing_right: bool = False) -> None:
         splits.extend((len(features), float(np.float32(border)), missing_right) for border in borders)
         features.append(feature)
 

@@ -43,6 +43,7 @@ VALUES = (
     f"--values={SIGNERS}",
     "--set=settings.SIGNER_CA_FILE.key=ca.crt",
     "--set=services.validator.replicas=1",
+    "--set=testnet.contributor=false",  # it would run again in each of a dozen revisions
 )
 GAP_SECONDS = 2.0  # between two projects, beside the time that it takes to publish one
 BURST = 6  # projects at one time: each operator has more to do than one replica should have

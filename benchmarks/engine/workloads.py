@@ -87,7 +87,7 @@ def _build_job(
         "metric": metric or "next_token",
         "samples": rows // ROUNDS,
     }
-    return ScoringJob(architecture, json.dumps(evaluator).encode(), parameters, ROUNDS, SEED, data, *base)
+    return ScoringJob(architecture, json.dumps(evaluator).encode(), parameters, ROUNDS, SEED, data, b"".join(base))
 
 
 WORKLOADS: Final[Mapping[str, Callable[[], ScoringJob]]] = {

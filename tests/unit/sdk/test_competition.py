@@ -1,4 +1,4 @@
-"""`project init --holdout`, mostly with a fixed architecture: what is hidden, what the baseline scores, and what the owner is told."""
+"""`project init --holdout`, mostly with a fixed architecture: the split, the baseline, and what the owner is told."""
 
 import json
 import tomllib

@@ -66,6 +66,13 @@ def build_fill(layer: Layer) -> Run:
     return lambda x: np.where(np.isnan(x), value, x)
 
 
+def build_choice(layer: Layer) -> Run:
+    def choose(condition: Array, first: Array, second: Array) -> Array:
+        return np.where(condition != 0, first, second)
+
+    return partial(map_elements, choose)
+
+
 def _get_number(layer: Layer, name: str) -> Array:
     return flush(np.array(layer.arguments[name], np.float32))
 
@@ -98,7 +105,7 @@ OPEN_BUILDERS: Final[Mapping[str, Callable[[Layer], Run]]] = {
     "Clip": build_clip,
     "FillNaN": build_fill,
     "Div": partial(build_ieee_function, np.divide),
-    "Where": lambda _: partial(map_elements, lambda condition, first, second: np.where(condition != 0, first, second)),
+    "Where": build_choice,
     "Exp": partial(build_series, lambda x: functions.exp(np, np.clip(x, -MAX_EXPONENT, OVERFLOW_EXPONENT))),
     "Log": partial(build_series, partial(functions.log, np)),
     "Sqrt": partial(build_ieee_function, np.sqrt),

@@ -229,7 +229,8 @@ def gelu(x: Array) -> Array:
 
 def erf(x: Array) -> Array:
     near = np.clip(x * 1.4142135, -MAX_DEVIATION, MAX_DEVIATION)
-    return np.clip((near + near) * phi_slope(near), -1, 1)
+    bounded: Array = np.clip((near + near) * phi_slope(near), -1, 1)
+    return bounded
 
 
 ACTIVATIONS: Final[dict[str, Callable[[Array], Array]]] = {

@@ -26,12 +26,13 @@ typedef struct {
 INLINE Size descend(Forest forest, Size index, const float *x, const unsigned *codes, int has_sets) {
     const Node *node = forest.nodes + index;
     float value = x[node->feature];
-    unsigned is_right = (value > node->threshold) | (__builtin_isnan(value) & node->missing_right);
+    unsigned is_greater = value > node->threshold, is_missing = __builtin_isnan(value);
+    unsigned is_right = is_greater | (is_missing & node->missing_right);
     if (has_sets) {
         BitSet set = forest.sets[index];
         unsigned code = codes[node->feature];
         unsigned bit = (set.first + code) & -(unsigned)(code < set.count); // bit 0 is never set
-        is_right |= (forest.members[bit / 8] >> bit % 8) & 1;
+        is_right |= ((unsigned)forest.members[bit / 8] >> bit % 8) & 1U;
     }
     return node->left + is_right;
 }

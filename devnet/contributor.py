@@ -8,7 +8,6 @@ import argparse
 import asyncio
 import hashlib
 import runpy
-import shutil
 import sys
 import tempfile
 from collections.abc import AsyncIterator
@@ -94,8 +93,9 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
 
 async def prepare_guest(file: NetworkFile, folder: Path) -> None:
     """Write the user's files: a network file with addresses that work outside the containers, and a funded key."""
-    shutil.rmtree(folder, ignore_errors=True)
-    folder.mkdir(mode=0o700)  # noqa: ASYNC240  # nothing else runs
+    folder.mkdir(mode=0o700, exist_ok=True)  # noqa: ASYNC240  # nothing else runs
+    for name in ("network.json", "key.json"):  # of an earlier run
+        (folder / name).unlink(missing_ok=True)
     outside = replace(file, rpc_urls=(CHAIN_URL,), ipfs_api_url=STORE_URL, upload_url=file.upload_url and UPLOAD_URL)
     save_network(outside, folder / "network.json")
     save_ecdsa_keystore(folder / "key.json", derive_key("guest"), PASSWORD, cost=KeystoreCost.DEVELOPMENT)

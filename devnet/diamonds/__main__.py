@@ -63,7 +63,7 @@ def build_models() -> dict[str, Any]:
     return {
         NETWORK: make_pipeline(encode(), network),
         XGBOOST: XGBClassifier(n_estimators=12, max_depth=3, enable_categorical=True),
-        LIGHTGBM: LGBMClassifier(n_estimators=70, learning_rate=0.06, num_leaves=10, verbose=-1),
+        LIGHTGBM: LGBMClassifier(n_estimators=70, learning_rate=0.06, num_leaves=10, n_jobs=1, verbose=-1),
         MEMORIZER: make_pipeline(encode(), DecisionTreeClassifier(random_state=0)),
     }
 

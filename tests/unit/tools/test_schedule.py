@@ -110,7 +110,8 @@ async def test_run__cancelled__leaves_nothing_running(tmp_path: Path) -> None:
 
 def test_checks__every_tier_folder__is_run() -> None:
     tiers = {path.name for path in Path("tests").iterdir() if any(path.rglob("test_*.py"))}
-    assert tiers <= {check.tier for check in build_checks()}
+    assert tiers - {check.tier for check in build_checks()} == {"containers"}
+    assert "containers" in {check.tier for check in build_nightly_checks()}
 
 
 def test_checks__names__are_distinct() -> None:

@@ -74,7 +74,7 @@ GRAPHS: Final[Mapping[str, tuple[Callable[[int], list[Fields]], str]]] = {
     "a large matrix, used twice": (lambda n: share(2, 4 * n, *multiply(4 * n)), "unaligned"),
     "a large convolution": (lambda n: share(1, 5 * n, *convolve("Conv2d", 5 * n, 5 * n, 1), rank=3), "F16"),
     "a padded pixel": (lambda n: share(1, n, *convolve("Conv2d", n, 1, 1, stride=64, padding=64), rank=3), "F32"),
-    "one forest shared by many nodes": (lambda n: share(n, 1, *grow(1, 2048, 10, set_bytes=8)), "F16"),
+    "one forest shared by many nodes": (lambda n: share(n, 1, *grow(1, 512, 10, set_bytes=1)), "F16"),
     "many normalizations": (lambda n: normalize(min(n, 500)), "F16"),
     "many slices": (keep_slices, "F32"),
 }

@@ -33,6 +33,8 @@ EXTREMES: Final[Mapping[str, tuple[Shape, Sequence[Step]]]] = {
     "huge windows of small groups": ((1024, 36, 36), [convolve("Conv2d", 1024, 2048, 32, groups=1024)]),
     "weights to rearrange": ((1024, 3, 3), [convolve("Conv2d", 1024, 1024, 3)]),
     "weights to transpose": ((4096, 1, 1), [convolve("ConvTranspose2d", 4096, 4096, 1)]),
+    "one result for each group": ((2048, 1), [convolve("ConvTranspose1d", 2048, 2, 1, groups=2)]),
+    "biases of zeros": ((65_536,), [("RMSNorm", {"normalized_shape": 65_536})] * 75),
     "logits in many chunks": ((1, 1), [("Linear", {"in_features": 1, "out_features": 65_536})]),
     "many keys": ((4096,), [("Lookup", {"keys": 2**22})]),
     "many large trees": ((64,), [grow(64, 1024, 10)]),

@@ -4,8 +4,8 @@
     python -m benchmarks.models.search 1000 --large
     python -m benchmarks.models.search 3000 --op Trees --seed 1
 
-The ops take turns. Half of an op's graphs are new, and half are mutations of its worst ones so far. Each is written as
-a model file, read as an operator reads it, and run on one batch of hostile values. `extremes` come last.
+The ops take turns. At least half of an op's graphs are new, and the others mutations of its worst ones. Each is
+written as a model file, read as an operator reads it, and run on one batch of hostile values. `extremes` come last.
 
 Time is the CPU time of the batch plus 1/16 of the time to load the file, because the shortest task has 16 batches. The
 unit of work is measured in the same run. Noise only adds time, so a graph that looks slow is timed again and its best
@@ -47,9 +47,10 @@ BUDGETS: Final = {3e7: 600, 3e8: 370, 3e9: 28, 3e10: 2}
 NODE_EFFORT: Final = 1e7  # what a node and a weight cost the search itself, in the same unit
 WEIGHT_EFFORT: Final = 100
 BATCH_OVERHEAD: Final = 2 * CALL  # 30 µs that even an empty graph would take
-TRACED_BYTES: Final = 2**21  # tracing is slow, and a smaller graph cannot write much memory within its price
+TRACED_BYTES: Final = 2**22  # tracing is slow, and a smaller graph cannot write much memory within its price
 PARENTS: Final = 3
 SHOWN: Final = 20
+PROGRESS: Final = 10_000
 SUSPECT: Final = 1.0
 REPEATS: Final = 5
 
@@ -126,6 +127,9 @@ def main() -> int:
         parents = random.choice((None, None, None, slowest, slowest, largest))
         case = draw_case(random, op, parents.get_genes(op, budget) if parents else (), budget=budget)
         ratios.append(try_case(case, slowest, largest, unit=unit))
+        if len(ratios) % PROGRESS == 0:
+            ratio, case = max(slowest.list_cases(), key=itemgetter(0))
+            print(f"{len(ratios):,} graphs; the slowest so far, unconfirmed: {ratio:.2f}  {case}", flush=True)
     for case in list_extremes(ops):
         try_case(case, slowest, largest, unit=unit)
 

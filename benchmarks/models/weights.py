@@ -103,5 +103,5 @@ def _build_pool(values: str, is_half: bool) -> Array:
     if values == "special":  # in random order, so that a branch on them cannot be predicted
         special = np.array([np.nan, np.inf, -np.inf, 0, info.max, info.smallest_subnormal], np.float32)
         return np.where(random.random(POOL_SIZE) < 0.5, random.choice(special, POOL_SIZE), normal)
-    scale = {"normal": 1, "tiny": 2.0**-38, "denormal": info.tiny / 8, "huge": info.max / 8}[values]
-    return (normal * np.float32(scale)).astype(info.dtype)
+    scale = {"normal": 1, "tiny": 2.0**-38, "denormal": float(info.tiny) / 8, "huge": float(info.max) / 8}[values]
+    return np.asarray(normal * scale, info.dtype)

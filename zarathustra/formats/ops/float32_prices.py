@@ -130,9 +130,9 @@ def _copy(shape: Shape) -> Usage:
 
 def _product(rows: int, terms: int, outputs: int, *, groups: int = 1, runs: int = 1) -> Usage:
     """Price rows × terms · terms × outputs for each group. A row's terms lie in `runs` separate pieces."""
-    padded = groups * _round_up(outputs)
+    padded, biases = groups * _round_up(outputs), groups * outputs  # without a bias, the engine stores zeros
     work = rows * (padded * (terms + 2 * runs + 8) + ROW * groups)
-    return Usage(work, CALL + (WEIGHT + TILE_ROWS) * padded * terms + 16 * ROW * groups)
+    return Usage(work, CALL + (WEIGHT + TILE_ROWS) * padded * terms + 16 * ROW * groups, resident=biases)
 
 
 def _linear(op: _Op) -> Usage:
@@ -172,7 +172,10 @@ def _convolution(op: _Op) -> Usage:
 def _transposed_convolution(op: _Op) -> Usage:
     (channels, *space), groups, places = op.inputs[0], op["groups"], op["kernel_size"] ** (len(op.output) - 1)
     outputs = op["out_channels"]
-    product = _product(prod(space), channels // groups, outputs // groups * places, groups=groups)
+    rows, terms = prod(space), channels // groups
+    product = _product(rows, terms, outputs // groups * places, groups=groups)
+    if groups > 1 and outputs * places == groups:  # one result for each group takes the depthwise kernel
+        product += _copy((rows, terms, groups)) + _depthwise(rows, terms, groups) + _rearrange(channels)
     sums = Usage(3 * places * _price_pass((outputs, *space)), (6 + places) * CALL, places * outputs * prod(space))
     weights = _rearrange(2 * channels // groups * outputs * places)
     return weights + product + sums + _copy((outputs, *(size + 2 * op["padding"] for size in op.output[1:])))
@@ -301,7 +304,8 @@ _ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops on
     "Rotary": _rotary,
     "Softmax": _softmax,
     "LogSoftmax": _log_softmax,
-    **dict.fromkeys(("LayerNorm", "RMSNorm"), lambda op: _rows(op.output, op.output[-1])),
+    "LayerNorm": lambda op: _rows(op.output, op.output[-1]),
+    "RMSNorm": lambda op: _rows(op.output, op.output[-1]) + Usage(resident=op.output[-1]),  # a bias of zeros
     "GroupNorm": lambda op: _rows(op.output, prod(op.output) // op["num_groups"]) + _affine(op) + _copy(op.output),
     **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _affine),
     **dict.fromkeys(("Embedding", "PosEmbedding", "LeakyReLU"), lambda op: _copy(op.output)),

@@ -224,7 +224,7 @@ def _build_recurrence(layer: Layer, step: Callable[[Array, Array, Array, Array],
 
 def build_embedding(layer: Layer) -> Run:
     weight, kernels = layer.tensors["weight"], layer.kernels
-    return lambda indices: kernels.activate("Identity", weight.take(indices, axis=0))
+    return lambda indices: kernels.activate("Identity", cast(Array, weight.take(indices, axis=0)))
 
 
 def build_position_embedding(layer: Layer) -> Run:

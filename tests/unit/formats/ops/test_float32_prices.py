@@ -54,7 +54,7 @@ def test_run__slices_of_one_number__keep_no_large_value_alive() -> None:
 
 
 @pytest.mark.parametrize(
-    "name", ["one pixel, widely padded", "logarithms of short rows", "weights to rearrange", "categories in long rows"]
+    "name", ["one pixel, widely padded", "biases of zeros", "weights to rearrange", "categories in long rows"]
 )
 def test_parse__extreme_graph__bounds_its_memory(name: str) -> None:
     model = build_chain(*EXTREMES[name])

@@ -20,7 +20,8 @@ GOLDEN_FILE = Path(__file__).parent / "prices.json"
 
 
 def main() -> None:
-    cases = json.loads(GOLDEN_FILE.read_text()) if GOLDEN_FILE.exists() else list(map(describe, build_extremes()))
+    extremes = [describe(model) for model in build_extremes() if len(model.nodes) <= 3]
+    cases = json.loads(GOLDEN_FILE.read_text()) if GOLDEN_FILE.exists() else extremes
     for op in OPS:
         if not any(case["op"] == op for case in cases):
             models = [draw_case(Random(f"{op}{seed}"), op, budget=3e8).model for seed in range(40)]

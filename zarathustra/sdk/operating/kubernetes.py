@@ -88,7 +88,7 @@ class Kubernetes:
         """Return the commands that start and that check the operator. `deploy` has the chart."""
         chart, helm = deploy / "k8s" / "charts" / "zarathustra", ["helm", "-n", self.namespace]
         install = [*helm, "upgrade", "--install", RELEASE, str(chart), "-f", str(self.file), "--wait"]
-        return install, [*helm, "test", RELEASE, "--logs"]
+        return install, [*helm, "test", RELEASE]
 
     def _encode_keys(self) -> dict[str, str]:
         keys = self.keys

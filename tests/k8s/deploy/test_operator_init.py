@@ -26,7 +26,7 @@ async def test_install__new_namespace__has_all_that_the_chart_mounts_and_keeps_i
         monkeypatch.setenv("KUBECONFIG", str(api.kubeconfig))
         monkeypatch.setenv("PATH", f"{PROGRAMS}{os.pathsep}{os.environ['PATH']}")
         network = NetworkFile(("https://node/SECRET",), "http://ipfs:5001", build_record(), engines=("float32", "cpu"))
-        bus = BusAccess("kafka:9093", Protocol.SASL_SSL, Mechanism.PLAIN, "ada", "SECRET")
+        bus = BusAccess("kafka:9093", Protocol.SASL_SSL, Mechanism.PLAIN, "operator", "SECRET")
         settings = build_settings(network, bus, {})
         cluster = Kubernetes(create_keys(tmp_path / "keys"), "registry:5000/zarathustra", "1", "operator")
         assert "context test" in str(cluster.find_upload())

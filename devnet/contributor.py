@@ -45,7 +45,7 @@ from zarathustra.telemetry.log import configure_logging
 # The ports that compose publishes, and that the chart's notes forward.
 CHAIN_URL, STORE_URL, PORTAL_URL, UPLOAD_URL = (f"http://127.0.0.1:{port}" for port in (8545, 5001, 9107, 9108))
 PASSWORD: Final = "development"  # noqa: S105  # its key protects nothing
-ATTEMPT_BLOCKS: Final = 120  # a small machine is busy while twenty containers start
+ATTEMPT_BLOCKS: Final = 600  # on a busy machine, the services need minutes to start
 OPEN_BLOCKS: Final = 30 * 24 * 3600  # 30 days
 COMPOSE_STEPS: Final = """
 The network is running. Its portal is at {portal}/projects/{project}

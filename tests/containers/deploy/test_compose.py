@@ -35,7 +35,8 @@ def first_output(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
         try:
             yield start_demo("--build")
         finally:
-            (tmp_path_factory.getbasetemp() / "compose.log").write_text(compose("logs"))
+            services = compose("ps", "--all", "--services").split()  # unless named, quiet services are left out
+            (tmp_path_factory.getbasetemp() / "compose.log").write_text(compose("logs", *services))
             compose("--profile=monitoring", "down", "--volumes")
 
 

@@ -74,9 +74,9 @@ def require_library(package: str, *, source: str = "") -> None:
         raise Invalid(Reason.BAD_SETTING, why, cause=summarize(error)) from error
 
 
-def summarize(error: Exception) -> str:
+def summarize(error: BaseException) -> str:
     """Return the first line of a library's error message."""
-    return (str(error).strip().partition("\n")[0] or type(error).__name__)[:200].rstrip(".")
+    return (str(error).strip().partition("\n")[0] or type(error).__name__)[:300].rstrip(".")
 
 
 def _explain_refusal(content: bytes) -> str:

@@ -17,6 +17,7 @@ from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.preprocessing import Preprocessing, RawColumn, RawPreprocessing
 from zarathustra.sdk.importing.builder import INPUT, Array, Value, sort_nodes
+from zarathustra.sdk.importing.loading import summarize
 from zarathustra.sdk.importing.onnx.inputs import Binding, bind_inputs, list_declarations
 from zarathustra.sdk.importing.onnx.interpreter import MALFORMED, Interpreter, Result, get_result
 from zarathustra.sdk.importing.onnx.loading import (
@@ -37,7 +38,7 @@ from zarathustra.sdk.importing.onnx.outputs import (
     require_value,
 )
 from zarathustra.sdk.importing.onnx.registry import Vocabulary
-from zarathustra.sdk.importing.onnx.runtime import open_session, summarize_error
+from zarathustra.sdk.importing.onnx.runtime import open_session
 
 ROUNDING: Final[Mapping[int, float]] = {TensorProto.FLOAT16: 1e-3, TensorProto.BFLOAT16: 1e-2}
 FLOAT32_ROUNDING: Final = 1e-7
@@ -73,7 +74,7 @@ def _reporting_damage() -> Iterator[None]:
     try:
         yield
     except MALFORMED as error:
-        raise Invalid(Reason.BAD_HEADER, f"the ONNX file is damaged: {summarize_error(error)}") from error
+        raise Invalid(Reason.BAD_HEADER, f"the ONNX file is damaged: {summarize(error)}") from error
 
 
 @_reporting_damage()

@@ -11,11 +11,12 @@ from onnx import AttributeProto, FunctionProto, GraphProto, ModelProto, NodeProt
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.importing.builder import Value, require
+from zarathustra.sdk.importing.loading import summarize
 from zarathustra.sdk.importing.onnx.fixed_batch import shrink_batch
 from zarathustra.sdk.importing.onnx.loading import normalize_domain, read_opsets
 from zarathustra.sdk.importing.onnx.ops import CONVERTERS
 from zarathustra.sdk.importing.onnx.registry import Call, Tensor, Vocabulary, run_converter
-from zarathustra.sdk.importing.onnx.runtime import evaluate_node, summarize_error
+from zarathustra.sdk.importing.onnx.runtime import evaluate_node
 
 RANDOM_OPS: Final = frozenset(
     {"Bernoulli", "Multinomial", "RandomNormal", "RandomNormalLike", "RandomUniform", "RandomUniformLike"}
@@ -68,7 +69,7 @@ class Interpreter:
             return [error] * len(node.output)
         except (*MALFORMED, defs.SchemaError) as error:
             advice = ". Try exporting with a dynamic batch size" if self.batch_size > 1 else ""
-            why = f"the node is malformed: {summarize_error(error)}{advice}"
+            why = f"the node is malformed: {summarize(error)}{advice}"
             return [Invalid(Reason.BAD_GRAPH, why)] * len(node.output)
 
     def _run_node(self, node: NodeProto, inputs: list[Tensor | None], scope: Scope) -> Sequence[Result]:

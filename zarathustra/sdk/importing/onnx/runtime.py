@@ -12,6 +12,7 @@ from onnx.reference import ReferenceEvaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.importing.builder import Array
+from zarathustra.sdk.importing.loading import summarize
 
 IR_VERSION: Final = 10  # ONNX Runtime lags behind the version that `onnx` writes by default
 QUANTIZATION_OPSET: Final = 19  # the reference has no earlier QuantizeLinear and DequantizeLinear
@@ -45,12 +46,7 @@ def evaluate_node(node: NodeProto, inputs: Sequence[Array | None], opsets: Mappi
     except Exception as error:
         with suppress(Exception):
             return _open_runtime(model)(feeds)
-        raise Invalid(Reason.UNKNOWN_OP, f"ONNX's reference cannot compute it: {summarize_error(error)}") from error
-
-
-def summarize_error(error: BaseException) -> str:
-    """Return the start of another library's message, which may fill pages."""
-    return (str(error).strip() or type(error).__name__).splitlines()[0][:300]
+        raise Invalid(Reason.UNKNOWN_OP, f"ONNX's reference cannot compute it: {summarize(error)}") from error
 
 
 def _open_runtime(model: ModelProto) -> Session:

@@ -19,8 +19,8 @@ from zarathustra.formats.nodes import Input
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.sdk.importing.builder import Array
+from zarathustra.sdk.importing.loading import summarize
 from zarathustra.sdk.importing.onnx.conversion import BATCH_SIZE, Conversion, convert_onnx, describe_onnx
-from zarathustra.sdk.importing.onnx.runtime import summarize_error
 from zarathustra.sdk.torch.verification import flatten_outputs
 
 
@@ -56,7 +56,7 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
     try:
         _call(module, inputs)  # torch's own error for a wrong shape is clearer than the exporter's
     except Exception as error:  # the user's code may raise anything
-        why = f"the module fails on inputs of shape {[list(one.shape) for one in inputs]}: {summarize_error(error)}"
+        why = f"the module fails on inputs of shape {[list(one.shape) for one in inputs]}: {summarize(error)}"
         raise Invalid(Reason.BAD_SHAPE, why) from error
     level = logger.level
     logger.setLevel(logging.ERROR)  # it warns about optional packages
@@ -67,7 +67,7 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
         cause: BaseException = error
         while cause.__cause__ is not None:
             cause = cause.__cause__
-        raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {summarize_error(cause)}") from error
+        raise Invalid(Reason.UNKNOWN_OP, f"torch cannot export the module to ONNX: {summarize(cause)}") from error
     finally:
         logger.setLevel(level)
     model: ModelProto = program.model_proto

@@ -62,6 +62,9 @@ class GuardedConsumer(Consumer):
                 self._progress.note_fetched(Partition(*tp), [record.offset for record in records])
         return fetched
 
+    def verify_event_path(self, now: float, tp: TP) -> None:
+        """Skip Faust's livelock warnings, which crash the app while a partition has no position. We export the lag."""
+
     def _accept_rewind(self, tp: TP, offset: int) -> None:
         """Forget Faust's offsets of a partition if the client went back behind them."""
         if offset < (self._read_offset[tp] or 0):

@@ -5,6 +5,7 @@ The gate asks the client to rejoin its group. With OUTAGES=all (nightly), a brok
 
 import asyncio
 import os
+import time
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
 from contextlib import asynccontextmanager
 from dataclasses import replace
@@ -13,7 +14,9 @@ from typing import Any
 
 import pytest
 from aiokafka import AIOKafkaConsumer, TopicPartition
+from aiokafka.consumer.fetcher import OffsetResetStrategy
 from aiokafka.protocol.admin import DescribeGroupsRequest
+from faust.types import TP
 
 from devnet.parts.kafka import KafkaBroker
 from services.aggregator.fold_loop import FoldPorts
@@ -151,6 +154,25 @@ async def test_fold__broker_and_node_are_replaced__skips_no_vote(tmp_path: Path)
         await check_no_vote_is_skipped(scene, replace_broker)
     finally:
         await broker.stop()
+
+
+async def test_fold__partition_has_no_position__survives_the_livelock_check(
+    kafka_bootstrap: str, tmp_path: Path
+) -> None:
+    scene = Scene(await open_site(kafka_bootstrap, tmp_path))
+    place = TopicPartition(scene.site.attestations, scene.partition)
+    async with scene.folding():
+        await scene.send(*VOTES)
+        await until(lambda: scene.folded == {*VOTES})
+        consumer = scene.fold.app.consumer
+
+        async def check_during_a_seek() -> None:
+            consumer._thread._consumer._fetcher.request_offset_reset([place], OffsetResetStrategy.EARLIEST)
+            consumer.verify_event_path(time.monotonic(), TP(*place))
+
+        await consumer._thread.call_thread(check_during_a_seek)
+        await scene.send(LAST)
+        await until(lambda: LAST in scene.folded)
 
 
 async def is_empty(admin: Any, group: str) -> bool:

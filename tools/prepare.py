@@ -9,7 +9,7 @@ Runs on the system's Python with the standard library only:
 With `--checks` also what only the checks and developers need:
 
                                     ├─ locks/torch.txt          (training, conversion, GPUs)
-                                    ├─ locks/imports.txt        (CatBoost and torch's ONNX exporter)
+                                    ├─ locks/imports.txt        (CatBoost, and exporters to ONNX)
                                     ├─ contracts/node_modules   (cast, forge, solc, OpenZeppelin, buf, solhint)
                                     ├─ examples/by-abi/node_modules   (viem, for the example and its test)
                                     ├─ services/portal/wallet/node_modules   (viem and esbuild: they make `wallet.js`)

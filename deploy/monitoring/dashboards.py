@@ -268,7 +268,7 @@ MARKET = Dashboard(
                 f'zarathustra_notifier_notifications_total{{channel="log", type=~"{types}"}}',
                 "type",
                 description,
-                zero_for="notifier" if title == "Operators" else "",
+                zero_for="notifier" if title in ("Projects", "Operators") else "",
             )
             for title, description, types in (
                 ("Projects", "Created, opened, closed.", "Project.+"),

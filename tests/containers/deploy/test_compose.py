@@ -11,11 +11,13 @@ from tests.kit.containers.terminal import (
     IMAGE_TAG,
     follow_steps,
     list_empty_panels,
+    query,
     run,
     wait_until_empty,
 )
 from tests.kit.paths import ROOT
 
+PROMETHEUS_URL = "http://127.0.0.1:9090"
 JOBS = {"image", "founding", "contributor"}
 AUDIT = (
     "devnet.audit",
@@ -56,10 +58,12 @@ def test_up__after_down__continues_and_its_steps_pay_the_user(tmp_path: Path) ->
     compose("down")
     output = start_demo()
     compose("up", "--detach", "prometheus")
+    # A rate needs a sample from before the event.
+    wait_until_empty(lambda: len(query(PROMETHEUS_URL, "zarathustra_performer_evaluation_seconds_count")) < 3)
     assert "paid in an earlier run" in output
     assert "IMPROVED" in follow_steps(output, tmp_path).split()
     compose("exec", "indexer", "python", "-m", *AUDIT)
-    wait_until_empty(lambda: list_empty_panels("http://127.0.0.1:9090"), deadline_s=120)
+    wait_until_empty(lambda: list_empty_panels(PROMETHEUS_URL), deadline_s=120)
 
 
 def start_demo(*options: str) -> str:

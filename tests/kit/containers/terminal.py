@@ -52,7 +52,7 @@ def wait_until_empty(list_problems: Callable[[], object], *, deadline_s: float =
             if not list_problems():
                 return
         time.sleep(POLL_S)
-    assert not list_problems()
+    assert not (problems := list_problems()), problems
 
 
 def query(prometheus_url: str, expression: str) -> list[float]:

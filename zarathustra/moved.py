@@ -1,103 +1,278 @@
-"""Where modules of earlier releases are now: programs import them by their old names.
+"""Import paths and names of earlier releases, and where they are today.
 
-`import zarathustra.sdk.tickets` gives the module itself, not a copy, so its classes and errors are the same ones.
+An old path imports the current module itself, so its classes and exceptions are the same objects. Every use of an old
+path or name emits a `DeprecationWarning`. A row may be removed only in a new major version.
+
+Type checkers cannot follow these tables, so `make generate` writes a `.pyi` stub for each old path of the SDK.
 """
 
 import sys
+import warnings
 from collections.abc import Callable, Iterator, Sequence
+from functools import partial
 from importlib import import_module
 from importlib.abc import Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec
-from types import ModuleType
+from importlib.machinery import ModuleSpec, PathFinder, SourceFileLoader
+from types import FrameType, ModuleType
 from typing import Any, Final
 
-# The modules that moved from each package into a room of it, with their new name behind a colon if they have one. A
-# name leaves this table only with a new major version.
-_ROOMS: Final = {
-    "services.portal.api": "answers answering spreadsheet feed sharing downloads",
-    "services.portal.projection.questions": "accounts conduct offers pulse story forecast queries fees",
-    "zarathustra.sdk.owning": "owner terms folder initial kit gates texts documents",
-    "zarathustra.sdk.trying": "preflight advice chances probes rare_data recall trials",
-    "zarathustra.sdk.contributing": (
-        "contributor entering entries tickets signed_reveals drop_box pinning pinning_hints"
-    ),
-    "zarathustra.sdk.operating": "operators key_folder vote_file administrator deployer",
-    "zarathustra.sdk.reading": "projects submissions verdicts receipts credits watch disputes",
-    "zarathustra.chain.nodes": "rpc endpoints answers quantities gathering headers rlp_list web3_rpc web3_provider",
-    "zarathustra.chain.events": "logs search history scan follow facts blooms receipts",
-    "zarathustra.chain.sending": "transactions flights fees pool wallet operator_sender posted",
-    "zarathustra.chain.deployments": "deploy deploy_parameters deployment immutables releases wiring addresses",
-    "zarathustra.chain.governing": "administration roles timelock",
-    "zarathustra.core.facts": "events messages canonical timeline offers",
-    "zarathustra.core.texts": "amounts handwritten nesting:handwritten explanations",
-    "zarathustra.core.bounds": "limits newest reach full_disk",
-    "zarathustra.core.statistics": "promotion_bets:bets promotion_student:student",
-    "zarathustra.formats.evaluators": (
-        "evaluator python_evaluator goals expression elementwise augmentation data_set token_stream "
-        "random_stream numbers"
-    ),
-    "zarathustra.formats.ops": "operations layers functions costs prices",
-    "zarathustra.duty.standing": "avs earnings stake seat",
-    "zarathustra.duty.blocks": "nodes moves seeds tasks view",
-    "zarathustra.runtime.web": "body connector http problems web_api shares node_api",
-    "zarathustra.bus.kafka": (
-        "kafka_admin:admin kafka_batches:batches kafka_connection:connection kafka_membership:membership "
-        "kafka_reading:reading kafka_records:records topic_settings access grants"
-    ),
-    "devnet.parts": "anvil anvil_program chain chains geth kafka kafka_jars monitoring ports",
-    "devnet.running": "children processes memory progress ledger",
+# Old module -> current module.
+MOVED: Final[dict[str, str]] = {
+    "devnet.anvil": "devnet.parts.anvil",
+    "devnet.anvil_program": "devnet.parts.anvil_program",
+    "devnet.chain": "devnet.parts.chain",
+    "devnet.chains": "devnet.parts.chains",
+    "devnet.children": "devnet.running.children",
+    "devnet.geth": "devnet.parts.geth",
+    "devnet.kafka": "devnet.parts.kafka",
+    "devnet.kafka_jars": "devnet.parts.kafka_jars",
+    "devnet.ledger": "devnet.running.ledger",
+    "devnet.memory": "devnet.running.memory",
+    "devnet.monitoring": "devnet.parts.monitoring",
+    "devnet.ports": "devnet.parts.ports",
+    "devnet.processes": "devnet.running.processes",
+    "devnet.progress": "devnet.running.progress",
+    "services.portal.answering": "services.portal.api.responses",
+    "services.portal.answers": "services.portal.schemas",
+    "services.portal.api.answering": "services.portal.api.responses",
+    "services.portal.api.answers": "services.portal.schemas",
+    "services.portal.api.downloads": "services.portal.downloads",
+    "services.portal.api.sharing": "services.portal.api.cache",
+    "services.portal.feed": "services.portal.api.feed",
+    "services.portal.pages.words": "services.portal.pages.formatting",
+    "services.portal.projection.accounts": "services.portal.projection.reads.accounts",
+    "services.portal.projection.conduct": "services.portal.projection.reads.conduct",
+    "services.portal.projection.fees": "services.portal.projection.reads.fees",
+    "services.portal.projection.forecast": "services.portal.projection.reads.forecast",
+    "services.portal.projection.offers": "services.portal.projection.reads.offers",
+    "services.portal.projection.pulse": "services.portal.projection.reads.pulse",
+    "services.portal.projection.queries": "services.portal.projection.reads.queries",
+    "services.portal.projection.questions": "services.portal.projection.reads",
+    "services.portal.projection.questions.accounts": "services.portal.projection.reads.accounts",
+    "services.portal.projection.questions.conduct": "services.portal.projection.reads.conduct",
+    "services.portal.projection.questions.fees": "services.portal.projection.reads.fees",
+    "services.portal.projection.questions.forecast": "services.portal.projection.reads.forecast",
+    "services.portal.projection.questions.offers": "services.portal.projection.reads.offers",
+    "services.portal.projection.questions.pulse": "services.portal.projection.reads.pulse",
+    "services.portal.projection.questions.queries": "services.portal.projection.reads.queries",
+    "services.portal.projection.questions.story": "services.portal.projection.reads.story",
+    "services.portal.projection.story": "services.portal.projection.reads.story",
+    "services.portal.sharing": "services.portal.api.cache",
+    "services.portal.spreadsheet": "services.portal.api.spreadsheet",
+    "services.portal.start": "services.portal.pages.home",
+    "zarathustra.bus.access": "zarathustra.bus.kafka.access",
+    "zarathustra.bus.grants": "zarathustra.bus.kafka.grants",
+    "zarathustra.bus.kafka_admin": "zarathustra.bus.kafka.admin",
+    "zarathustra.bus.kafka_batches": "zarathustra.bus.kafka.batches",
+    "zarathustra.bus.kafka_connection": "zarathustra.bus.kafka.connection",
+    "zarathustra.bus.kafka_membership": "zarathustra.bus.kafka.membership",
+    "zarathustra.bus.kafka_reading": "zarathustra.bus.kafka.reading",
+    "zarathustra.bus.kafka_records": "zarathustra.bus.kafka.records",
+    "zarathustra.bus.topic_settings": "zarathustra.bus.kafka.topic_settings",
+    "zarathustra.chain.addresses": "zarathustra.chain.deployments.addresses",
+    "zarathustra.chain.administration": "zarathustra.chain.governing.administration",
+    "zarathustra.chain.answers": "zarathustra.chain.nodes.answers",
+    "zarathustra.chain.blooms": "zarathustra.chain.events.blooms",
+    "zarathustra.chain.deploy": "zarathustra.chain.deployments.deploy",
+    "zarathustra.chain.deploy_parameters": "zarathustra.chain.deployments.deploy_parameters",
+    "zarathustra.chain.deployment": "zarathustra.chain.deployments.deployment",
+    "zarathustra.chain.endpoints": "zarathustra.chain.nodes.endpoints",
+    "zarathustra.chain.facts": "zarathustra.chain.events.facts",
+    "zarathustra.chain.fees": "zarathustra.chain.sending.fees",
+    "zarathustra.chain.flights": "zarathustra.chain.sending.flights",
+    "zarathustra.chain.follow": "zarathustra.chain.events.follow",
+    "zarathustra.chain.gathering": "zarathustra.chain.nodes.gathering",
+    "zarathustra.chain.headers": "zarathustra.chain.nodes.headers",
+    "zarathustra.chain.history": "zarathustra.chain.events.history",
+    "zarathustra.chain.immutables": "zarathustra.chain.deployments.immutables",
+    "zarathustra.chain.logs": "zarathustra.chain.events.logs",
+    "zarathustra.chain.operator_sender": "zarathustra.chain.sending.operator_sender",
+    "zarathustra.chain.pool": "zarathustra.chain.sending.pool",
+    "zarathustra.chain.posted": "zarathustra.chain.sending.posted",
+    "zarathustra.chain.quantities": "zarathustra.chain.nodes.quantities",
+    "zarathustra.chain.receipts": "zarathustra.chain.events.receipts",
+    "zarathustra.chain.releases": "zarathustra.chain.deployments.releases",
+    "zarathustra.chain.rlp_list": "zarathustra.chain.nodes.rlp_list",
+    "zarathustra.chain.roles": "zarathustra.chain.governing.roles",
+    "zarathustra.chain.rpc": "zarathustra.chain.nodes.rpc",
+    "zarathustra.chain.scan": "zarathustra.chain.events.scan",
+    "zarathustra.chain.search": "zarathustra.chain.events.search",
+    "zarathustra.chain.timelock": "zarathustra.chain.governing.timelock",
+    "zarathustra.chain.transactions": "zarathustra.chain.sending.transactions",
+    "zarathustra.chain.wallet": "zarathustra.chain.sending.wallet",
+    "zarathustra.chain.web3_provider": "zarathustra.chain.nodes.web3_provider",
+    "zarathustra.chain.web3_rpc": "zarathustra.chain.nodes.web3_rpc",
+    "zarathustra.chain.wiring": "zarathustra.chain.deployments.wiring",
+    "zarathustra.core.amounts": "zarathustra.core.texts.amounts",
+    "zarathustra.core.canonical": "zarathustra.core.facts.canonical",
+    "zarathustra.core.events": "zarathustra.core.facts.events",
+    "zarathustra.core.explanations": "zarathustra.core.texts.explanations",
+    "zarathustra.core.full_disk": "zarathustra.core.bounds.full_disk",
+    "zarathustra.core.handwritten": "zarathustra.core.texts.handwritten",
+    "zarathustra.core.limits": "zarathustra.core.bounds.limits",
+    "zarathustra.core.messages": "zarathustra.core.facts.messages",
+    "zarathustra.core.nesting": "zarathustra.core.texts.handwritten",
+    "zarathustra.core.newest": "zarathustra.core.bounds.newest",
+    "zarathustra.core.offers": "zarathustra.core.facts.offers",
+    "zarathustra.core.promotion_bets": "zarathustra.core.statistics.bets",
+    "zarathustra.core.promotion_student": "zarathustra.core.statistics.student",
+    "zarathustra.core.reach": "zarathustra.core.bounds.reach",
+    "zarathustra.core.timeline": "zarathustra.core.facts.timeline",
+    "zarathustra.duty.avs": "zarathustra.duty.standing.avs",
+    "zarathustra.duty.earnings": "zarathustra.duty.standing.earnings",
+    "zarathustra.duty.moves": "zarathustra.duty.blocks.moves",
+    "zarathustra.duty.nodes": "zarathustra.duty.blocks.nodes",
+    "zarathustra.duty.seat": "zarathustra.duty.standing.seat",
+    "zarathustra.duty.seeds": "zarathustra.duty.blocks.seeds",
+    "zarathustra.duty.stake": "zarathustra.duty.standing.stake",
+    "zarathustra.duty.tasks": "zarathustra.duty.blocks.tasks",
+    "zarathustra.duty.view": "zarathustra.duty.blocks.view",
+    "zarathustra.exact.attention": "zarathustra.scoring.legacy.exact.attention",
+    "zarathustra.formats.augmentation": "zarathustra.formats.evaluators.augmentation",
+    "zarathustra.formats.costs": "zarathustra.formats.ops.costs",
+    "zarathustra.formats.data_set": "zarathustra.formats.evaluators.data_set",
+    "zarathustra.formats.elementwise": "zarathustra.formats.evaluators.elementwise",
+    "zarathustra.formats.evaluator": "zarathustra.formats.evaluators.evaluator",
+    "zarathustra.formats.expression": "zarathustra.formats.evaluators.expression",
+    "zarathustra.formats.functions": "zarathustra.formats.ops.functions",
+    "zarathustra.formats.goals": "zarathustra.formats.evaluators.goals",
+    "zarathustra.formats.layers": "zarathustra.formats.ops.layers",
+    "zarathustra.formats.numbers": "zarathustra.formats.evaluators.numbers",
+    "zarathustra.formats.operations": "zarathustra.formats.ops.operations",
+    "zarathustra.formats.prices": "zarathustra.formats.ops.prices",
+    "zarathustra.formats.python_evaluator": "zarathustra.formats.evaluators.python_evaluator",
+    "zarathustra.formats.random_stream": "zarathustra.formats.evaluators.random_stream",
+    "zarathustra.formats.token_stream": "zarathustra.formats.evaluators.token_stream",
+    "zarathustra.runtime.body": "zarathustra.runtime.web.body",
+    "zarathustra.runtime.connector": "zarathustra.runtime.web.connector",
+    "zarathustra.runtime.http": "zarathustra.runtime.web.http",
+    "zarathustra.runtime.node_api": "zarathustra.runtime.web.node_api",
+    "zarathustra.runtime.problems": "zarathustra.runtime.web.problems",
+    "zarathustra.runtime.shares": "zarathustra.runtime.web.shares",
+    "zarathustra.runtime.web_api": "zarathustra.runtime.web.web_api",
+    "zarathustra.scoring.digest": "zarathustra.scoring.legacy.exact.digest",
+    "zarathustra.scoring.exact": "zarathustra.scoring.legacy.exact",
+    "zarathustra.scoring.exact.digest": "zarathustra.scoring.legacy.exact.digest",
+    "zarathustra.scoring.exact.graph": "zarathustra.scoring.legacy.exact.graph",
+    "zarathustra.scoring.exact.ops": "zarathustra.scoring.legacy.exact.ops",
+    "zarathustra.scoring.graph": "zarathustra.scoring.legacy.exact.graph",
+    "zarathustra.scoring.ops": "zarathustra.scoring.legacy.exact.ops",
+    "zarathustra.scoring.pinned": "zarathustra.scoring.legacy.pinned",
+    "zarathustra.scoring.pinned.cuda_worker": "zarathustra.scoring.legacy.pinned.cuda_worker",
+    "zarathustra.scoring.pinned.engine": "zarathustra.scoring.legacy.pinned.engine",
+    "zarathustra.scoring.pinned.rounds": "zarathustra.scoring.legacy.pinned.rounds",
+    "zarathustra.scoring.pinned.warmup": "zarathustra.scoring.legacy.pinned.warmup",
+    "zarathustra.scoring.pinned.worker": "zarathustra.scoring.legacy.pinned.worker",
+    "zarathustra.sdk.administrator": "zarathustra.sdk.operating.administrator",
+    "zarathustra.sdk.advice": "zarathustra.sdk.trying.advice",
+    "zarathustra.sdk.chances": "zarathustra.sdk.trying.chances",
+    "zarathustra.sdk.contributor": "zarathustra.sdk.contributing.contributor",
+    "zarathustra.sdk.credits": "zarathustra.sdk.reading.credits",
+    "zarathustra.sdk.deployer": "zarathustra.sdk.operating.deployer",
+    "zarathustra.sdk.disputes": "zarathustra.sdk.reading.disputes",
+    "zarathustra.sdk.documents": "zarathustra.sdk.owning.documents",
+    "zarathustra.sdk.drop_box": "zarathustra.sdk.contributing.drop_box",
+    "zarathustra.sdk.entering": "zarathustra.sdk.contributing.entering",
+    "zarathustra.sdk.entries": "zarathustra.sdk.contributing.entries",
+    "zarathustra.sdk.folder": "zarathustra.sdk.owning.folder",
+    "zarathustra.sdk.gates": "zarathustra.sdk.owning.gates",
+    "zarathustra.sdk.initial": "zarathustra.sdk.owning.initial",
+    "zarathustra.sdk.key_folder": "zarathustra.sdk.operating.key_folder",
+    "zarathustra.sdk.kit": "zarathustra.sdk.owning.kit",
+    "zarathustra.sdk.operators": "zarathustra.sdk.operating.operators",
+    "zarathustra.sdk.owner": "zarathustra.sdk.owning.owner",
+    "zarathustra.sdk.pinning": "zarathustra.sdk.contributing.pinning",
+    "zarathustra.sdk.pinning_hints": "zarathustra.sdk.contributing.pinning_hints",
+    "zarathustra.sdk.preflight": "zarathustra.sdk.trying.preflight",
+    "zarathustra.sdk.probes": "zarathustra.sdk.trying.probes",
+    "zarathustra.sdk.projects": "zarathustra.sdk.reading.projects",
+    "zarathustra.sdk.rare_data": "zarathustra.sdk.trying.rare_data",
+    "zarathustra.sdk.recall": "zarathustra.sdk.trying.recall",
+    "zarathustra.sdk.receipts": "zarathustra.sdk.reading.receipts",
+    "zarathustra.sdk.signed_reveals": "zarathustra.sdk.contributing.signed_reveals",
+    "zarathustra.sdk.submissions": "zarathustra.sdk.reading.submissions",
+    "zarathustra.sdk.terms": "zarathustra.sdk.owning.terms",
+    "zarathustra.sdk.texts": "zarathustra.sdk.owning.texts",
+    "zarathustra.sdk.tickets": "zarathustra.sdk.contributing.tickets",
+    "zarathustra.sdk.trials": "zarathustra.sdk.trying.trials",
+    "zarathustra.sdk.verdicts": "zarathustra.sdk.reading.verdicts",
+    "zarathustra.sdk.vote_file": "zarathustra.sdk.operating.vote_file",
+    "zarathustra.sdk.watch": "zarathustra.sdk.reading.watch",
 }
-_LEGACY_ENGINES: Final = {"exact": "ops graph digest", "pinned": "cuda_worker engine rounds warmup worker"}
 
+# A function, class or constant that was renamed or left its module: "module.old_name" -> "module.new_name".
+# If the module itself moved too, use its current path on the left.
+RENAMED: Final[dict[str, str]] = {}
 
-def _list_moves() -> Iterator[tuple[str, str]]:
-    for room, modules in _ROOMS.items():
-        for module in modules.split():
-            old, _, new = module.partition(":")
-            yield f"{room.rpartition('.')[0]}.{old}", f"{room}.{new or old}"
-    for engine, modules in _LEGACY_ENGINES.items():
-        for name in (engine, *(f"{engine}.{module}" for module in modules.split())):
-            yield f"zarathustra.scoring.{name}", f"zarathustra.scoring.legacy.{name}"
-    for name in _LEGACY_ENGINES["exact"].split():
-        yield f"zarathustra.scoring.{name}", f"zarathustra.scoring.legacy.exact.{name}"
-    yield "zarathustra.exact.attention", "zarathustra.scoring.legacy.exact.attention"
-
-
-MOVED: Final = dict(_list_moves())
-
-
-class _OldNames(MetaPathFinder, Loader):
-    def find_spec(
-        self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
-    ) -> ModuleSpec | None:
-        return ModuleSpec(fullname, self) if fullname in MOVED else None
-
-    def exec_module(self, module: ModuleType) -> None:
-        sys.modules[module.__name__] = import_module(MOVED[module.__name__])
-
-
-class _List:
-    """What `pkgutil` asks for the modules in one place of a package's path."""
-
-    def __init__(self, package: str) -> None:
-        if package not in {old.rpartition(".")[0] for old in MOVED}:
-            raise ImportError(package)  # as every path hook does with what is not its own
-        self._package = f"{package}."
-
-    def find_spec(self, fullname: str, target: ModuleType | None = None) -> None:
-        """Leave it to `_OldNames`."""
-
-    def iter_modules(self, prefix: str) -> Iterator[tuple[str, bool]]:
-        old = (name.removeprefix(self._package) for name in MOVED if name.startswith(self._package))
-        return ((prefix + name, False) for name in old)
-
-
-def look_into(module: str) -> Callable[[str], Any]:
-    """Return the `__getattr__` of a package that was this module before."""
-    return lambda name: getattr(import_module(module), name)
+_MODULES_WITH_OLD_NAMES: Final = frozenset(old.rpartition(".")[0] for old in RENAMED)
 
 
 def keep_old_names() -> None:
-    """Let programs import what moved. Those that list a package find them too, once its name is in its `__path__`."""
-    sys.meta_path.insert(0, _OldNames())  # first, or a module of a moved package would be loaded a second time
-    sys.path_hooks.append(_List)
+    """Install the import hooks that make the paths and names in the tables work."""
+    sys.meta_path.insert(0, _AliasFinder())  # first, or a module of a moved package would be loaded a second time
+    sys.path_hooks.append(_AliasLister)
+
+
+def look_into(module: str) -> Callable[[str], Any]:
+    """Return a `__getattr__` for a package that used to be a single module. It forwards to `module`."""
+    return lambda name: getattr(import_module(module), name)
+
+
+class _AliasFinder(MetaPathFinder, Loader):
+    """Import hook that resolves the old paths in `MOVED`, and adds the old names in `RENAMED` to their modules."""
+
+    def find_spec(
+        self, fullname: str, path: Sequence[str] | None, target: ModuleType | None = None
+    ) -> ModuleSpec | None:
+        if fullname in MOVED:
+            return ModuleSpec(fullname, self)
+        spec = PathFinder.find_spec(fullname, path) if fullname in _MODULES_WITH_OLD_NAMES else None
+        if spec and isinstance(spec.loader, SourceFileLoader):
+            spec.loader = _RenamingLoader(fullname, spec.loader.path)
+        return spec
+
+    def exec_module(self, module: ModuleType) -> None:
+        _warn(module.__name__, MOVED[module.__name__])
+        sys.modules[module.__name__] = import_module(MOVED[module.__name__])
+
+
+class _RenamingLoader(SourceFileLoader):
+    """Loader that gives a module a `__getattr__` for its old names."""
+
+    def exec_module(self, module: ModuleType) -> None:
+        vars(module)["__getattr__"] = partial(_get_renamed, module.__name__)
+        super().exec_module(module)
+
+
+class _AliasLister:
+    """Path hook that makes `pkgutil` list the old modules of a package that has its own name in its `__path__`."""
+
+    def __init__(self, package: str) -> None:
+        self._names = [old.rpartition(".")[2] for old in MOVED if old.rpartition(".")[0] == package]
+        if not self._names:
+            raise ImportError(package)  # how a path hook declines a path
+
+    def find_spec(self, fullname: str, target: ModuleType | None = None) -> None:
+        """Find nothing: `_AliasFinder` imports these modules."""
+
+    def iter_modules(self, prefix: str) -> Iterator[tuple[str, bool]]:
+        return ((prefix + name, False) for name in self._names)
+
+
+def _get_renamed(module: str, name: str) -> Any:
+    new = RENAMED.get(f"{module}.{name}")
+    if new is None:
+        raise AttributeError(f"module {module!r} has no attribute {name!r}")
+    _warn(f"{module}.{name}", new)
+    new_module, _, new_name = new.rpartition(".")
+    return getattr(import_module(new_module), new_name)
+
+
+def _warn(old: str, new: str) -> None:
+    """Emit a `DeprecationWarning` at the first caller outside this module and `importlib`."""
+    frame: FrameType | None = sys._getframe()
+    level = 1
+    while frame and frame.f_globals.get("__name__") in (__name__, "importlib", "importlib._bootstrap"):
+        level += "_bootstrap" not in frame.f_code.co_filename  # `warn` skips those frames by itself
+        frame = frame.f_back
+    warnings.warn(f"{old} is deprecated: use {new}", DeprecationWarning, stacklevel=level)

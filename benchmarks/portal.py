@@ -22,9 +22,9 @@ import msgspec
 from sqlalchemy import select
 
 from benchmarks.settlement import percentile
-from services.portal.api.answers import Submission
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.tables import submissions
+from services.portal.schemas import Submission
 from tests.kit.portal.market import MarketChain, enter, name_operator, publish, register
 from tests.kit.portal.site import Site, open_site
 from zarathustra.core.outcomes import Outcome

@@ -10,7 +10,6 @@ from typing import Final, NamedTuple
 import msgspec
 from sqlalchemy import and_, delete, insert, select, tuple_
 
-from services.portal.api.answers import About, ParametersForm
 from services.portal.projection.database import Database
 from services.portal.projection.tables import (
     ARCHITECTURE,
@@ -23,6 +22,7 @@ from services.portal.projection.tables import (
     TOKEN,
     files,
 )
+from services.portal.schemas import About, ParametersForm
 from services.portal.tokens import fetch_token
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Invalid, Retry

@@ -1,9 +1,8 @@
 """The web pages' handlers: read the projection, fill a template."""
 
 import re
-from collections.abc import Awaitable, Callable, Sequence
+from collections.abc import Sequence
 from dataclasses import dataclass
-from functools import partial
 from typing import Any, Final
 
 from aiohttp import web
@@ -11,24 +10,25 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 from yarl import URL
 
 from services.portal.agreement import Agreement
-from services.portal.api.answering import Bodies, build_policy, respond
-from services.portal.api.answers import Submission
-from services.portal.api.downloads import Downloads
 from services.portal.api.endpoints import WISHES, Question, read_question
+from services.portal.api.responses import Bodies, build_policy, respond
+from services.portal.downloads import Downloads
+from services.portal.pages.formatting import tell_verdict
+from services.portal.pages.home import find_offers
 from services.portal.pages.plot import build_plot
 from services.portal.pages.render import STATIC, Renderer, address_static, read_static
+from services.portal.pages.server import HTML, PageServer
 from services.portal.pages.verdict import build_verdict
-from services.portal.pages.words import tell_verdict
 from services.portal.projection.database import Database
 from services.portal.projection.history import read_rotated_keys
 from services.portal.projection.money import find_lost
-from services.portal.projection.questions import queries
-from services.portal.projection.questions.accounts import list_entries, read_account
-from services.portal.projection.questions.conduct import read_conduct
-from services.portal.projection.questions.pulse import read_pulse
-from services.portal.projection.questions.queries import Part
-from services.portal.projection.questions.story import read_story
-from services.portal.start import find_offers
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.accounts import list_entries, read_account
+from services.portal.projection.reads.conduct import read_conduct
+from services.portal.projection.reads.pulse import read_pulse
+from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.story import read_story
+from services.portal.schemas import Submission
 from zarathustra.chain.deployments.addresses import format_checksum
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
@@ -36,7 +36,6 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 from zarathustra.runtime.web.problems import Problem
 
-HTML: Final = "text/html"
 FOREVER: Final = {"Cache-Control": "public, max-age=31536000, immutable"}
 SIZES: Final = {"wide": (960, 300), "narrow": (360, 240)}  # of the plot: the words in it cannot shrink with the screen
 FIRST: Final = Part(limit=10)  # what a project's page shows of its lists
@@ -47,8 +46,6 @@ THOUSANDTH: Final = 1_000  # in 10⁻⁶
 ADDRESS: Final = re.compile(r"0x[0-9a-fA-F]{40}")
 
 ORIGIN: Final = re.compile(r"https?://[A-Za-z0-9.:\[\]-]+")  # a ";" would begin another rule of the policy
-
-Find = Callable[[AsyncConnection, Question], Awaitable[dict[str, Any]]]
 
 
 class Pages:
@@ -64,26 +61,28 @@ class Pages:
     ) -> None:
         self._downloads = downloads
         self._database = database
-        self._bodies = bodies
         self._deployment = deployment
         self._agreement = agreement
-        self._renderer = Renderer()
+        self._renderer = Renderer(downloads.explorer_url)
+        self._server = PageServer(database, bodies, self._renderer, downloads.find_url)
 
     def build_routes(self) -> list[web.RouteDef]:
         """Build a route for each page, and for the files that pages link to."""
         project = "/projects/{project}"
         return [
             web.get("/", self.on_start),
-            web.get(project, self._show("project.html", self._find_project)),
-            web.get(f"{project}/leaderboard", self._show("leaderboard.html", find_leaders, has_parts=True)),
-            web.get(f"{project}/submissions", self._show("submissions.html", find_submissions, has_parts=True)),
-            web.get(f"{project}/submissions/{{submission}}", self._show("submission.html", self._find_submission)),
-            web.get(f"{project}/claims", self._show("claims.html", find_claims, has_parts=True)),
+            web.get(project, self._server.show("project.html", self._find_project)),
+            web.get(f"{project}/leaderboard", self._server.show("leaderboard.html", find_leaders, has_parts=True)),
+            web.get(f"{project}/submissions", self._server.show("submissions.html", find_submissions, has_parts=True)),
+            web.get(
+                f"{project}/submissions/{{submission}}", self._server.show("submission.html", self._find_submission)
+            ),
+            web.get(f"{project}/claims", self._server.show("claims.html", find_claims, has_parts=True)),
             web.get(f"{project}/enter", self.on_entry),
-            web.get("/accounts/{account}", self._show("account.html", self._find_account, has_parts=True)),
-            web.get("/operators", self._show("operators.html", find_operators, has_parts=True)),
-            web.get("/operators/{operator}", self._show("operator.html", find_conduct)),
-            web.get("/network", self._show("network.html", self._find_network)),
+            web.get("/accounts/{account}", self._server.show("account.html", self._find_account, has_parts=True)),
+            web.get("/operators", self._server.show("operators.html", find_operators, has_parts=True)),
+            web.get("/operators/{operator}", self._server.show("operator.html", find_conduct)),
+            web.get("/network", self._server.show("network.html", self._find_network)),
             web.get("/static/{version}/{name}", on_static),
         ]
 
@@ -91,31 +90,14 @@ class Pages:
         """Return the page that tells a person what went wrong. It needs no database."""
         return self._renderer.render("problem.html", problem=problem)
 
-    def _show(
-        self, template: str, find: Find, *, has_parts: bool = False, options: Sequence[str] = ()
-    ) -> Callable[[web.Request], Awaitable[web.Response]]:
-        async def build(question: Question, portal_url: str) -> bytes:
-            async with self._database.read() as connection:
-                values = await find(connection, question)
-                stats = await queries.read_stats(connection)
-            return self._renderer.render(template, stats=stats, portal_url=portal_url, **values)
-
-        async def handle(request: web.Request) -> web.Response:
-            question = read_question(request, has_parts=has_parts, options=options)
-            portal_url = self._downloads.find_url(request)  # some pages name it, and readers may know it by others
-            body = await self._bodies.get(f"{portal_url}{request.path_qs}", partial(build, question, portal_url))
-            return respond(request, body, HTML)
-
-        return handle
-
     async def on_start(self, request: web.Request) -> web.Response:
         """Answer with the projects to enter, or lead to the account, project or list that was searched for."""
         text = request.query.get("text", "").strip()
         if ADDRESS.fullmatch(text):
             raise web.HTTPSeeOther(f"/accounts/{text.lower()}")
         if "after" in request.query:
-            return await self._show("all_projects.html", find_all, has_parts=True)(request)
-        return await self._show("projects.html", find_offers, options=(*WISHES, "page"))(request)
+            return await self._server.show("all_projects.html", find_all, has_parts=True)(request)
+        return await self._server.show("projects.html", find_offers, options=(*WISHES, "page"))(request)
 
     async def on_entry(self, request: web.Request) -> web.Response:
         """Answer with the page that works with the reader's wallet. It alone may reach the project's drop box."""
@@ -155,6 +137,7 @@ class Pages:
             "chain_id": self._deployment.chain_id,
             "contracts": contracts,
             "agreement": self._agreement,
+            "stats": await queries.read_stats(connection),
             "pulse": await read_pulse(connection),
             "has_network": self._downloads.has_network,
         }

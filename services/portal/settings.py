@@ -27,6 +27,9 @@ class Settings(BusSettings):
         "chain nodes that readers may use, without any secret in them", default=()
     )
     public_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways that readers may use", default=())
+    public_explorer_url: str | None = setting(
+        "block explorer that pages link to, such as `https://sepolia.etherscan.io`", default=None
+    )
     requests_per_minute: int = setting("most requests of one address in a minute", default=600)
     client_address_header: str | None = setting("header in which your proxy names the reader's address", default=None)
     log_level: str = setting("lowest level that is logged", default="INFO")

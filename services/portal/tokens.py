@@ -7,7 +7,7 @@ token's smallest unit.
 import re
 from typing import Any, Final
 
-from services.portal.api.answers import Token
+from services.portal.schemas import Token
 from zarathustra.chain.abi import Abi, Contract, decode_result, parse_abi
 from zarathustra.chain.calls import ViewCall
 from zarathustra.chain.deployments.addresses import parse_address

@@ -9,11 +9,11 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from services.portal.agreement import Agreement
-from services.portal.api.answering import Bodies, build_middlewares, take_turns
-from services.portal.api.downloads import Downloads
 from services.portal.api.endpoints import ENDPOINTS, build_api, build_entries, build_health
 from services.portal.api.feed import Feed
+from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.artefacts import FileKeeper, build_finders
+from services.portal.downloads import Downloads
 from services.portal.handlers import Pages
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
@@ -24,10 +24,10 @@ from zarathustra.bus.port import Consumer
 from zarathustra.chain.deployments.deployment import DeploymentRecord, load_record
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.duty.blocks.nodes import open_nodes
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import keep_probing, probe_bus
-from zarathustra.runtime.web.shares import Places, Shares, name_client
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
+from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.port import ArtefactSource
@@ -96,7 +96,7 @@ def build_portal(
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
     downloads = Downloads(database, artefacts, settings, record=record, rpc=rpc)
     pages = Pages(database, bodies, deployment, agreement, downloads)
-    shares, streams = Shares(settings.requests_per_minute), Places(MAX_STREAMS)
+    shares, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
     def name_reader(request: web.Request) -> str:
         return name_client(request, settings.client_address_header)

@@ -10,8 +10,16 @@ from aiohttp import web
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.agreement import Agreement
-from services.portal.api.answering import API, JSON, Bodies, respond
-from services.portal.api.answers import (
+from services.portal.api.responses import API, JSON, Bodies, respond
+from services.portal.api.spreadsheet import write_leaderboard
+from services.portal.projection.database import Database
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.accounts import list_entries, read_account
+from services.portal.projection.reads.conduct import read_conduct
+from services.portal.projection.reads.offers import Wish, list_offers, sum_paid
+from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.story import explain, read_story
+from services.portal.schemas import (
     AccountSummary,
     Change,
     Claim,
@@ -28,14 +36,6 @@ from services.portal.api.answers import (
     SubmissionStory,
     Task,
 )
-from services.portal.api.spreadsheet import write_leaderboard
-from services.portal.projection.database import Database
-from services.portal.projection.questions import queries
-from services.portal.projection.questions.accounts import list_entries, read_account
-from services.portal.projection.questions.conduct import read_conduct
-from services.portal.projection.questions.offers import Wish, list_offers, sum_paid
-from services.portal.projection.questions.queries import Part
-from services.portal.projection.questions.story import explain, read_story
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason

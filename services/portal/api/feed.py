@@ -8,9 +8,9 @@ from typing import Final, NamedTuple
 import msgspec
 from aiohttp import web
 
-from services.portal.api.sharing import SharedAnswers
+from services.portal.api.cache import SharedAnswers
 from services.portal.projection.database import Database
-from services.portal.projection.questions.story import find_newest, list_changes
+from services.portal.projection.reads.story import find_newest, list_changes
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.lifecycle import Runtime

@@ -5,7 +5,7 @@ from collections.abc import Iterable
 from io import StringIO
 from typing import Final
 
-from services.portal.api.answers import LeaderboardRow
+from services.portal.schemas import LeaderboardRow
 
 # Scores stay whole numbers in 10⁻⁶, as everywhere in the API.
 COLUMNS: Final = (

@@ -3,8 +3,8 @@
 from typing import Final
 from xml.sax.saxutils import escape
 
-from services.portal.api.answers import Project
-from services.portal.pages.words import PHASES, show_price, show_score
+from services.portal.pages.formatting import PHASES, show_price, show_score
+from services.portal.schemas import Project
 
 MAX_TITLE: Final = 32
 LETTER: Final = 6.6  # the width of most, in 11 pixels; `textLength` corrects the rest

@@ -5,8 +5,8 @@ from dataclasses import dataclass
 from datetime import datetime
 from typing import Final, NamedTuple
 
-from services.portal.api.answers import Submission
-from services.portal.pages.words import show_score
+from services.portal.pages.formatting import show_score
+from services.portal.schemas import Submission
 
 LEFT, RIGHT, TOP, BOTTOM = 62.0, 14.0, 14.0, 30.0  # room for the numbers at the axes
 STEPS: Final = (1, 2, 5, 10)  # what people count in

@@ -7,8 +7,8 @@ from typing import Any, Final
 
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
-from services.portal.pages import words
-from services.portal.projection.questions.story import explain_submission
+from services.portal.pages import formatting
+from services.portal.projection.reads.story import explain_submission
 from zarathustra.core.texts.competitions import OWNER_CAVEAT
 from zarathustra.kit.brief import write_gain
 
@@ -24,7 +24,7 @@ STATIC: Final = {
 class Renderer:
     """Fills templates."""
 
-    def __init__(self) -> None:
+    def __init__(self, explorer_url: str = "") -> None:
         self._templates = Environment(
             loader=FileSystemLoader(HERE / "templates"),
             autoescape=True,
@@ -33,29 +33,30 @@ class Renderer:
             lstrip_blocks=True,
         )
         self._templates.filters.update(
-            score=words.show_score,
-            gain=words.show_gain,
-            amount=words.show_amount,
-            time=words.show_time,
-            duration=words.show_seconds,
-            short=words.shorten,
-            status=words.show_status,
-            price=words.show_price,
-            invite=words.invite,
-            prose=words.show_prose,
+            score=formatting.show_score,
+            gain=formatting.show_gain,
+            amount=formatting.show_amount,
+            time=formatting.show_time,
+            duration=formatting.show_seconds,
+            short=formatting.shorten,
+            status=formatting.show_status,
+            price=formatting.show_price,
+            invite=formatting.invite,
+            prose=formatting.show_prose,
             plain_gain=write_gain,
             meaning=explain_submission,
-            usual=words.show_usual,
-            metric=words.describe_metric,
-            bound=words.show_bound,
-            test_data=words.describe_test_data,
-            claim_state=words.describe_claim,
+            usual=formatting.show_usual,
+            metric=formatting.describe_metric,
+            bound=formatting.show_bound,
+            test_data=formatting.describe_test_data,
+            claim_state=formatting.describe_claim,
         )
         self._templates.globals.update(
             static=address_static,
-            seconds_left=words.estimate_seconds_left,
-            phases=words.PHASES,
-            data_sources=words.TEST_DATA,
+            explorer_url=explorer_url,
+            seconds_left=formatting.estimate_seconds_left,
+            phases=formatting.PHASES,
+            data_sources=formatting.TEST_DATA,
             owner_caveat=OWNER_CAVEAT,
         )
 

@@ -4,8 +4,8 @@ from dataclasses import dataclass
 from math import asinh
 from typing import Final
 
-from services.portal.api.answers import Submission, Terms
 from services.portal.pages.plot import Mark
+from services.portal.schemas import Submission, Terms
 from zarathustra.kit.brief import write_gain
 
 MARGIN: Final = 64.0  # at both ends: the words beside the limits fit

@@ -9,9 +9,9 @@ import msgspec
 from sqlalchemy import func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import Competition, Operator, Project, Submission
-from services.portal.projection.questions.queries import read_project, select_projects
+from services.portal.projection.reads.queries import read_project, select_projects
 from services.portal.projection.tables import Place, facts, operators, projects, state, submissions
+from services.portal.schemas import Competition, Operator, Project, Submission
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import ViewCall

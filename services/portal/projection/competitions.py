@@ -10,7 +10,7 @@ from datetime import UTC, datetime
 from functools import reduce
 from typing import Final
 
-from services.portal.api.answers import Claim, Competition
+from services.portal.schemas import Claim, Competition
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.facts import events

@@ -11,9 +11,9 @@ from sqlalchemy.ext.asyncio import AsyncConnection, AsyncEngine, create_async_en
 
 from services.portal.projection.postgresql import DRIVER_ERRORS, RefusedError, parse_server, take_write_lock
 from services.portal.projection.tables import EARLIER_PREFIXES, METADATA, facts, files, state, tables
-from zarathustra.core.bounds.full_disk import is_full
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.sqlite_errors import is_full
 
 MAX_READING: Final = 10  # of SQLAlchemy's 15 connections: else a thousand readers would keep the writer out
 RECYCLE_S: Final = 180  # balancers forget connections that are idle for four minutes

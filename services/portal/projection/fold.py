@@ -13,7 +13,6 @@ import msgspec
 from sqlalchemy import RowMapping, Select, and_, case, delete, func, insert, or_, select, tuple_, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import Submission
 from services.portal.projection.fold_claims import read_best_claims, refresh_claims
 from services.portal.projection.history import group_events, read_events, read_rotated_keys
 from services.portal.projection.stages import Kind, Row, advance
@@ -40,6 +39,7 @@ from services.portal.projection.views import (
     fold_project,
     fold_submission,
 )
+from services.portal.schemas import Submission
 from zarathustra.core.facts import events
 from zarathustra.core.facts.canonical import Header
 from zarathustra.core.facts.events import ChainEvent, Retracted, chain_record_id

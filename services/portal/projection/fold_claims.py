@@ -6,11 +6,11 @@ import msgspec
 from sqlalchemy import and_, delete, insert, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import Claim, Project
 from services.portal.projection.competitions import fold_claim
 from services.portal.projection.history import group_events
 from services.portal.projection.stages import Row
 from services.portal.projection.tables import CLAIM_RANKING, claims, facts
+from services.portal.schemas import Claim, Project
 from zarathustra.core.competition import ClaimStatus
 from zarathustra.core.facts import events
 

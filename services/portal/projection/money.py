@@ -4,7 +4,7 @@ from collections.abc import Iterable
 from dataclasses import dataclass, field
 from typing import Final
 
-from services.portal.api.answers import Claim, Submission, Terms
+from services.portal.schemas import Claim, Submission, Terms
 from zarathustra.core.facts import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex

@@ -9,9 +9,9 @@ from dataclasses import dataclass, field, fields, replace
 from datetime import UTC, datetime
 from typing import Final, NamedTuple
 
-from services.portal.api.answers import Claim, Operator, Project, Submission, Terms
 from services.portal.projection.competitions import change_competition
 from services.portal.projection.money import Money, fold_money
+from services.portal.schemas import Claim, Operator, Project, Submission, Terms
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import Phase
 from zarathustra.core.facts import events

@@ -11,7 +11,7 @@ function describeAge(seconds) {
 }
 
 function tellAges() {
-  for (const time of document.querySelectorAll("time")) {
+  for (const time of document.querySelectorAll("time.ago")) {
     time.title ||= time.textContent;
     time.textContent = describeAge(Math.max(0, (Date.now() - Date.parse(time.dateTime)) / 1000));
   }

@@ -10,9 +10,9 @@ import msgspec
 import pytest_asyncio
 
 from services.portal.agreement import find_differences
-from services.portal.api.answers import AccountSummary, Claim, Entry, Health, LeaderboardRow, Page, Project
 from services.portal.projection.claims import START, take_snapshot
 from services.portal.projection.database import Database, open_database
+from services.portal.schemas import AccountSummary, Claim, Entry, Health, LeaderboardRow, Page, Project
 from tests.kit.chain.anvil import mine, reorganise
 from tests.kit.chain.market import BOND, TestMarket
 from tests.kit.portal.competition import MODEL, ON_TEST_SET, RATE, PublishedCompetition

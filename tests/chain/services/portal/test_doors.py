@@ -10,7 +10,7 @@ from click.testing import CliRunner
 
 from devnet.parts.anvil import Anvil
 from services.notifier.handlers import Notification, Notifier
-from services.portal.pages.words import show_score
+from services.portal.pages.formatting import show_score
 from tests.kit.chain.market import WORSE, TestMarket, Verdict, make_params
 from tests.kit.portal.live import open_live_site
 from tests.kit.store.stores import serve_store

@@ -22,7 +22,7 @@ from tests.kit.waiting import until
 from zarathustra.chain.tokens import Token
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
-from zarathustra.runtime.web.shares import Shares
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.contributor import commit, draw_ticket, find_submission, reveal
 from zarathustra.sdk.contributing.tickets import TicketFolder, load_ticket
@@ -226,7 +226,7 @@ async def test_entry__project_could_not_pay_a_winner__takes_no_bond(
 async def test_entry__drop_box_has_no_room_for_the_file__takes_no_bond(
     market: TestMarket, anvil: Anvil, tmp_path: Path
 ) -> None:
-    quotas = replace(FREE, project_bytes=Shares(len(PARAMETERS) - 1))
+    quotas = replace(FREE, project_bytes=RateLimiter(len(PARAMETERS) - 1))
     async with open_place(market, anvil, tmp_path, TERMS, quotas=quotas) as place:
         await place.choose_parameters()
         await place.see("Share is used up")

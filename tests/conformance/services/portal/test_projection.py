@@ -14,19 +14,19 @@ from aiohttp import web
 from sqlalchemy import func, inspect, select
 
 from services.portal import artefacts
-from services.portal.api.answers import Page
 from services.portal.artefacts import FileKeeper
 from services.portal.projection.claims import START, take_snapshot
 from services.portal.projection.database import Database, empty_database, open_database
 from services.portal.projection.fold import TakenMessage, fold_message, note_tip
-from services.portal.projection.questions import queries
-from services.portal.projection.questions.accounts import read_account
-from services.portal.projection.questions.conduct import read_conduct
-from services.portal.projection.questions.queries import Part
-from services.portal.projection.questions.story import find_newest, find_verdict, list_changes, read_story
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.accounts import read_account
+from services.portal.projection.reads.conduct import read_conduct
+from services.portal.projection.reads.queries import Part
+from services.portal.projection.reads.story import find_newest, find_verdict, list_changes, read_story
 from services.portal.projection.stages import KEPT_BLOCKS
 from services.portal.projection.tables import METADATA, PREFIX, facts, files, stages
 from services.portal.rebuild import rebuild
+from services.portal.schemas import Page
 from services.portal.settings import Settings
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.chain.projects import OWNER
@@ -65,9 +65,9 @@ from zarathustra.core.types import (
     SubmissionIndex,
     Wei,
 )
+from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.lifecycle import Runtime, run_until_stopped
 from zarathustra.runtime.settings import Secret
-from zarathustra.runtime.web.http import serve_http
 
 NOWHERE: Final[Mapping[str, Any]] = {"kafka_bootstrap_servers": "", "deployment_file": Path(), "ipfs_api_url": ""}
 

@@ -10,10 +10,10 @@ import msgspec
 import pytest
 from aiohttp import StreamReader
 
-from services.portal.api.answers import Health, Page, Project, SubmissionStory
-from services.portal.api.downloads import MAX_FILES, NEW_RECEIPTS
 from services.portal.api.endpoints import ENDPOINTS
+from services.portal.downloads import MAX_FILES, NEW_RECEIPTS
 from services.portal.pages.render import address_static
+from services.portal.schemas import Health, Page, Project, SubmissionStory
 from services.portal.wiring import MAX_STREAMS
 from tests.kit.chain.deployment import DEPLOYMENT
 from tests.kit.portal.market import CONTRIBUTOR, MarketChain, enter, find_task, name_operator, publish, register

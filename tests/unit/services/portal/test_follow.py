@@ -9,7 +9,7 @@ import pytest
 from services.indexer.handlers import build_event_record
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import PATIENCE_MS, TOPICS, Follower, read_offsets
-from services.portal.projection.questions.story import read_story
+from services.portal.projection.reads.story import read_story
 from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.metrics import count
 from tests.kit.portal.databases import read_answers

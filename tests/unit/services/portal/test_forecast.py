@@ -1,7 +1,7 @@
 """Numbers that are derived from how operators worked so far."""
 
-from services.portal.projection.questions.conduct import count_lateness
-from services.portal.projection.questions.forecast import forecast
+from services.portal.projection.reads.conduct import count_lateness
+from services.portal.projection.reads.forecast import forecast
 from services.portal.projection.views import to_time
 
 

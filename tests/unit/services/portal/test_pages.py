@@ -7,11 +7,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from services.portal.api.answers import Submission, Token
 from services.portal.handlers import find_origin
+from services.portal.pages.formatting import show_amount, show_gain, show_score, show_seconds
 from services.portal.pages.plot import build_plot, choose_marks
 from services.portal.pages.render import HERE, read_static
-from services.portal.pages.words import show_amount, show_gain, show_score, show_seconds
+from services.portal.schemas import Submission, Token
 from zarathustra.cli.main import cli
 
 START = datetime(2026, 1, 1, tzinfo=UTC)

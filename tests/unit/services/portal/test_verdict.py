@@ -5,12 +5,12 @@ from xml.etree import ElementTree
 
 import pytest
 
-from services.portal.api.answers import About, Project, Submission, SubmissionStory
 from services.portal.pages.badge import draw_badge
+from services.portal.pages.formatting import invite, show_prose, tell_verdict
 from services.portal.pages.verdict import build_verdict
-from services.portal.pages.words import invite, show_prose, tell_verdict
-from services.portal.projection.questions.accounts import find_next_step
+from services.portal.projection.reads.accounts import find_next_step
 from services.portal.projection.views import Dated, ProjectStage, answer_project, fold_project, fold_submission, to_time
+from services.portal.schemas import About, Project, Submission, SubmissionStory
 from tests.kit.chain.projects import OWNER, build_params
 from zarathustra.core.facts import events
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex, Wei

@@ -8,10 +8,10 @@ from typing import Any, Final
 from sqlalchemy.ext.asyncio import AsyncConnection
 from yarl import URL
 
-from services.portal.api.answers import Project
 from services.portal.api.endpoints import Question
-from services.portal.pages.words import COIN, shorten
-from services.portal.projection.questions.offers import Wish, count_choices, list_others, read_open, sum_paid
+from services.portal.pages.formatting import COIN, shorten
+from services.portal.projection.reads.offers import Wish, count_choices, list_others, read_open, sum_paid
+from services.portal.schemas import Project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 

@@ -8,7 +8,27 @@ import msgspec
 from sqlalchemy import RowMapping, Select, and_, func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import (
+from services.portal.projection.money import find_lost
+from services.portal.projection.reads.queries import (
+    Part,
+    cut,
+    read_claim,
+    read_project,
+    read_units,
+    select_projects,
+)
+from services.portal.projection.reads.story import explain, parse_reason
+from services.portal.projection.tables import (
+    REPORT,
+    accounts,
+    claims,
+    facts,
+    files,
+    operators,
+    projects,
+    submissions,
+)
+from services.portal.schemas import (
     AccountSummary,
     Balance,
     Claim,
@@ -19,26 +39,6 @@ from services.portal.api.answers import (
     Project,
     Submission,
     Token,
-)
-from services.portal.projection.money import find_lost
-from services.portal.projection.questions.queries import (
-    Part,
-    cut,
-    read_claim,
-    read_project,
-    read_units,
-    select_projects,
-)
-from services.portal.projection.questions.story import explain, parse_reason
-from services.portal.projection.tables import (
-    REPORT,
-    accounts,
-    claims,
-    facts,
-    files,
-    operators,
-    projects,
-    submissions,
 )
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.competition import ClaimStatus, Phase

@@ -7,15 +7,15 @@ from typing import Any, Final
 from aiohttp import web
 from yarl import URL
 
-from services.portal.api.answering import BINARY, HEADERS, JSON, is_known, respond, tag_answer
-from services.portal.api.answers import DataSource, Project
+from services.portal.api.cache import SharedAnswers
 from services.portal.api.endpoints import read_question
-from services.portal.api.sharing import SharedAnswers
+from services.portal.api.responses import BINARY, HEADERS, JSON, is_known, respond, tag_answer
 from services.portal.pages.badge import draw_badge
-from services.portal.pages.words import invite, show_amount
+from services.portal.pages.formatting import invite, show_amount
 from services.portal.projection.database import Database
-from services.portal.projection.questions import queries
-from services.portal.projection.questions.story import VerdictPlace, find_verdict
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.story import VerdictPlace, find_verdict
+from services.portal.schemas import DataSource, Project
 from services.portal.settings import Settings
 from zarathustra.chain.deployments.deployment import DeploymentRecord, to_document
 from zarathustra.chain.nodes.headers import fetch_seed_header
@@ -31,7 +31,7 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYT
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.receipt import Receipt, encode_receipt
 from zarathustra.kit.brief import Brief, write_brief, write_gain, write_score
-from zarathustra.runtime.web.shares import Places, Shares, name_client
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
@@ -71,8 +71,8 @@ class Downloads:
         self._settings = settings
         self._record = record
         self._rpc = rpc
-        self._places = Places(MAX_FILES)
-        self._new_receipts = Shares(NEW_RECEIPTS)
+        self._places = ConcurrencyLimiter(MAX_FILES)
+        self._new_receipts = RateLimiter(NEW_RECEIPTS)
         self._receipts = SharedAnswers[tuple[VerdictPlace, Outcome], bytes](MAX_RECEIPTS)
 
     def build_routes(self) -> list[web.RouteDef]:
@@ -101,6 +101,11 @@ class Downloads:
     def rpc_urls(self) -> tuple[str, ...]:
         """The chain nodes that readers may use."""
         return self._settings.public_rpc_urls
+
+    @property
+    def explorer_url(self) -> str:
+        """The network's block explorer, without a trailing slash; empty if it has none."""
+        return (self._settings.public_explorer_url or "").rstrip("/")
 
     @property
     def has_receipts(self) -> bool:

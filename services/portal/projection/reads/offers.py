@@ -8,9 +8,9 @@ from typing import Final
 from sqlalchemy import func, or_, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import Page, Paid, Project
-from services.portal.projection.questions.queries import Part, read_project, read_units, select_projects
+from services.portal.projection.reads.queries import Part, read_project, read_units, select_projects
 from services.portal.projection.tables import AMOUNT_DIGITS, projects, state
+from services.portal.schemas import Page, Paid, Project
 from zarathustra.core.project import ProjectStatus
 
 MAX_OFFERS: Final = 500  # anyone can publish projects: past this, only those with the highest rewards are looked at

@@ -7,9 +7,9 @@ from typing import Final
 from sqlalchemy import and_, case, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import Forecast
 from services.portal.projection.tables import facts, state
 from services.portal.projection.views import to_time
+from services.portal.schemas import Forecast
 from zarathustra.core.facts.events import SubmissionSettled, TaskOpened
 
 MAX_EVALUATIONS: Final = 50

@@ -8,12 +8,12 @@ import msgspec
 from sqlalchemy import RowMapping, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
 from services.portal.projection.history import read_events
-from services.portal.projection.questions.forecast import read_forecast
-from services.portal.projection.questions.queries import find_submission, read_claim
+from services.portal.projection.reads.forecast import read_forecast
+from services.portal.projection.reads.queries import find_submission, read_claim
 from services.portal.projection.tables import REPORT, facts, files, state, submissions
 from services.portal.projection.views import find_stakes, to_time
+from services.portal.schemas import CastVote, Change, Submission, SubmissionStory, TimelineStep, Why
 from zarathustra.core.errors import Unknown
 from zarathustra.core.facts import events
 from zarathustra.core.facts.events import ChainEvent

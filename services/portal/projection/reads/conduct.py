@@ -11,13 +11,13 @@ from typing import Any, Final, get_args
 from sqlalchemy import ColumnElement, and_, func, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import AbstentionCount, Conduct, Earning, LatenessCount, WorkingDay
 from services.portal.projection.history import read_events, read_rotated_keys
-from services.portal.projection.questions.fees import FEE_CLAIMS, estimate_unclaimed
-from services.portal.projection.questions.queries import find_operator, read_units
-from services.portal.projection.questions.story import explain_code
+from services.portal.projection.reads.fees import FEE_CLAIMS, estimate_unclaimed
+from services.portal.projection.reads.queries import find_operator, read_units
+from services.portal.projection.reads.story import explain_code
 from services.portal.projection.tables import facts
 from services.portal.projection.views import to_time
+from services.portal.schemas import AbstentionCount, Conduct, Earning, LatenessCount, WorkingDay
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.core.facts.events import ChainEvent, Credited, GovernanceFact
 from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed

@@ -8,9 +8,10 @@ import msgspec
 from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
-from services.portal.api.sharing import SharedAnswers
+from services.portal.api.cache import SharedAnswers
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.duty.room import SharedRoom
+from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
+from zarathustra.runtime.rate_limits.per_client import name_site
 from zarathustra.runtime.web.body import find_status
 from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
@@ -19,7 +20,6 @@ from zarathustra.runtime.web.problems import (
     describe_wrong_address,
     list_allowed,
 )
-from zarathustra.runtime.web.shares import name_site
 
 API: Final = "/v1/"
 JSON: Final = "application/json"
@@ -81,7 +81,7 @@ def is_known(request: web.Request, tag: str) -> bool:
 
 def take_turns(routes: Iterable[web.RouteDef], name_reader: Callable[[web.Request], str]) -> list[web.RouteDef]:
     """Let readers take turns to be answered: some answers take seconds, and each reader may ask ten times a second."""
-    turns = SharedRoom(MAX_ANSWERED)
+    turns = FairSemaphore(MAX_ANSWERED)
 
     def wait(handler: Any) -> Handler:
         async def handle(request: web.Request) -> web.StreamResponse:

@@ -6,12 +6,12 @@ from typing import Final
 
 from markupsafe import Markup
 
-from services.portal.api.answers import (
+from services.portal.projection.reads.clock import ChainClock
+from services.portal.schemas import (
     Claim,
     Competition,
     DataSource,
     Project,
-    Stats,
     Submission,
     SubmissionStory,
     Token,
@@ -256,16 +256,12 @@ def show_status(name: str) -> str:
     return name.replace("_", " ").lower()
 
 
-def estimate_seconds_left(project: Project, stats: Stats) -> float | None:
-    """Return about how long the project takes submissions, at the pace of its blocks so far; None: not known."""
+def estimate_seconds_left(project: Project, clock: ChainClock) -> float | None:
+    """Estimate how long the project still accepts submissions; None if that is unknown."""
     if project.status not in ("OPEN", "BASELINE"):
         return 0.0
-    if stats.block is None or stats.block_at is None:
+    if clock.block is None or clock.block_at is None:
         return None
     if project.competition is not None and project.competition.deadline is not None:
-        return max(0.0, (project.competition.deadline - stats.block_at).total_seconds())
-    blocks = stats.block - project.created_block
-    if blocks <= 0:
-        return None
-    pace = (stats.block_at - project.created_at).total_seconds() / blocks
-    return max(0.0, (project.open_until - stats.block) * pace)
+        return max(0.0, (project.competition.deadline - clock.block_at).total_seconds())
+    return max(0.0, (project.open_until - clock.block) * clock.block_seconds)

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 from aiohttp import web
 
-from services.portal.api.answering import MAX_ANSWERED, take_turns
-from services.portal.api.sharing import SharedAnswers
+from services.portal.api.cache import SharedAnswers
+from services.portal.api.responses import MAX_ANSWERED, take_turns
 from tests.kit.waiting import let_others_run
 
 

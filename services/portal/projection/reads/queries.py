@@ -26,22 +26,6 @@ from sqlalchemy import (
 )
 from sqlalchemy.ext.asyncio import AsyncConnection
 
-from services.portal.api.answers import (
-    About,
-    Claim,
-    Competition,
-    DataSource,
-    LeaderboardRow,
-    Operator,
-    Page,
-    ParametersForm,
-    Project,
-    Stats,
-    Submission,
-    Task,
-    Token,
-    Work,
-)
 from services.portal.projection.competitions import OBSTACLES, advance_phase
 from services.portal.projection.history import read_rotated_keys
 from services.portal.projection.tables import (
@@ -60,6 +44,22 @@ from services.portal.projection.tables import (
     submissions,
 )
 from services.portal.projection.views import build_offer, to_time
+from services.portal.schemas import (
+    About,
+    Claim,
+    Competition,
+    DataSource,
+    LeaderboardRow,
+    Operator,
+    Page,
+    ParametersForm,
+    Project,
+    Stats,
+    Submission,
+    Task,
+    Token,
+    Work,
+)
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts import events

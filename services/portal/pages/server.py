@@ -1,0 +1,53 @@
+"""Turns a template and a function that loads its values into a cached page route."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from functools import partial
+from typing import Any, Final
+
+from aiohttp import web
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.api.endpoints import Question, read_question
+from services.portal.api.responses import Bodies, respond
+from services.portal.pages.render import Renderer
+from services.portal.projection.database import Database
+from services.portal.projection.reads.clock import read_clock
+
+HTML: Final = "text/html"
+
+Find = Callable[[AsyncConnection, Question], Awaitable[dict[str, Any]]]
+"""Load the values of a template."""
+
+PageHandler = Callable[[web.Request], Awaitable[web.Response]]
+
+
+class PageServer:
+    """Renders pages from the database, and caches each until the projection changes.
+
+    Besides its own values, every template gets `clock` (a `ChainClock`) and `portal_url`.
+    """
+
+    def __init__(
+        self, database: Database, bodies: Bodies, renderer: Renderer, find_url: Callable[[web.Request], str]
+    ) -> None:
+        self._database = database
+        self._bodies = bodies
+        self._renderer = renderer
+        self._find_url = find_url
+
+    def show(self, template: str, find: Find, *, has_parts: bool = False, options: Sequence[str] = ()) -> PageHandler:
+        """Build a page's handler. `has_parts` allows the paging parameters, and `options` other query parameters."""
+
+        async def build(question: Question, portal_url: str) -> bytes:
+            async with self._database.read() as connection:
+                values = await find(connection, question)
+                clock = await read_clock(connection)
+            return self._renderer.render(template, clock=clock, portal_url=portal_url, **values)
+
+        async def handle(request: web.Request) -> web.Response:
+            question = read_question(request, has_parts=has_parts, options=options)
+            portal_url = self._find_url(request)  # part of the key: pages print it, and a portal can have several
+            body = await self._bodies.get(f"{portal_url}{request.path_qs}", partial(build, question, portal_url))
+            return respond(request, body, HTML)
+
+        return handle

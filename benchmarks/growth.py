@@ -22,12 +22,12 @@ from tempfile import TemporaryDirectory
 from typing import Final
 
 from services.aggregator.fold_loop import FoldLoop, FoldPorts, Performed
+from services.notifier.dispatch import Teller
 from services.notifier.handlers import Notification
+from services.notifier.message_texts import NAMES
 from services.notifier.outbox import Outbox, open_file
 from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
-from services.notifier.telling import Teller
-from services.notifier.words import NAMES
 from services.performer.handlers import Performer, Ports
 from services.performer.keeper import Keeper, KeeperPorts
 from services.portal.projection.database import open_database
@@ -53,9 +53,9 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Attempt, BlockNumber, ProjectId, SubmissionIndex, TaskId, Topic
 from zarathustra.core.vote import Vote
-from zarathustra.duty.blocks.moves import TaskMoves
-from zarathustra.duty.blocks.view import ChainView
-from zarathustra.runtime.map_loop.lanes import Lanes
+from zarathustra.operator.chain_state.task_updates import TaskUpdates
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.runtime.consumer_loop.lanes import Lanes
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.backends import FAST, load_backend
 from zarathustra.signing.signer import EcdsaSigner
@@ -148,7 +148,7 @@ async def follow_tasks(count: int, watch: Watch) -> None:
         ports = Ports(
             reader=chain,
             view=ChainView(chain, driver.clock, seeds),
-            moves=TaskMoves(chain, driver.clock),
+            moves=TaskUpdates(chain, driver.clock),
             market=chain,
             floors=FeeFloors({}),
             clock=driver.clock,

@@ -17,7 +17,7 @@ from tests.kit.scoring.fake_models import Artefacts, ArtefactStore, ModelEvaluat
 from tests.kit.signing.operators import make_keys, seal_operators
 from tests.kit.simulated_time import simulate
 from zarathustra.core.types import ProjectId, Seed
-from zarathustra.duty.assessment import Assessor
+from zarathustra.operator.assessment import Assessor
 from zarathustra.store.memory import MemoryStore
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, decode_result, encode_request_pieces
 

@@ -20,15 +20,15 @@ from pathlib import Path
 from rich.console import Console
 
 from devnet.accounts import open_account
+from devnet.bootstrap import ETHER
 from devnet.demo import TERMS, submit
 from devnet.example import load_artefacts
-from devnet.founding import ETHER
 from devnet.network import Devnet, run_devnet
 from devnet.parts.chains import BLOCK_TIME_S
 from devnet.running.progress import Progress
 from zarathustra.chain.reader import CACHE_DEPTH
 from zarathustra.core.types import BlockNumber, Wei
-from zarathustra.duty.service import DutySettings
+from zarathustra.operator.service import TaskServiceSettings
 from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
@@ -86,7 +86,9 @@ async def measure(count: int, directory: Path) -> list[Timing]:
                 submission = await wait_for_outcome(owner.reader, project_id, index)
                 task = await owner.reader.tasks.fetch_task(submission.task_id)
                 timings.append(
-                    _read_timing(devnet, watch, BlockNumber(task.seed_block + DutySettings.confirmations), revealed)
+                    _read_timing(
+                        devnet, watch, BlockNumber(task.seed_block + TaskServiceSettings.confirmations), revealed
+                    )
                 )
         watching.cancel()
     return timings
@@ -123,7 +125,7 @@ def main() -> None:
     count = int(sys.argv[1]) if len(sys.argv) > 1 else DEFAULT_COUNT
     with tempfile.TemporaryDirectory() as folder:
         timings = asyncio.run(measure(count, Path(folder)))
-    blocks = (TERMS.seed_delay + DutySettings.confirmations) * BLOCK_TIME_S
+    blocks = (TERMS.seed_delay + TaskServiceSettings.confirmations) * BLOCK_TIME_S
     print(f"{count} submissions, block time {BLOCK_TIME_S} s")
     for name, values in (
         ("services, without blocks, evaluation", [timing.line for timing in timings]),

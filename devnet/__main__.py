@@ -18,19 +18,19 @@ from rich.console import Console
 
 from devnet.chaos.fleet import build_fleet
 from devnet.chaos.run import MIN_SECONDS, Load, print_report, run_chaos
-from devnet.closing import print_closing, write_summary
 from devnet.competition import choose_period, prepare
 from devnet.demo import MISBEHAVIOUR, run_demo
 from devnet.faucet import fund
+from devnet.monitoring import PROGRAM, start_prometheus
 from devnet.network import build_specs, run_devnet
 from devnet.parts.chain import ChainError
 from devnet.parts.chains import CHAINS, DEFAULT_CHAIN
-from devnet.parts.monitoring import PROGRAM, start_prometheus
-from devnet.places import RUNS
+from devnet.paths import RUNS
 from devnet.running.memory import sample_memory
 from devnet.running.progress import Progress
 from devnet.separate import separate_evaluators
-from devnet.stay import stay_up
+from devnet.summary import print_closing, write_summary
+from devnet.up import stay_up
 from zarathustra.telemetry.log import configure_logging
 
 # Only votes in the certificate are paid, and an operator that joins by hand is slower than the others.

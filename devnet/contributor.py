@@ -18,9 +18,9 @@ from typing import Final
 
 import safetensors.numpy
 
+from devnet.bootstrap import FAUCET
 from devnet.cluster import in_cluster, read_files
 from devnet.example import FOLDER
-from devnet.founding import FAUCET
 from devnet.parts.anvil import Anvil
 from devnet.testnet import wait_until_answered
 from zarathustra.chain.deployments.addresses import format_address

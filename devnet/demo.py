@@ -14,10 +14,10 @@ from pathlib import Path
 import aiohttp
 
 from devnet.accounts import POLL_SECONDS, open_account
+from devnet.bootstrap import ETHER, in_a_hurry
 from devnet.competition import Plan, Results, hold_competition
 from devnet.diamonds import ENTRANTS
 from devnet.example import FOLDER, TRAINING_SCRIPT, load_artefacts
-from devnet.founding import ETHER, in_a_hurry
 from devnet.keys import OperatorKeys
 from devnet.network import Devnet, Misbehaviour
 from devnet.running.children import run_python

@@ -3,10 +3,10 @@
 from contextlib import suppress
 from pathlib import Path
 
-from devnet.founding import FAUCET
+from devnet.bootstrap import FAUCET
 from devnet.parts.anvil import Anvil
 from devnet.parts.chain import ChainError
-from devnet.places import RUNS
+from devnet.paths import RUNS
 from zarathustra.chain.deployments.addresses import parse_address
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.core.errors import Retry

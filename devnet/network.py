@@ -12,7 +12,7 @@ from contextlib import AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass, field, replace
 from pathlib import Path
 
-from devnet.founding import (
+from devnet.bootstrap import (
     FAUCET,
     PERIOD_SECONDS,
     create_all_topics,

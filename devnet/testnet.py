@@ -15,8 +15,8 @@ from dataclasses import dataclass, replace
 from pathlib import Path
 from typing import Final
 
+from devnet.bootstrap import create_all_topics, deploy_contracts, in_a_hurry, register_operators
 from devnet.cluster import Cluster, in_cluster, read_files
-from devnet.founding import create_all_topics, deploy_contracts, in_a_hurry, register_operators
 from devnet.keys import create_administrator_key, create_operator_keys
 from devnet.parts.anvil import Anvil
 from zarathustra.bus.kafka.access import BusAccess

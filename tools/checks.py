@@ -34,7 +34,7 @@ NETWORKS = {"FLOAT32_NETWORKS": "10000"}  # random networks; 100 in the gate
 GUARDED = (
     "core/aggregation/",
     "services/validator/",
-    "duty/voting",
+    "operator/voting",
     "services/aggregator/",
     "services/performer/keeper",
     *(f"chain/{name}" for name in ("sending/", "events/follow", "reader", "operator_set")),
@@ -45,7 +45,7 @@ GUARDS = (
     "tests/unit/services/aggregator",
     "tests/unit/services/performer",
     "tests/unit/services/validator",
-    "tests/unit/duty/test_voting.py",
+    "tests/unit/operator/test_voting.py",
     "tests/unit/sdk/test_payment_folder.py",  # payments that several processes try
     "tests/conformance/services/validator",
     "tests/property/services/indexer",

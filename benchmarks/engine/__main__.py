@@ -9,7 +9,7 @@ import subprocess
 import sys
 
 from tools.models import prepare_hub
-from zarathustra.scoring.pins import PLAIN
+from zarathustra.scoring.worker_environment import PLAIN
 
 if __name__ == "__main__":
     command = [sys.executable, "-m", "benchmarks.engine.speed", *sys.argv[1:]]

@@ -10,7 +10,7 @@ import os
 import subprocess
 from pathlib import Path
 
-from zarathustra.scoring.legacy.exact.digest import DIGESTS
+from zarathustra.scoring.legacy_exact.digest import DIGESTS
 
 ROOT = Path(__file__).parents[2]
 FOLDER = ROOT / ".cache/arm"
@@ -20,7 +20,7 @@ LIBRARIES = SYSTEM / "aarch64-conda-linux-gnu/sysroot"
 COMMAND = (str(EMULATOR), "-L", str(LIBRARIES), str(PYTHON))
 PROGRAM = """
 import json, platform
-from zarathustra.scoring.legacy.exact.digest import compute_digests
+from zarathustra.scoring.legacy_exact.digest import compute_digests
 print(json.dumps([platform.machine(), compute_digests()]))
 """
 

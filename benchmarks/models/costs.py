@@ -24,7 +24,7 @@ from benchmarks.models.corners import build_corners
 from zarathustra.formats.architecture import CPU, EXACT, FLOAT32, Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.engines import build_graph
-from zarathustra.scoring.pins import PINS, PLAIN
+from zarathustra.scoring.worker_environment import PINS, PLAIN
 
 REFERENCE_SIZE = 512
 REPEATS = 3
@@ -93,7 +93,7 @@ def prepare_exact(architecture: Architecture, tensors: Tensors, inputs: Inputs) 
 def prepare_torch(architecture: Architecture, tensors: Tensors, inputs: Inputs) -> Act:
     import torch
 
-    from zarathustra.scoring.legacy.pinned.engine import configure_torch
+    from zarathustra.scoring.legacy_torch.engine import configure_torch
     from zarathustra.scoring.model import build_with
 
     configure_torch()

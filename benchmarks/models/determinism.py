@@ -27,8 +27,8 @@ from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.formats.architecture import BATCH_ELEMENTS, Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.parameters import Tensors, parse_parameters
-from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
-from zarathustra.scoring.pins import PINS
+from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.worker_environment import PINS
 
 ROUNDS = 16
 WIDTH = 1024  # of the honest model that consists of matrix products
@@ -116,8 +116,8 @@ def score_models(threads: int, batch: int) -> Measurement:
     """Score every model, and ask the guard for its verdict on the hostile ones."""
     import torch
 
-    from zarathustra.scoring.legacy.pinned.engine import configure_torch
-    from zarathustra.scoring.legacy.pinned.rounds import score_model
+    from zarathustra.scoring.legacy_torch.engine import configure_torch
+    from zarathustra.scoring.legacy_torch.rounds import score_model
 
     configure_torch()
     torch.set_num_threads(threads)
@@ -138,7 +138,7 @@ def score_models(threads: int, batch: int) -> Measurement:
 
 def score_official(model: Architecture, evaluation: Evaluator, tensors: Tensors, batch: int) -> float:
     """Return the mean score, in micro, without the guard."""
-    from zarathustra.scoring.legacy.pinned.rounds import build_official, run_module
+    from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
     from zarathustra.scoring.metrics import score_rounds
 
     if batch:

@@ -40,7 +40,7 @@ from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.ops.float32_prices import CALL, estimate_bytes
 from zarathustra.scoring.float32.graph import Graph, choose_batch_size
-from zarathustra.scoring.pins import PLAIN
+from zarathustra.scoring.worker_environment import PLAIN
 
 # The most work of a graph, and how often it is drawn. Small graphs are cheap to try, but only large ones miss caches.
 BUDGETS: Final = {3e7: 600, 3e8: 370, 3e9: 28, 3e10: 2}

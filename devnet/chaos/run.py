@@ -11,11 +11,11 @@ from rich.table import Table
 from devnet.chaos.audit import Verdict, judge, read_history
 from devnet.chaos.contributors import Entry, Pace, contribute, publish
 from devnet.chaos.faults import Fault, strike_all
-from devnet.closing import build_expectations
 from devnet.demo import train
 from devnet.example import FOLDER
 from devnet.network import Devnet
 from devnet.running.progress import Progress
+from devnet.summary import build_expectations
 
 SETTLE_S: Final = 600.0  # after the last submission; past this something is stuck
 # In a shorter run the next fault hits Kafka before a frozen lease holder's session expires, so no replica takes over.

@@ -13,9 +13,9 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain, mean_score
 from zarathustra.core.task import Task
 from zarathustra.core.types import Micro, Seed
-from zarathustra.duty.assessment import Assess, Assessment
-from zarathustra.duty.service import run_role
 from zarathustra.formats.report import conclude
+from zarathustra.operator.assessment import Assess, Assessment
+from zarathustra.operator.service import run_role
 from zarathustra.runtime.lifecycle import Runtime, run_service
 from zarathustra.wire.evaluator import EvaluateResult
 

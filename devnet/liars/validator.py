@@ -6,8 +6,8 @@ from services.validator.settings import Settings
 from services.validator.wiring import ROLE
 from zarathustra.core.task import Task
 from zarathustra.core.types import Micro, Seed
-from zarathustra.duty.assessment import Assess, Assessment
-from zarathustra.duty.service import run_role
+from zarathustra.operator.assessment import Assess, Assessment
+from zarathustra.operator.service import run_role
 from zarathustra.runtime.lifecycle import Runtime, run_service
 
 OFFSET = 100_000  # far beyond any tolerance

@@ -11,7 +11,7 @@ from pathlib import Path
 from typing import Final
 
 from devnet.parts.chain import ChainError
-from devnet.places import CACHE, in_turn
+from devnet.paths import CACHE, in_turn
 
 LOCK_FOLDER: Final = Path(__file__).with_name("anvil_package")
 DEFAULT_CACHE_DIR: Final = CACHE / "anvil"

@@ -16,7 +16,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
-from devnet.places import CACHE, in_turn
+from devnet.paths import CACHE, in_turn
 
 KAFKA_VERSION: Final = "4.1.2"
 LOG4J_VERSION: Final = "2.24.3"  # the one that Kafka 4.1 is released with

@@ -11,7 +11,7 @@ from pathlib import Path
 
 import aiohttp
 
-from devnet.places import ROOT
+from devnet.paths import ROOT
 from devnet.running.children import Child, Program, spawn_child
 
 FIRST_BACKOFF_S = 0.25

@@ -23,7 +23,7 @@ from zarathustra.core.facts.messages import ConflictFound
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import TaskId
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 

@@ -30,11 +30,11 @@ from zarathustra.core.errors import Invalid, Retry, TooEarly, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import BlockNumber, TaskId
-from zarathustra.duty.blocks.head import BlockClock
-from zarathustra.runtime.map_loop.letters import LetterQuota
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.runtime.concurrency import run_concurrently
+from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota
 from zarathustra.runtime.records import GetTimeMs
 from zarathustra.runtime.stopping import finishes_before, watch
-from zarathustra.runtime.together import do_together
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
@@ -92,7 +92,7 @@ class FoldLoop:
         self._rules = rules
         self._one_at_a_time = asyncio.Lock()  # records and ticks fold the same states
         self._early: dict[object, tuple[Delivery, OnFolded]] = {}
-        self._letters = LetterQuota()
+        self._letters = DeadLetterQuota()
         self._resting: dict[TaskId, BlockNumber] = {}  # final tasks, and when each is read again
         self._log = get_logger(component="fold")
         self._handled = metrics.counter(
@@ -146,7 +146,7 @@ class FoldLoop:
         tasks = [task_id for task_id in self._table.list_tasks() if len(task_id) == 32]  # others are a later release's
         self._resting = {task_id: self._resting[task_id] for task_id in tasks if task_id in self._resting}
         due = [task_id for task_id in tasks if self._resting.get(task_id, head) <= head]
-        await do_together(lambda task_id: self._tick_task(task_id, head), due, at_once=MAX_READS)
+        await run_concurrently(lambda task_id: self._tick_task(task_id, head), due, at_once=MAX_READS)
 
     async def _fold_early(self) -> None:
         for place, (delivery, on_folded) in list(self._early.items()):

@@ -8,7 +8,7 @@ from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
 from typing import Final
 
-from services.aggregator.patience import Patience
+from services.aggregator.early_records import EarlyRecordPolicy
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.aggregation.changes import (
     AbstentionAccepted,
@@ -23,10 +23,10 @@ from zarathustra.core.facts.messages import Abstained, AttestationSigned, Evalua
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, performer_of
 from zarathustra.core.types import BlockNumber, OperatorId, Seed, TaskId, Topic
-from zarathustra.duty.block_shares import BlockShares
-from zarathustra.duty.blocks.head import BlockClock
-from zarathustra.duty.blocks.seeds import SeedDeriver
-from zarathustra.duty.blocks.view import ChainView
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.runtime.rate_limits.per_block import PerBlockLimiter
 from zarathustra.runtime.records import read_message
 from zarathustra.signing.ecdsa import recover_address
 
@@ -69,8 +69,10 @@ class Intake:
     tasks: Tasks
     seeds: SeedDeriver
     domain: Domain  # AttestationCenter's
-    patience: Patience
-    shares: BlockShares = field(default_factory=BlockShares)  # of each sender: on each task, and beyond that on all
+    patience: EarlyRecordPolicy
+    shares: PerBlockLimiter = field(
+        default_factory=PerBlockLimiter
+    )  # of each sender: on each task, and beyond that on all
 
     async def read(self, delivery: Delivery) -> Sequence[Change]:
         """Return the current task, then the record's change. Raises Retry, or Invalid if the record must not count."""

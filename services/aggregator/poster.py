@@ -24,7 +24,7 @@ from services.aggregator.turns import is_turn_of
 from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.core.aggregation.rules import may_certify
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain, evaluation_hash
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.messages import CertificateIssued, CertificatePosted, ConflictFound, Message, TaskStalled
@@ -32,7 +32,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Address, BlockNumber, Slot, Topic
 from zarathustra.core.vote import Vote
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.records import EnvelopeSigner, GetTimeMs, build_record, read_message
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
@@ -64,7 +64,9 @@ class Poster:
         self._ports = ports
         self._file_conflict = file_conflict
         self._takeover_blocks = takeover_blocks
-        self._met = Newest[Hashable, tuple[object, BlockNumber | None]](MAX_MET)  # where it came, and when it ended
+        self._met = BoundedDict[Hashable, tuple[object, BlockNumber | None]](
+            MAX_MET
+        )  # where it came, and when it ended
         self._log = get_logger(component="poster")
         self._posts = metrics.counter(
             "posts", "Certificates by how posting them ended: `posted`, `not_needed` or a reason", ["ending"]

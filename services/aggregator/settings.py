@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from pathlib import Path
 
 from zarathustra.core.aggregation.rules import Rules
-from zarathustra.duty.operator import OperatorSettings
+from zarathustra.operator.wiring import OperatorSettings
 from zarathustra.runtime.settings import setting
 
 

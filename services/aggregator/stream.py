@@ -54,7 +54,7 @@ from zarathustra.core.aggregation.state import TaskState
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, TaskId, Topic
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.aggregation import decode_state, encode_state

@@ -5,10 +5,10 @@ from contextlib import AsyncExitStack
 
 from services.aggregator.changelog import SERVICE, changelog_catalogue
 from services.aggregator.conflicts import ConflictFiler, FilerPorts
+from services.aggregator.early_records import EarlyRecordPolicy
 from services.aggregator.fold_loop import FoldPorts
 from services.aggregator.handlers import EffectPorts, Interpreter
 from services.aggregator.intake import Intake, Tasks
-from services.aggregator.patience import Patience
 from services.aggregator.poster import Poster, PosterPorts
 from services.aggregator.settings import Settings
 from services.aggregator.stream import SOURCES, FaustFold, StreamSettings
@@ -16,15 +16,15 @@ from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.admin import check_topics, create_topics, fetch_layout
 from zarathustra.bus.topics import Profile, group_name, group_topics
 from zarathustra.core.types import OperatorId, Topic
-from zarathustra.duty.blocks.moves import ChainMovesReader, TaskMoves
-from zarathustra.duty.blocks.seeds import SeedDeriver
-from zarathustra.duty.blocks.view import ChainView
-from zarathustra.duty.operator import OperatorChain, build_task_sender, follow_chain, load_operator_key, open_chain
-from zarathustra.duty.standing.seat import tell_seat
+from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.status.membership import log_membership
+from zarathustra.operator.wiring import OperatorChain, build_task_sender, follow_chain, load_operator_key, open_chain
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.routes import Route, Routes, no_lane
+from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.routes import Route, Routes, no_lane
-from zarathustra.runtime.map_loop.service import Bus, build_map_loop, open_kafka
 from zarathustra.runtime.probes import keep_probing, probe_bus
 from zarathustra.runtime.stopping import finishes_before, pause, watch
 from zarathustra.runtime.web.node_api import serve_node_api
@@ -46,7 +46,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         chain = await stack.enter_async_context(open_chain(settings, runtime))
         key = load_operator_key(settings)
         signer = EcdsaSigner(key, chain.domain)
-        await tell_seat(chain.reader, signer.operator_id, runtime.log)
+        await log_membership(chain.reader, signer.operator_id, runtime.log)
         partitions = await prepare_topics(settings.bus_access, signer.operator_id)
         bus = await stack.enter_async_context(
             open_kafka(settings, runtime, group=group_name(POSTER, signer.operator_id), topics=(Topic.CERTIFICATES,))
@@ -96,9 +96,9 @@ def build_fold_ports(
 ) -> FoldPorts:
     """Build the functions that the fold uses."""
     seeds = SeedDeriver(reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=1)
-    moves = TaskMoves(ChainMovesReader(chain.rpc, chain.deployment), chain.clock)
+    moves = TaskUpdates(ChainUpdatesReader(chain.rpc, chain.deployment), chain.clock)
     view = ChainView(chain.reader, chain.clock, seeds, moves)
-    tasks, patience = Tasks(view, chain.clock), Patience(view, chain.clock, runtime.now_ms)
+    tasks, patience = Tasks(view, chain.clock), EarlyRecordPolicy(view, chain.clock, runtime.now_ms)
     intake = Intake(tasks, seeds, chain.domain, patience)
     interpreter = Interpreter(EffectPorts(backend, signer, chain.domain, runtime.now_ms), runtime.metrics)
     return FoldPorts(
@@ -133,13 +133,13 @@ def build_poster(settings: Settings, runtime: Runtime, chain: OperatorChain, bus
         file_conflict=filer.file,
     )
     handlers: Routes = {Topic.CERTIFICATES: Route(poster.on_certificate, no_lane, has_foreign_writers=True)}
-    loop_settings = MapLoopSettings(
+    loop_settings = ConsumerLoopSettings(
         bus.group,
         first_delay_ms=settings.retry_delay_ms,
         drain_grace_s=DRAIN_SECONDS,
         revoke_grace_s=DRAIN_SECONDS,
     )
-    run_loop = build_map_loop(bus, handlers, runtime, loop_settings)
+    run_loop = build_consumer_loop(bus, handlers, runtime, loop_settings)
     return lambda: bus.candidate.run(POSTER, lambda _term, over: run_loop(over))
 
 

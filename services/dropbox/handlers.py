@@ -23,8 +23,8 @@ from aiohttp import web
 from aiohttp.typedefs import Handler, Middleware
 
 from services.dropbox.competitions import Competitions
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.project import MAX_PROJECT, Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId
@@ -32,6 +32,7 @@ from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, RateLimiter, name_client
 from zarathustra.runtime.web.body import find_status, iter_body
 from zarathustra.runtime.web.problems import (
     PROBLEM_TYPE,
@@ -40,7 +41,6 @@ from zarathustra.runtime.web.problems import (
     describe_wrong_address,
     list_allowed,
 )
-from zarathustra.runtime.web.shares import Places, Shares, name_client
 from zarathustra.store.blocks import noticing_no_room
 from zarathustra.store.pin_names import PinEnd
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
@@ -63,9 +63,9 @@ FetchProject = Callable[[ProjectId], Awaitable[Project]]
 class Quotas:
     """What each address may ask and bring, and what is kept for each project."""
 
-    requests: Shares
-    address_bytes: Shares
-    project_bytes: Shares
+    requests: RateLimiter
+    address_bytes: RateLimiter
+    project_bytes: RateLimiter
     address_header: str | None = None
 
 
@@ -100,7 +100,7 @@ class DropBox:
         self._owners = owners
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
         self._reserved = asyncio.Semaphore(MAX_RESERVED)
-        self._places = Places(MAX_OF_CLIENT)
+        self._places = ConcurrencyLimiter(MAX_OF_CLIENT)
         self._checking = asyncio.Lock()  # a file can have 288 MiB, and only one is in memory
 
     def build_routes(self) -> list[web.RouteDef]:

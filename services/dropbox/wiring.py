@@ -11,10 +11,10 @@ from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.reasons import Reason
-from zarathustra.duty.blocks.nodes import open_nodes
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.probes import Probe, keep_probing
-from zarathustra.runtime.web.shares import Shares
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
+from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 from zarathustra.store.writer import Writer
@@ -63,8 +63,8 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 def build_quotas(settings: Settings) -> Quotas:
     """Build the shares that the settings allow."""
     return Quotas(
-        requests=Shares(settings.requests_per_minute),
-        address_bytes=Shares(settings.address_bytes, window_seconds=HOUR),
-        project_bytes=Shares(settings.project_bytes, window_seconds=HOUR),
+        requests=RateLimiter(settings.requests_per_minute),
+        address_bytes=RateLimiter(settings.address_bytes, window_seconds=HOUR),
+        project_bytes=RateLimiter(settings.project_bytes, window_seconds=HOUR),
         address_header=settings.client_address_header,
     )

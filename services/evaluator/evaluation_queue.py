@@ -8,7 +8,7 @@ from contextlib import asynccontextmanager
 from dataclasses import dataclass, field
 from functools import cached_property
 
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.scoring.pool import GetPriority
@@ -71,7 +71,7 @@ class EvaluationQueue:
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
         self._held_bytes = 0
         self._runs: dict[bytes, _Run] = {}
-        self._results = Newest[bytes, bytes | Reason](MAX_CACHED_RESULTS)
+        self._results = BoundedDict[bytes, bytes | Reason](MAX_CACHED_RESULTS)
 
     @property
     def pending(self) -> int:

@@ -20,10 +20,10 @@ from services.evaluator.handlers import run_while
 from services.evaluator.lending import SECONDS_HEADER, Replica
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import MACHINE_REASONS, Reason
-from zarathustra.duty.evaluator_client import post
+from zarathustra.operator.evaluator_client import post
+from zarathustra.runtime.http import parse_listen
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
-from zarathustra.runtime.web.http import parse_listen
 from zarathustra.scoring.jobs import max_slice_bytes
 from zarathustra.scoring.pool import ScoreRemotely, Scoring
 from zarathustra.scoring.scorer import ScoredSlice

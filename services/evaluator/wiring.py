@@ -32,10 +32,10 @@ from zarathustra.formats.architecture import (
     OPEN_FORMAT,
 )
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.runtime.http import build_app
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
 from zarathustra.runtime.version import VERSION
-from zarathustra.runtime.web.http import build_app
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.pool import GetPriority, ScorerPool

@@ -11,8 +11,8 @@ from zarathustra.chain.events.follow import BlockSource, ChainFollower
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.port import Deployment
 from zarathustra.core.types import Topic
-from zarathustra.duty.blocks.nodes import open_nodes
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
+from zarathustra.runtime.rpc_nodes import open_nodes
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:

@@ -11,7 +11,7 @@ import sys
 from collections.abc import Mapping
 from typing import Any, Final
 
-from zarathustra.core.bounds.reach import may_reach
+from zarathustra.core.ssrf import may_reach
 
 REFUSED: Final = 1
 BAD_URL: Final = 2

@@ -6,14 +6,14 @@ from typing import Any, Final
 from uuid import UUID
 
 from zarathustra.bus.records import Delivery, Header, Record
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import Domain
 from zarathustra.core.facts import events, messages
 from zarathustra.core.facts.events import chain_record_id
 from zarathustra.core.facts.messages import message_record_id
 from zarathustra.core.types import OperatorId
 from zarathustra.runtime.lifecycle import now_ms
-from zarathustra.runtime.map_loop.letters import LetterQuota
+from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota
 from zarathustra.runtime.records import read_chain_event, read_message
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
@@ -101,8 +101,8 @@ class Notifier:
         self._trusted = trusted_operators
         self._domain = domain
         self._now_ms = now_ms
-        self._strangers = LetterQuota()
-        self._told_messages = Newest[str, None](MAX_REMEMBERED)
+        self._strangers = DeadLetterQuota()
+        self._told_messages = BoundedDict[str, None](MAX_REMEMBERED)
         self._log = get_logger(component="notifier")
         self._told = metrics.counter("notifications", "Facts reported", ["channel", "type"])
 

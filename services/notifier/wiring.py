@@ -7,24 +7,24 @@ from uuid import uuid4
 
 import aiohttp
 
+from services.notifier.apprise_channel import PeopleChannel
+from services.notifier.dispatch import Courier, Send, Teller, keep_reminding
 from services.notifier.handlers import TOLD_FACTS, Deliver, Hear, Notification, Notifier
+from services.notifier.message_texts import NAMES, REMINDER_NAMES
 from services.notifier.outbox import File, Message, Outbox, open_file
-from services.notifier.people import PeopleChannel
 from services.notifier.rules import Channel, load_rules
 from services.notifier.settings import Settings
 from services.notifier.subjects import Subjects
-from services.notifier.telling import Courier, Send, Teller, keep_reminding
 from services.notifier.webhook import Webhook
-from services.notifier.words import NAMES, REMINDER_NAMES
 from zarathustra.chain.deployments.deployment import load_deployment
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, Topic
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.routes import Route, Routes, lane_by_key
+from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop, open_kafka
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.routes import Route, Routes, lane_by_key
-from zarathustra.runtime.map_loop.service import Bus, build_map_loop, open_kafka
 from zarathustra.runtime.probes import Probe, keep_probing, probe_bus
 from zarathustra.runtime.settings import Secret
 from zarathustra.runtime.web.connector import build_guarded_connector
@@ -57,8 +57,8 @@ def build_jobs(
         Topic.CHAIN_EVENTS: Route(notifier.on_chain_event),
         Topic.CERTIFICATES: Route(notifier.on_certificate, lane_by_key, has_foreign_writers=True),
     }
-    bounds = MapLoopSettings(bus.group, first_delay_ms=settings.retry_delay_ms)
-    run_loop = build_map_loop(bus, handlers, runtime, bounds)
+    bounds = ConsumerLoopSettings(bus.group, first_delay_ms=settings.retry_delay_ms)
+    run_loop = build_consumer_loop(bus, handlers, runtime, bounds)
     return {
         "map-loop": lambda: run_loop(runtime.stop),
         "probes": lambda: keep_probing({"bus": probe_bus(bus.consumer)}, runtime),

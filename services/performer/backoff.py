@@ -3,7 +3,7 @@
 from collections.abc import Hashable
 from typing import Final
 
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import BlockNumber
 
 FIRST_DELAY_BLOCKS: Final = 64
@@ -14,7 +14,9 @@ class Backoff:
     """Doubles the delay of a call with each failure in a row, so n blocks cost about log₂(n) transactions."""
 
     def __init__(self) -> None:
-        self._failures = Newest[Hashable, tuple[BlockNumber, int]](MAX_REMEMBERED)  # the last one's block, the delay
+        self._failures = BoundedDict[Hashable, tuple[BlockNumber, int]](
+            MAX_REMEMBERED
+        )  # the last one's block, the delay
 
     def is_waiting(self, call: Hashable, head: BlockNumber) -> bool:
         failed_at, delay = self._failures.get(call, (head, 0))

@@ -8,8 +8,8 @@ from zarathustra.core.digests import input_hash
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.task import Task
 from zarathustra.core.types import Seed
-from zarathustra.duty.assessment import Assess, Assessment
-from zarathustra.duty.priority import use_priority
+from zarathustra.operator.assessment import Assess, Assessment
+from zarathustra.operator.priority import use_priority
 from zarathustra.wire.evaluator import Priority
 
 

@@ -8,10 +8,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Seed
-from zarathustra.duty.assessment import Assess, Assessment
 from zarathustra.formats.architecture import EXACT
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.operator.assessment import Assess, Assessment
 from zarathustra.store.port import ArtefactReader
 
 

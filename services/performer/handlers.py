@@ -22,7 +22,7 @@ from services.performer.places import MAX_NEW_TASKS, MAX_REMEMBERED_TASKS, Origi
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.chain.port import TaskReader
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import input_hash, report_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.events import ChainEvent, Retracted, TaskOpened
@@ -42,14 +42,14 @@ from zarathustra.core.task import (
     performer_of,
 )
 from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, ProjectId, Seed, TaskId, Topic
-from zarathustra.duty.assessment import MAX_HELD_BYTES, Assess, Assessment, ChallengerAbsent, give_up
-from zarathustra.duty.blocks.head import BlockClock
-from zarathustra.duty.blocks.moves import TaskMoves
-from zarathustra.duty.blocks.seeds import SeedDeriver
-from zarathustra.duty.blocks.tasks import fetch_announced_task
-from zarathustra.duty.blocks.view import ChainView
-from zarathustra.duty.cancellation import run_while_open
-from zarathustra.duty.priority import Deprioritized
+from zarathustra.operator.assessment import MAX_HELD_BYTES, Assess, Assessment, ChallengerAbsent, give_up
+from zarathustra.operator.cancellation import run_while_open
+from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.chain_state.task_updates import TaskUpdates
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.priority import Deprioritized
 from zarathustra.runtime.records import GetTimeMs, build_record, read_chain_event
 from zarathustra.runtime.stopping import pause
 from zarathustra.signing.signer import RecordSigner
@@ -79,7 +79,7 @@ class Ports:
 
     reader: TaskReader
     view: ChainView
-    moves: TaskMoves
+    moves: TaskUpdates
     market: Market
     floors: FeeFloors
     clock: BlockClock
@@ -113,7 +113,7 @@ class Performer:
     def __init__(self, ports: Ports, metrics: Metrics, places: Places | None = None) -> None:
         self._ports = ports
         self._places = Places() if places is None else places
-        self._origins = Newest[TaskId, Origin](MAX_REMEMBERED_TASKS)
+        self._origins = BoundedDict[TaskId, Origin](MAX_REMEMBERED_TASKS)
         self._running: set[asyncio.Task[None]] = set()  # what follows tasks in the background
         self._deprioritized = Deprioritized(metrics)
         self._early_slots = asyncio.Semaphore(MAX_EARLY)

@@ -24,16 +24,16 @@ from services.performer.competitions import CompetitionWatcher
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.chain.stored import StoredProject, WithheldPlace
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator, Task, next_look, turn_of
 from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SetVersion, TaskId
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.runtime.concurrency import run_concurrently
 from zarathustra.runtime.stopping import finishes_before, watch
-from zarathustra.runtime.together import do_together
 from zarathustra.store.port import ArtefactSource
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
@@ -148,7 +148,7 @@ class Keeper:
         return True
 
     async def _attempt_all(self, do: Callable[[T], Awaitable[None]], things: Iterable[T]) -> None:
-        await do_together(lambda thing: self._attempt(do(thing)), things, at_once=MAX_AT_ONCE)
+        await run_concurrently(lambda thing: self._attempt(do(thing)), things, at_once=MAX_AT_ONCE)
 
     async def _look(self, last_look: BlockNumber, head: BlockNumber) -> None:
         """Check the projects that moved since the last look. After a reorganisation the sweep finds the rest."""

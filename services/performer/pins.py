@@ -6,7 +6,7 @@ from services.performer.keeper import ESCROW_GRACE_BLOCKS
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Retry
 from zarathustra.core.task import Task
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.stopping import finishes_before, watch
 from zarathustra.store.pin_names import RELEASE_BLOCKS, PinEnd, name_end
 from zarathustra.store.port import ArtefactWriter

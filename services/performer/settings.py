@@ -4,15 +4,15 @@ import re
 from dataclasses import dataclass
 from pathlib import Path
 
-from zarathustra.duty.service import DutySettings
 from zarathustra.formats.architecture import EXACT, FLOAT32
+from zarathustra.operator.service import TaskServiceSettings
 from zarathustra.runtime.settings import Secret, setting
 
 _FORMAT = re.compile(f"{EXACT}|{FLOAT32}|[a-z]+/[0-9]+")  # also a later release's: its setting survives a rollback
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(DutySettings):
+class Settings(TaskServiceSettings):
     # Another key than the operator's, whose nonces are the aggregator's.
     keeper_key_file: Path | None = setting(
         "web3 v3 keystore of the keeper's own funded key; without it no keeper runs", default=None

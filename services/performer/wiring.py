@@ -16,12 +16,12 @@ from zarathustra.chain.sealing import SealReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.fees import parse_floors
 from zarathustra.core.types import Topic
-from zarathustra.duty.blocks.moves import ChainMovesReader, TaskMoves
-from zarathustra.duty.blocks.view import ChainView
-from zarathustra.duty.operator import build_task_sender, load_operator_key
-from zarathustra.duty.service import Parts, Role, build_duty_jobs, build_duty_loop, run_role
+from zarathustra.operator.chain_state.task_updates import ChainUpdatesReader, TaskUpdates
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.service import Parts, Role, build_task_jobs, build_task_loop, run_role
+from zarathustra.operator.wiring import build_task_sender, load_operator_key
+from zarathustra.runtime.consumer_loop.routes import Route, Routes, no_lane
 from zarathustra.runtime.lifecycle import Job, Runtime
-from zarathustra.runtime.map_loop.routes import Route, Routes, no_lane
 from zarathustra.runtime.records import project_key
 from zarathustra.runtime.web.web_api import serve_web_api
 from zarathustra.signing.keystore import load_ecdsa_keystore
@@ -60,7 +60,7 @@ def build_jobs_with(
         Ports(
             reader=parts.chain.reader,
             view=ChainView(parts.chain.reader, parts.chain.clock, parts.seeds),
-            moves=TaskMoves(ChainMovesReader(parts.chain.rpc, parts.chain.deployment), parts.chain.clock),
+            moves=TaskUpdates(ChainUpdatesReader(parts.chain.rpc, parts.chain.deployment), parts.chain.clock),
             market=MarketReader(parts.chain.rpc, parts.chain.deployment),
             floors=parse_floors(settings.min_fee, settings.min_token_fees),
             clock=parts.chain.clock,
@@ -78,8 +78,8 @@ def build_jobs_with(
         runtime.metrics,
     )
     routes: Routes = {Topic.CHAIN_EVENTS: Route(performer.on_chain_event, no_lane)}
-    run_loop = build_duty_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
-    jobs = build_duty_jobs(runtime, parts)
+    run_loop = build_task_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
+    jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop)
     jobs["sweep"] = lambda: performer.sweep(runtime.stop, every_seconds=settings.sweep_seconds)
     jobs["pins"] = lambda: release_pins(writer, parts.chain.clock, parts.chain.deployment.chain_id, runtime.stop)

@@ -4,7 +4,7 @@
     POST …/find  task, attempt, input ─▶ the vote there, or nothing
     GET  …       the voting key
 
-`zarathustra/signing/remote.py` has the client and the bytes, `zarathustra/duty/voting.py` the way of a vote.
+`zarathustra/signing/remote.py` has the client and the bytes, `zarathustra/operator/voting.py` the way of a vote.
 """
 
 from collections.abc import Awaitable, Callable
@@ -14,7 +14,7 @@ from typing import Final
 from aiohttp import web
 
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.duty.voting import SharedSigner
+from zarathustra.operator.voting import SharedSigner
 from zarathustra.runtime.web.body import find_status, read_within
 from zarathustra.signing.remote import REASON_HEADER
 from zarathustra.telemetry.log import get_logger

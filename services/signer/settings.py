@@ -3,8 +3,8 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from zarathustra.duty.signer_settings import CertificateSettings
-from zarathustra.duty.voting import VotingKey
+from zarathustra.operator.signer_settings import CertificateSettings
+from zarathustra.operator.voting import VotingKey
 from zarathustra.runtime.bus_settings import BusSettings
 from zarathustra.runtime.settings import Secret, setting
 from zarathustra.signing.backends import FAST

@@ -13,11 +13,11 @@ from zarathustra.bus.kafka.admin import check_topics
 from zarathustra.bus.topics import group_name
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.core.digests import Domain
-from zarathustra.duty.voting import SharedSigner, open_voting_key, run_in_terms
-from zarathustra.runtime.candidate import Candidate, build_candidate
+from zarathustra.operator.voting import SharedSigner, open_voting_key, run_in_terms
+from zarathustra.runtime.http import SHUTDOWN_SECONDS
+from zarathustra.runtime.leader_election import Candidate, build_candidate
 from zarathustra.runtime.lifecycle import Job, Runtime, serve
 from zarathustra.runtime.probes import keep_probing, probe_bus
-from zarathustra.runtime.web.http import SHUTDOWN_SECONDS
 from zarathustra.signing.address import Certificates, parse_address
 from zarathustra.signing.keystore import load_ecdsa_keystore
 from zarathustra.signing.remote import signer_path

@@ -17,8 +17,8 @@ from aiohttp import web
 
 from services.store.options import Options
 from services.store.uploads import open_file
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.version import VERSION
 from zarathustra.runtime.web.body import find_status

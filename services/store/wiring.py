@@ -7,9 +7,9 @@ from services.store.handlers import MIDDLEWARES, build_routes
 from services.store.settings import Settings
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import parse_listen
 from zarathustra.runtime.lifecycle import Runtime, serve
 from zarathustra.runtime.stopping import pause
-from zarathustra.runtime.web.http import parse_listen
 from zarathustra.store.blocks import DirectoryBlocks
 from zarathustra.store.endpoints import is_loopback
 from zarathustra.store.garbage import collect_garbage

@@ -13,11 +13,11 @@ from dataclasses import dataclass
 from typing import Final
 
 from zarathustra.bus.records import Record
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, TooEarly
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlockNumber, Evaluation, OperatorId, TaskId
-from zarathustra.duty.block_shares import BlockShares
+from zarathustra.runtime.rate_limits.per_block import PerBlockLimiter
 
 MAX_DECISIONS: Final = 10_000  # open tasks cost a bond each; past this, the oldest decisions are forgotten
 MAX_REPEATS: Final = 8  # of one answer: deliveries after a rebalance, not an amplifier for whoever repeats a record
@@ -41,9 +41,9 @@ class Decisions:
     """One decision per (task, attempt, input). What else a performer proposes there is refused without work."""
 
     def __init__(self) -> None:
-        self._decided = Newest[DecisionKey, _Decided](MAX_DECISIONS)
+        self._decided = BoundedDict[DecisionKey, _Decided](MAX_DECISIONS)
         self._places = Counter[OperatorId]()
-        self._waiting = BlockShares(MAX_WAITING)
+        self._waiting = PerBlockLimiter(MAX_WAITING)
 
     def find_answer(self, evaluation: Evaluation) -> Sequence[Record] | None:
         """Return what this very proposal is answered with when it comes again; None if there is no decision yet.

@@ -31,15 +31,15 @@ from zarathustra.core.reasons import MACHINE_REASONS, Reason
 from zarathustra.core.task import OperatorSet, Task, attempt_end, is_half_over, is_next_attempt
 from zarathustra.core.types import Attempt, BlockNumber, Cid, Evaluation, OperatorId, Seed, Topic
 from zarathustra.core.vote import Vote
-from zarathustra.duty.assessment import Assess, give_up
-from zarathustra.duty.block_shares import BlockShares
-from zarathustra.duty.blocks.head import BlockClock
-from zarathustra.duty.blocks.seeds import SeedDeriver
-from zarathustra.duty.blocks.view import ChainView
-from zarathustra.duty.cancellation import run_while_open
-from zarathustra.duty.priority import Deprioritized, use_priority
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report, has_known_bound
+from zarathustra.operator.assessment import Assess, give_up
+from zarathustra.operator.cancellation import run_while_open
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.priority import Deprioritized, use_priority
+from zarathustra.runtime.rate_limits.per_block import PerBlockLimiter
 from zarathustra.runtime.records import GetTimeMs, build_record, read_message
 from zarathustra.signing.ecdsa import recover_address
 from zarathustra.signing.signer import Signer
@@ -95,8 +95,8 @@ class Validator:
 
     def __init__(self, ports: Ports, metrics: Metrics) -> None:
         self._ports = ports
-        self._unsettled = BlockShares()
-        self._unknown = BlockShares()  # tasks, of which each costs our node a read
+        self._unsettled = PerBlockLimiter()
+        self._unknown = PerBlockLimiter()  # tasks, of which each costs our node a read
         self._decisions = Decisions()
         self._deprioritized = Deprioritized(metrics)
         self._proofs = ProofChecker(metrics)

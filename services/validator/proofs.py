@@ -6,12 +6,12 @@ the outcome: votes and certificates do not depend on it.
 
 from typing import Final, NamedTuple
 
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.decision import compute_proof
 from zarathustra.core.facts.messages import AttestationSigned
 from zarathustra.core.types import MAX_OPERATORS, OperatorId
-from zarathustra.duty.assessment import Assessment
-from zarathustra.duty.blocks.view import LISTED_SETS
+from zarathustra.operator.assessment import Assessment
+from zarathustra.operator.chain_state.view import LISTED_SETS
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
@@ -31,8 +31,8 @@ class ProofChecker:
     """
 
     def __init__(self, metrics: Metrics) -> None:
-        self._results = Newest[bytes, Assessment](MAX_REMEMBERED)  # by evaluation hash, as the claims are
-        self._claims = Newest[OperatorId, Newest[bytes, _Claim]](LISTED_SETS * MAX_OPERATORS)
+        self._results = BoundedDict[bytes, Assessment](MAX_REMEMBERED)  # by evaluation hash, as the claims are
+        self._claims = BoundedDict[OperatorId, BoundedDict[bytes, _Claim]](LISTED_SETS * MAX_OPERATORS)
         self._log = get_logger(component="proofs")
         self._checked = metrics.counter(
             "evaluation_proofs",
@@ -51,7 +51,7 @@ class ProofChecker:
     def add_attestation(self, attestation: AttestationSigned) -> None:
         """Check an attestation, now or later. The caller has verified that its operator sent it."""
         operator, evaluation_hash = attestation.operator, attestation.evaluation_hash
-        claims = self._claims.setdefault(operator, Newest(MAX_REMEMBERED))
+        claims = self._claims.setdefault(operator, BoundedDict(MAX_REMEMBERED))
         if evaluation_hash not in claims:
             proof = attestation.evaluation_proof[: PROOF_BYTES + 1]  # a longer one stays wrong
             claims[evaluation_hash] = _Claim(proof, attestation.approved)

@@ -3,15 +3,15 @@
 from dataclasses import dataclass
 from pathlib import Path
 
-from zarathustra.duty.service import DutySettings
-from zarathustra.duty.signer_settings import CertificateSettings
-from zarathustra.duty.voting import VotingKey
+from zarathustra.operator.service import TaskServiceSettings
+from zarathustra.operator.signer_settings import CertificateSettings
+from zarathustra.operator.voting import VotingKey
 from zarathustra.runtime.settings import Secret, setting
 from zarathustra.signing.backends import FAST
 
 
 @dataclass(frozen=True, kw_only=True)
-class Settings(CertificateSettings, DutySettings):
+class Settings(CertificateSettings, TaskServiceSettings):
     """Votes come from the operator's signers, or are signed here: never both, never neither."""
 
     signer_urls: tuple[str, ...] = setting(

@@ -15,7 +15,7 @@ from zarathustra.chain.sending.operator_sender import TASK_DEFINITION_ID, decode
 from zarathustra.core.decision import Answer, Decision
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import parse_json
+from zarathustra.core.texts.config_files import parse_json
 from zarathustra.core.types import Cid, Evaluation, OperatorId
 from zarathustra.runtime.web.web_api import Reply, build_route
 

@@ -12,15 +12,15 @@ from zarathustra.chain.port import TaskReader
 from zarathustra.core.digests import Domain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlsPublicKey, Topic
-from zarathustra.duty.blocks.view import ChainView
-from zarathustra.duty.operator import load_operator_key
-from zarathustra.duty.service import Parts, Role, build_duty_jobs, build_duty_loop, run_role
-from zarathustra.duty.standing.seat import tell_seat
-from zarathustra.duty.standing.stake import watch_stake
-from zarathustra.duty.voting import SharedSigner, open_voting_key, run_in_terms
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.operator.service import Parts, Role, build_task_jobs, build_task_loop, run_role
+from zarathustra.operator.status.membership import log_membership
+from zarathustra.operator.status.stake import watch_stake
+from zarathustra.operator.voting import SharedSigner, open_voting_key, run_in_terms
+from zarathustra.operator.wiring import load_operator_key
+from zarathustra.runtime.consumer_loop.routes import Route, Routes, no_lane
+from zarathustra.runtime.consumer_loop.service import RunLoop
 from zarathustra.runtime.lifecycle import Job, Runtime
-from zarathustra.runtime.map_loop.routes import Route, Routes, no_lane
-from zarathustra.runtime.map_loop.service import RunLoop
 from zarathustra.runtime.probes import Probe
 from zarathustra.runtime.web.web_api import serve_web_api
 from zarathustra.signing.remote import RemoteSigner
@@ -91,8 +91,8 @@ def build_jobs_with(
         Topic.EVALUATIONS: Route(validator.on_evaluation, no_lane, has_foreign_writers=True),
         Topic.ATTESTATIONS: Route(validator.on_attestation, no_lane, has_foreign_writers=True),
     }
-    run_loop = build_duty_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
-    jobs = build_duty_jobs(runtime, parts)
+    run_loop = build_task_loop(settings, runtime, parts, routes, drain_seconds=DRAIN_SECONDS)
+    jobs = build_task_jobs(runtime, parts)
     jobs["map-loop"] = lambda: run_loop(runtime.stop) if hold is None else hold(run_loop)
     jobs["stake"] = partial(watch_stake, parts.chain, signer.operator_id, runtime)
     if settings.web_api_listen is not None:
@@ -107,7 +107,7 @@ def build_signer_probe(signer: RemoteSigner, reader: TaskReader, log: Logger) ->
     async def ask() -> None:
         voting_key = await signer.fetch_public_key()
         if voting_key not in told:
-            await tell_seat(reader, signer.operator_id, log, voting_key=voting_key)
+            await log_membership(reader, signer.operator_id, log, voting_key=voting_key)
             told.add(voting_key)
 
     return Probe(ask, Reason.SIGNER_UNREACHABLE)

@@ -34,8 +34,8 @@ from zarathustra.core.types import Micro, Ppm, TaskId
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.report import conclude
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.pinned.engine import configure_torch
-from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.legacy_torch.engine import configure_torch
+from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.wire.evaluator import EvaluateResult
 
 GOLDEN_FILE = Path(__file__).parent / "evaluation.json"

@@ -19,7 +19,7 @@ from zarathustra.core.promotion import compute_gain
 from zarathustra.core.types import Ppm
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS, NEXT_TOKEN
 from zarathustra.scoring import worker
-from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.jobs import ScoringJob
 
 GOLDEN_FILE = Path(__file__).parent / "holdout.json"
@@ -32,7 +32,7 @@ def main() -> None:
 
 
 def build_case(metric: str) -> dict[str, Any]:
-    baseline, challenger = map(Desk(worker.ENGINE).score, build_jobs(metric))
+    baseline, challenger = map(Dispatcher(worker.ENGINE).score, build_jobs(metric))
     gain = compute_gain(baseline, challenger, k=0, alpha_ppm=Ppm(1))
     return {"baseline": list(baseline.scores), "challenger": list(challenger.scores), "bound": gain.lower_bound}
 

@@ -11,7 +11,7 @@ from types import MappingProxyType
 
 import psutil
 
-from devnet.places import ROOT
+from devnet.paths import ROOT
 
 GONE_SECONDS = 20.0
 

@@ -10,12 +10,12 @@ from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.types import Address
+from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.runtime.web.http import build_app, serve_http
-from zarathustra.runtime.web.shares import Shares
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.store.port import ArtefactReader, ArtefactWriter
 
-FREE: Final = Quotas(Shares(1_000), Shares(1 << 30), Shares(1 << 30), address_header="X-Real-IP")
+FREE: Final = Quotas(RateLimiter(1_000), RateLimiter(1 << 30), RateLimiter(1 << 30), address_header="X-Real-IP")
 
 
 @asynccontextmanager

@@ -28,8 +28,8 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task
 from zarathustra.core.types import Attempt, Cid, Evaluation, OperatorId, Topic
-from zarathustra.duty.assessment import Assessor, give_up
-from zarathustra.duty.blocks.view import ChainView
+from zarathustra.operator.assessment import Assessor, give_up
+from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.runtime.records import build_record, read_message
 from zarathustra.signing.bls_fast import FastBls
 from zarathustra.signing.ecdsa import sign_digest

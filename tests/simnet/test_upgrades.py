@@ -16,8 +16,8 @@ from zarathustra.core.facts.messages import EvaluationProposed
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Topic
-from zarathustra.duty.assessment import Assessor, Evaluate
 from zarathustra.formats.evaluators.holdout import BLOCKS, find_holdout
+from zarathustra.operator.assessment import Assessor, Evaluate
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 

@@ -8,7 +8,9 @@ from zarathustra.moved import MOVED
 
 
 def test_import__old_name__is_the_module_itself() -> None:
-    assert [old for old, new in MOVED.items() if import_module(old) is not import_module(new)] == []
+    packages = {old.rpartition(".")[0] for old in MOVED}
+    modules = {old: new for old, new in MOVED.items() if old not in packages}
+    assert [old for old, new in modules.items() if import_module(old) is not import_module(new)] == []
 
 
 def test_import__module_that_became_a_package__has_what_it_had() -> None:
@@ -17,7 +19,7 @@ def test_import__module_that_became_a_package__has_what_it_had() -> None:
 
     assert (KafkaConsumer.__module__, BlockClock.__module__) == (
         "zarathustra.bus.kafka.member",
-        "zarathustra.duty.blocks.head",
+        "zarathustra.operator.chain_state.head",
     )
 
 

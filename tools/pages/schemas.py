@@ -8,7 +8,7 @@ from collections.abc import Mapping, Sequence
 from typing import Any, Final
 
 from zarathustra.chain.deployments import deployment
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL, MIN_ROUNDS
 from zarathustra.core.types import MAX_SCORE_MICRO

@@ -53,7 +53,7 @@ class Seen:
 
 def _is_named_after(test: str, file: str) -> bool:
     """
-    >>> _is_named_after("tests/sandbox/sandbox/test_jail.py::test_jail__…", "zarathustra/sandbox/jail.py")
+    >>> _is_named_after("tests/sandbox/sandbox/test_isolation.py::test_jail__…", "zarathustra/sandbox/isolation.py")
     True
     """
     module = PurePosixPath(file)

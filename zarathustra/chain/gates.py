@@ -12,7 +12,7 @@ from zarathustra.chain.events.logs import LogFilter, Pace, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.facts.events import GateNamed
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
@@ -41,7 +41,7 @@ class GateReader:
         self._rpc = rpc
         self._deployment = deployment
         self._pace = Pace()
-        self._gates = Newest[ProjectId, GateNamed | None](MAX_REMEMBERED_GATES)
+        self._gates = BoundedDict[ProjectId, GateNamed | None](MAX_REMEMBERED_GATES)
 
     async def find_gate(self, project_id: ProjectId, project: StoredProject) -> GateNamed | None:
         """Return a project's gate; None if it has none. It is kept once the project is open, and so the gate fixed."""

@@ -20,7 +20,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.open_tasks import OpenTasks
 from zarathustra.chain.operator_set import parse_operator_set
 from zarathustra.chain.port import Deployment, Posting, Receipt, SeedHeader
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.canonical import Header
@@ -108,7 +108,7 @@ class ChainTaskReader:
         self._open_tasks = OpenTasks(rpc, deployment)
         self._pace = Pace()
         self._sets: dict[SetVersion, OperatorSet] = {}  # one per sealed version: hundreds a year
-        self._inputs = Newest[bytes, TaskInput](MAX_REMEMBERED_INPUTS)  # by root, which commits to all of an input
+        self._inputs = BoundedDict[bytes, TaskInput](MAX_REMEMBERED_INPUTS)  # by root, which commits to all of an input
 
     async def fetch_block_number(self) -> BlockNumber:
         """See `port.TaskReader`."""

@@ -32,7 +32,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import parse_amount
-from zarathustra.core.texts.handwritten import unquote
+from zarathustra.core.texts.config_files import unquote
 from zarathustra.core.types import Address, Wei
 from zarathustra.runtime.settings import Secret, load_settings, setting
 from zarathustra.sdk.network import Network, NetworkFile, load_network, load_network_file

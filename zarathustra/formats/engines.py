@@ -2,8 +2,8 @@
 
 from collections.abc import Mapping
 
+from zarathustra.formats.ops.legacy_torch_prices import PINNED_PRICE
 from zarathustra.formats.ops.prices import EXACT_PRICE, FLOAT32_LARGE_PRICE, FLOAT32_PRICE, LARGE_PRICE, ScorePrice
-from zarathustra.formats.pinned.prices import PINNED_PRICE
 
 # Append-only: published architectures name them.
 ENGINES = ("cpu", "cuda", "exact", "exact-large", "float32", "float32-large")

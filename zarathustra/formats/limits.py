@@ -3,7 +3,7 @@
 They are not in the readers' modules, because services that only fetch must not import numpy.
 """
 
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 
 MAX_ARCHITECTURE_BYTES = 256 * 1024
 MAX_EVALUATOR_BYTES = 64 * 1024

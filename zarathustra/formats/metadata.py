@@ -17,7 +17,7 @@ from unicodedata import bidirectional, category
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.later import find_meant
+from zarathustra.core.texts.unknown_keys import find_meant
 from zarathustra.core.types import Cid
 from zarathustra.formats.strict_json import expect_list, expect_object, parse_object, validate_keys
 

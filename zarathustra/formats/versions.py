@@ -18,15 +18,15 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
-from zarathustra.formats.evaluators import holdout
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import parse_object
 
 EVALUATOR_1: Final = "evaluator/1"
+EVALUATOR_2: Final = "evaluator/2"
 EVALUATOR_3: Final = "evaluator/3"
 # Attesters of release 0.2.0 and before reject a score in these formats, and a rejected performer is slashed. So
 # operators enable them only after the whole network has upgraded.
-OPT_IN_EVALUATORS: Final = (holdout.FORMAT, EVALUATOR_3)
+OPT_IN_EVALUATORS: Final = (EVALUATOR_2, EVALUATOR_3)
 OPT_IN_FORMATS: Final = (*OPT_IN_EVALUATORS, FLOAT32, OPEN_FORMAT)  # `float32` also enables `float32-large`
 JSON_FORMATS: Final = (EVALUATOR_1, *OPT_IN_EVALUATORS)
 

@@ -4,8 +4,8 @@ from bisect import bisect_left
 from dataclasses import dataclass, replace
 from math import prod
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.promotion import MAX_LOSSES, MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input

@@ -12,10 +12,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import CPU, EXACT
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN
-from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import TextPreprocessing, parse_preprocessing
+from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 
 OWN_CODE: Final = "own code"
 ONE: Final = 1_000_000

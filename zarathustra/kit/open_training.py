@@ -6,9 +6,9 @@ from typing import Final
 
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.goals import ERROR_POWERS, NEXT_TOKEN
-from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.open_architecture import OpenArchitecture
 from zarathustra.formats.preprocessing import RawPreprocessing, list_features, parse_preprocessing
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.kit.scripts import Script, Step, write_loss
 
 MAX_ROUNDS: Final = 3_000

@@ -13,8 +13,8 @@ from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.goals import RMSE, Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.kit.open_training import build_open_script
 from zarathustra.kit.scripts import MODEL, NOTEBOOK, SCRIPT, Script, Step, build_notebook, build_script, write_loss
 

@@ -22,8 +22,8 @@ from typing import Any, TypeVar, get_type_hints, overload
 from zarathustra.bus.kafka.access import Mechanism, Protocol
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_secret, is_quoted, unquote
-from zarathustra.core.texts.later import NEARLY_THE_SAME, find_meant
+from zarathustra.core.texts.config_files import decode_secret, is_quoted, unquote
+from zarathustra.core.texts.unknown_keys import NEARLY_THE_SAME, find_meant
 from zarathustra.core.types import Address, validate_length
 
 T = TypeVar("T")

@@ -7,8 +7,9 @@ from typing import Self
 
 from zarathustra.bus.port import Producer
 from zarathustra.bus.records import Header, Record
-from zarathustra.runtime.map_loop.telemetry import TASK_ID_LENGTH
 from zarathustra.telemetry.tracing import SILENT, Tracer
+
+TASK_ID_LENGTH = 32  # bytes of the key, in every topic that is keyed by task
 
 
 class TracedProducer:

@@ -10,7 +10,7 @@ import sys
 from collections.abc import Callable, Mapping, Set
 
 from zarathustra.core.errors import Retry
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.frames import encode_greeting, read_exactly, write_answer
 
 Read = Callable[[int], bytes]
@@ -18,7 +18,7 @@ Answer = Callable[[Read], bytes]
 
 
 def serve_jailed(
-    descriptor: int, parent: int, answer: Answer, *, greeting: Mapping[str, object], limits: jail.Limits
+    descriptor: int, parent: int, answer: Answer, *, greeting: Mapping[str, object], limits: isolation.Limits
 ) -> None:
     """Jail this process and serve the socket `descriptor` until it closes.
 
@@ -30,13 +30,13 @@ def serve_jailed(
         write_answer(descriptor, answer(lambda length: read_exactly(descriptor, length)))
 
 
-def enter_jail(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: jail.Limits) -> None:
+def enter_jail(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:
     """Jail this process, then greet the parent.
 
     If the system cannot jail the process, the greeting tells the parent the cause and the process exits with status 1.
     """
     try:
-        jail.enter(limits, parent=parent)
+        isolation.enter(limits, parent=parent)
     except (Retry, OSError) as error:  # OSError: the system refuses a limit or a file in /proc
         write_answer(descriptor, encode_greeting({"message": str(error)}))
         raise SystemExit(1) from error

@@ -15,7 +15,7 @@ import socket
 from collections import deque
 from collections.abc import Callable, Mapping
 
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.frames import END, WAIT, encode_greeting, write_answer
 from zarathustra.sandbox.worker import close_others, enter_jail
 
@@ -23,16 +23,16 @@ Serve = Callable[[int], None]
 
 
 def serve_forked(
-    control: int, parent: int, serve: Serve, *, greeting: Mapping[str, object], limits: jail.Limits
+    control: int, parent: int, serve: Serve, *, greeting: Mapping[str, object], limits: isolation.Limits
 ) -> None:
     """Fork a jailed child for each socket that arrives over `control`, until `control` closes.
 
     The child greets on its socket once it is jailed, then calls `serve` with it. The answer to WAIT is the signal that
     ended the oldest child, one byte, or 0 for an exit. The children end with this process.
     """
-    jail.die_with(parent)
+    isolation.die_with(parent)
     close_others(control)
-    jail.build_program(limits)
+    isolation.build_program(limits)
     gc.freeze()  # a collection in a child would otherwise write to, and so copy, every page with objects
     write_answer(control, encode_greeting(greeting))
     with socket.socket(fileno=control) as connection:
@@ -54,7 +54,7 @@ def serve_forked(
                 write_answer(control, bytes([os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0]))
 
 
-def _live(descriptor: int, zygote: int, serve: Serve, limits: jail.Limits) -> None:
+def _live(descriptor: int, zygote: int, serve: Serve, limits: isolation.Limits) -> None:
     """The child's whole life. It never returns: the loop above is not its own."""
     try:
         enter_jail(descriptor, zygote, greeting={}, limits=limits)

@@ -1,5 +1,8 @@
 """Builds the graph that computes an architecture with the bit-exact engine that it names."""
 
+from collections.abc import Iterator
+from functools import partial
+from math import prod
 from typing import TypeAlias
 
 import numpy as np
@@ -8,8 +11,15 @@ from zarathustra.formats.architecture import FLOAT32_ENGINES, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.graph import Graph as Float32Graph
-from zarathustra.scoring.float32.twin import Array
-from zarathustra.scoring.legacy.exact.graph import Graph as ExactGraph
+from zarathustra.scoring.float32.reference import Array
+from zarathustra.scoring.legacy_exact.graph import Graph as ExactGraph
+from zarathustra.scoring.next_token import (
+    Columns,
+    average_losses,
+    compute_sequence_losses,
+    find_vocabulary,
+    lose_in_blocks,
+)
 
 Graph: TypeAlias = Float32Graph | ExactGraph
 
@@ -30,3 +40,25 @@ def build_graph(architecture: Architecture, tensors: Tensors) -> Graph:
     if architecture.engine in FLOAT32_ENGINES:
         return Float32Graph(architecture, tensors)
     return ExactGraph(architecture, tensors)
+
+
+def iter_sequence_losses(
+    architecture: Architecture, graph: Graph, samples: Samples, targets: Columns, *, clips: bool = True
+) -> Iterator[Columns]:
+    """Run a model whose only output is logits, and yield one loss a sequence for each batch.
+
+    Raises as `compute_sequence_losses`, and Invalid(NOT_FINITE).
+    """
+    shape = architecture.output_shapes[0]
+    if isinstance(graph, Float32Graph) and not architecture.output_bounds:  # this path would not clip the logits
+        vocabulary = find_vocabulary((len(next(iter(samples.values()))), prod(shape)), targets)
+        for batch, lose in graph.iter_token_losses(samples, vocabulary):
+            yield average_losses(lose, vocabulary, targets[batch], clips=clips)
+    elif isinstance(graph, ExactGraph) and architecture.is_late:
+        for batch, read in graph.iter_late(samples):
+            yield average_losses(partial(lose_in_blocks, read, shape[1]), shape[1], targets[batch], clips=clips)
+    else:
+        for batch, outputs in graph.iter_batches(samples):
+            with np.errstate(over="ignore"):
+                losses = compute_sequence_losses(outputs[architecture.outputs[0]], targets[batch], clips=clips)
+            yield losses

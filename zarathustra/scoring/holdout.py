@@ -23,7 +23,7 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, RMSE, ROUND_METRICS
 from zarathustra.formats.evaluators.holdout import BLOCKS, split_blocks
-from zarathustra.scoring.engines import Graph
+from zarathustra.scoring.engines import Graph, iter_sequence_losses
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
     MICRO,
@@ -33,7 +33,7 @@ from zarathustra.scoring.metrics import (
     compute_variances,
     validate_shapes,
 )
-from zarathustra.scoring.next_token import compute_sequence_losses, iter_sequence_losses
+from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.provenance import compute_checksum
 
 # The pseudo-values of a model if any of them leaves the range of scores. Clipping only that one would hide the worst

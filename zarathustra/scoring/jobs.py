@@ -27,7 +27,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import FAILED_ROUND, MAX_LOSSES, ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
+from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.formats.work import MAX_ROUND_ELEMENTS
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES

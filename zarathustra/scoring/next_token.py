@@ -4,9 +4,8 @@
 the token that follows. A negative one stands for a position that does not count, such as a prompt or padding.
 """
 
-from collections.abc import Callable, Iterator
+from collections.abc import Callable
 from functools import partial
-from math import prod
 
 import numpy as np
 from numpy.typing import NDArray
@@ -14,12 +13,7 @@ from numpy.typing import NDArray
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.exact.rows import compute_log_shares
-from zarathustra.formats.architecture import Architecture
-from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.evaluators.goals import MAX_LOSS
-from zarathustra.scoring.engines import Graph
-from zarathustra.scoring.float32.graph import Graph as Float32Graph
-from zarathustra.scoring.legacy.exact.graph import Graph as ExactGraph
 
 BLOCK = 2**17  # logits that are read at one time: they stay in the processor's cache
 POSITIONS = 64  # at least: a late layer reads all its weights for them, and those of a large vocabulary are far away
@@ -29,46 +23,24 @@ Columns = NDArray[np.float64]
 Tokens = NDArray[np.int64]
 
 
-def iter_sequence_losses(
-    architecture: Architecture, graph: Graph, samples: Samples, targets: Columns, *, clips: bool = True
-) -> Iterator[Columns]:
-    """Run a model whose only output is logits, and yield one loss a sequence for each batch.
-
-    Raises as `compute_sequence_losses`, and Invalid(NOT_FINITE).
-    """
-    shape = architecture.output_shapes[0]
-    if isinstance(graph, Float32Graph) and not architecture.output_bounds:  # this path would not clip the logits
-        vocabulary = _find_vocabulary((len(next(iter(samples.values()))), prod(shape)), targets)
-        for batch, lose in graph.iter_token_losses(samples, vocabulary):
-            yield _average_losses(lose, vocabulary, targets[batch], clips=clips)
-    elif isinstance(graph, ExactGraph) and architecture.is_late:
-        for batch, read in graph.iter_late(samples):
-            yield _average_losses(partial(_lose_in_blocks, read, shape[1]), shape[1], targets[batch], clips=clips)
-    else:
-        for batch, outputs in graph.iter_batches(samples):
-            with np.errstate(over="ignore"):
-                losses = compute_sequence_losses(outputs[architecture.outputs[0]], targets[batch], clips=clips)
-            yield losses
-
-
 def compute_sequence_losses(outputs: Columns, targets: Columns, *, clips: bool = True) -> Columns:
     """Return one loss a sequence. With `clips`, a position loses at most MAX_LOSS.
 
     Raises Invalid(BAD_SHAPE), and Invalid(BAD_SCORE) if a target is no token.
     """
-    vocabulary = _find_vocabulary(outputs.shape, targets)
+    vocabulary = find_vocabulary(outputs.shape, targets)
     logits = outputs.reshape(-1, vocabulary)
-    return _average_losses(partial(_lose_in_blocks, logits.__getitem__, vocabulary), vocabulary, targets, clips=clips)
+    return average_losses(partial(lose_in_blocks, logits.__getitem__, vocabulary), vocabulary, targets, clips=clips)
 
 
-def _find_vocabulary(shape: tuple[int, ...], targets: Columns) -> int:
+def find_vocabulary(shape: tuple[int, ...], targets: Columns) -> int:
     vocabulary, rest = divmod(shape[1], int(targets.shape[1]))
     if rest or len(targets) != shape[0]:
         raise Invalid(Reason.BAD_SHAPE, "target and output differ", target=targets.shape, output=shape)
     return vocabulary
 
 
-def _average_losses(lose: Callable[[Tokens], Columns], vocabulary: int, targets: Columns, *, clips: bool) -> Columns:
+def average_losses(lose: Callable[[Tokens], Columns], vocabulary: int, targets: Columns, *, clips: bool) -> Columns:
     """Return each sequence's mean loss. `lose` maps the next tokens of all positions to their cross entropies."""
     if vocabulary < 2:
         raise Invalid(Reason.BAD_SHAPE, "a vocabulary has two tokens at least", vocabulary=vocabulary)
@@ -91,7 +63,7 @@ def _average_losses(lose: Callable[[Tokens], Columns], vocabulary: int, targets:
     return losses
 
 
-def _lose_in_blocks(read: Callable[[slice], Columns], vocabulary: int, tokens: Tokens) -> Columns:
+def lose_in_blocks(read: Callable[[slice], Columns], vocabulary: int, tokens: Tokens) -> Columns:
     """Return the cross entropy of each position, from logits that are read a few positions at a time."""
     step = max(POSITIONS, BLOCK // vocabulary)
     parts = [slice(start, min(start + step, tokens.size)) for start in range(0, tokens.size, step)]

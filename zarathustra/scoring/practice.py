@@ -14,7 +14,7 @@ from numpy.typing import NDArray
 from torch import Tensor
 
 from zarathustra.core.promotion import MIN_ROUNDS
-from zarathustra.formats.evaluators.python_evaluator import parse_python_evaluator
+from zarathustra.formats.python_evaluator import parse_python_evaluator
 from zarathustra.scoring.metrics import MICRO, NANO
 from zarathustra.scoring.model import GraphModule
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays

@@ -18,7 +18,7 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples, Targets
 from zarathustra.formats.evaluators.goals import NEXT_TOKEN, Goal
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.engines import Graph, build_graph
+from zarathustra.scoring.engines import Graph, build_graph, iter_sequence_losses
 from zarathustra.scoring.holdout import join_blocks, measure_blocks, score_blocks
 from zarathustra.scoring.metrics import (
     EXACT_LOSSES,
@@ -33,7 +33,6 @@ from zarathustra.scoring.metrics import (
     score_lost,
     score_rounds,
 )
-from zarathustra.scoring.next_token import iter_sequence_losses
 from zarathustra.scoring.owner_code.answers import Compute
 
 JOINED_SAMPLES = 4096  # small rounds are computed together

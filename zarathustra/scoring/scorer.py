@@ -10,12 +10,12 @@ from dataclasses import dataclass
 from importlib.util import find_spec
 from typing import TypeVar
 
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import CPU, CUDA, FLOAT32_ENGINES, LARGE_ENGINES
-from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
+from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.sandbox.process import JailedProcess, start_jailed
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_ANSWER_BYTES,
@@ -37,14 +37,14 @@ from zarathustra.scoring.jobs import (
 )
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES
 from zarathustra.scoring.owner_code.runner import ENVIRONMENT, SOLVER_MODULE, OwnerCode
-from zarathustra.scoring.pins import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
+from zarathustra.scoring.worker_environment import CUDA_PINS, LARGE_MODELS, PINS, PLAIN
 
 T = TypeVar("T")
 
 Program = tuple[str, Mapping[str, str]]  # the worker's module, and its environment
 WORKER: Program = ("zarathustra.scoring.worker", PLAIN)
-PINNED_WORKER: Program = ("zarathustra.scoring.legacy.pinned.worker", PINS)  # for projects whose engine is not exact
-CUDA_WORKER: Program = ("zarathustra.scoring.legacy.pinned.cuda_worker", CUDA_PINS)  # the same, on a GPU too
+PINNED_WORKER: Program = ("zarathustra.scoring.legacy_torch.worker", PINS)  # for projects whose engine is not exact
+CUDA_WORKER: Program = ("zarathustra.scoring.legacy_torch.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
 LARGE_TIMES = 4  # as much work as the budget of `exact` has, `exact-large` has so often
 MAX_KNOWN_ARCHITECTURES = 64  # whose engine is remembered
@@ -136,7 +136,7 @@ class Scorer:
         self._takes_large = takes_large
         self._worker = Worker((program[0], {**program[1], **LARGE_MODELS}) if takes_large else program)
         self._pinned_worker = Worker(pinned_program)
-        self._engines = Newest[bytes, str | None](MAX_KNOWN_ARCHITECTURES)
+        self._engines = BoundedDict[bytes, str | None](MAX_KNOWN_ARCHITECTURES)
         self._owner_code = OwnerCode(environment=code_environment)
         self._solver_code = OwnerCode(module=SOLVER_MODULE, environment=code_environment)
         self.engine = ""  # as named by the worker of the last job

@@ -14,12 +14,12 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import Architecture
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import serve_jailed
-from zarathustra.scoring.desk import Desk, Engine, find_reason
+from zarathustra.scoring.dispatcher import Dispatcher, Engine, find_reason
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.exact.digest import name_engine
+from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.scoring.rounds import load_model, score_model
 
 # Scored before the jail closes: in it, nothing can be loaded late.
@@ -35,16 +35,16 @@ REHEARSAL = ScoringJob(
 
 # Beyond what is loaded: a file with 50 million parameters, its tensors in float64, and activations. A large
 # model has 150 million: its file, its tensors in float32, and their packed copy.
-LIMITS = jail.Limits(memory_bytes=(2560 if os.environ.get("LARGE_MODELS") else 1536) * 2**20)
+LIMITS = isolation.Limits(memory_bytes=(2560 if os.environ.get("LARGE_MODELS") else 1536) * 2**20)
 
 
 def main(descriptor: int, parent: int) -> None:
     """Prepare and jail this process, then score the jobs from the socket `descriptor` until it closes."""
-    jail.die_with(parent)
+    isolation.die_with(parent)
     greeting = {"engine": name_engine(), "float32": float32_digest.name_engine()}
-    desk = Desk(ENGINE)
-    desk.score(REHEARSAL)
-    serve_jailed(descriptor, parent, desk.answer, greeting=greeting, limits=LIMITS)
+    dispatcher = Dispatcher(ENGINE)
+    dispatcher.score(REHEARSAL)
+    serve_jailed(descriptor, parent, dispatcher.answer, greeting=greeting, limits=LIMITS)
 
 
 def validate_engine(architecture: Architecture) -> Architecture:

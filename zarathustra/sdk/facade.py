@@ -29,10 +29,10 @@ from typing import TYPE_CHECKING, Any, TypeVar
 
 import structlog
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.competition import Competition
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.timeline import Step
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import MAX_PROJECT
 from zarathustra.core.reasons import Reason

@@ -5,10 +5,10 @@ from contextlib import contextmanager
 from pathlib import Path
 from tempfile import TemporaryFile
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_text
+from zarathustra.core.texts.config_files import decode_text
 from zarathustra.durable import SHARED, create_file, replace_file
 from zarathustra.sdk.file_reading import describe_content as describe_content  # noqa: PLC0414
 from zarathustra.sdk.file_reading import read_file as read_file  # noqa: PLC0414

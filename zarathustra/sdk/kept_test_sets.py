@@ -7,9 +7,9 @@ even if the owner has stopped serving it.
 from contextlib import suppress
 from pathlib import Path
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.durable import PRIVATE, replace_file
 from zarathustra.sdk.files import read_file

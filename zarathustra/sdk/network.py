@@ -25,8 +25,8 @@ from zarathustra.chain.deployments.deployment import (
 from zarathustra.chain.port import Deployment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_text, parse_json
-from zarathustra.core.texts.later import add_back, find_added, find_meant
+from zarathustra.core.texts.config_files import decode_text, parse_json
+from zarathustra.core.texts.unknown_keys import add_back, find_added, find_meant
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, FLOAT32, FLOAT32_ENGINES
 from zarathustra.sdk.files import read_file, write_file
 from zarathustra.store.endpoints import is_loopback

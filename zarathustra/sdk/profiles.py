@@ -22,8 +22,8 @@ import tomli_w
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_secret, decode_text, parse_toml, unquote
-from zarathustra.core.texts.later import add_back, find_added, find_meant
+from zarathustra.core.texts.config_files import decode_secret, decode_text, parse_toml, unquote
+from zarathustra.core.texts.unknown_keys import add_back, find_added, find_meant
 from zarathustra.durable import lock_folder
 from zarathustra.sdk.files import read_file, reserve_file
 from zarathustra.sdk.network import dump_network, load_network_file

@@ -16,7 +16,7 @@ from typing import Any
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import FileSecret, decode_text, parse_json
+from zarathustra.core.texts.config_files import FileSecret, decode_text, parse_json
 from zarathustra.core.types import Address, BlsPublicKey, validate_length
 from zarathustra.durable import PRIVATE, create_file
 from zarathustra.signing.bls import BlsBackend

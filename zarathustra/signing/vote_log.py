@@ -12,11 +12,11 @@ from collections.abc import Iterable
 from pathlib import Path
 from typing import Final, Self
 
-from zarathustra.core.bounds.full_disk import noticing_full_disk
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsPublicKey, TaskId, validate_length
 from zarathustra.core.vote import Vote
+from zarathustra.sqlite_errors import noticing_full_disk
 
 # Kept in the file's `user_version`; 0 is a file from before there were versions, and has the first format. Raise it for
 # a format with which an earlier release could forget or contradict a vote. A new column with a default is no such one.

@@ -1,7 +1,7 @@
 """A content store in memory, with the CIDs that real nodes give, for the simnet and for tests."""
 
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, parse_cid, validate_block

@@ -14,8 +14,8 @@ from collections.abc import Callable, Mapping
 from functools import partial
 from typing import TYPE_CHECKING, Final, TypeVar
 
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.store.cid import BlockId, Codec, parse_cid, validate_block

@@ -6,8 +6,8 @@ from enum import IntEnum
 
 from google.protobuf.message import DecodeError
 
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
 from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import MAX_ALPHA_PPM, MAX_K, Gain
 from zarathustra.core.reasons import LaterReason, Reason

@@ -24,11 +24,11 @@ from zarathustra.bus.records import Delivery, Partition, Record
 from zarathustra.bus.topics import Profile
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.handling import Clock
-from zarathustra.runtime.map_loop.loop import MapLoop
-from zarathustra.runtime.map_loop.observer import SilentObserver
-from zarathustra.runtime.map_loop.routes import list_topics
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.handling import Clock
+from zarathustra.runtime.consumer_loop.loop import ConsumerLoop
+from zarathustra.runtime.consumer_loop.observer import SilentObserver
+from zarathustra.runtime.consumer_loop.routes import list_topics
 
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
@@ -89,13 +89,13 @@ class Worker:
         self._producer = KafkaProducer(BusAccess(bootstrap_servers), client_id="worker")
         self._source = source
         self._out = out
-        self._settings = MapLoopSettings(group=group, revoke_grace_s=0.2, first_delay_ms=100)
+        self._settings = ConsumerLoopSettings(group=group, revoke_grace_s=0.2, first_delay_ms=100)
 
     @asynccontextmanager
     async def running(self) -> AsyncIterator["Worker"]:
         stop = asyncio.Event()
         async with self._producer, self.consumer, asyncio.TaskGroup() as tasks:
-            loop = MapLoop(
+            loop = ConsumerLoop(
                 self.consumer,
                 self._producer,
                 {self._source: self._copy},

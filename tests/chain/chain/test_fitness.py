@@ -19,7 +19,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Wei
-from zarathustra.duty.blocks.nodes import open_nodes
+from zarathustra.runtime.rpc_nodes import open_nodes
 from zarathustra.runtime.settings import Secret
 from zarathustra.sdk.client import open_client
 from zarathustra.sdk.network import NetworkFile

@@ -21,9 +21,9 @@ from tests.kit.waiting import DEADLINE_S, POLL_S, until, within
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.health import Health
+from zarathustra.runtime.http import MAX_BODY_BYTES, build_app, parse_listen, serve_http
 from zarathustra.runtime.lifecycle import Runtime, run_until_stopped
 from zarathustra.runtime.settings import Secret
-from zarathustra.runtime.web.http import MAX_BODY_BYTES, build_app, parse_listen, serve_http
 from zarathustra.telemetry.metrics import Metrics
 
 PASSWORD = "correct horse battery staple"

@@ -9,8 +9,8 @@ import pytest
 from tests.kit.store.dags import encode_directory
 from tests.kit.store.samples import GOLDEN_LAYOUTS
 from tests.kit.store.stores import KINDS, Store, open_store
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.store.cid import Codec, compute_block_id, parse_cid
 from zarathustra.store.pin_names import PinEnd, name_end

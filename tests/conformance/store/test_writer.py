@@ -9,7 +9,7 @@ from aiohttp import web
 from tests.kit.store.hostile import Behaviour, answering, cut_short, hang_up, hostile_server, stay_silent, talk_nonsense
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.web.http import serve_http
+from zarathustra.runtime.http import serve_http
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.pin_names import name_end
 from zarathustra.store.unixfs import CHUNK_BYTES, compute_cid

@@ -10,7 +10,7 @@ from devnet.demo import TERMS
 from devnet.example import load_artefacts
 from devnet.parts.geth import BINARY_VARIABLE
 from devnet.running.ledger import fetch_events
-from devnet.stay import PASSWORD
+from devnet.up import PASSWORD
 from tests.kit.chain.geth import skip_without_geth
 from tests.kit.demo import DemoProcess, start_demo, wait_until_gone
 from tests.kit.scoring.artefacts import PYTHON_EVALUATOR

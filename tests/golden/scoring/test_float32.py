@@ -10,7 +10,7 @@ from tests.kit.scoring.engines import score_job
 from zarathustra.core.errors import Retry
 from zarathustra.scoring.float32.digest import DIGESTS, compute_digests, name_engine
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries
-from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.float32.reference import Kernels
 
 # The sum of all samples' losses, in units of 10⁻⁹, when the models of `evaluation.json` run on float32.
 LOSSES = {

@@ -3,7 +3,7 @@
 from tests.kit.scoring.open_models import build_parabola, open_architecture, open_request
 from zarathustra.core.promotion import jackknife_lower_bound, mean_score
 from zarathustra.scoring import worker
-from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.evaluation import build_jobs
 
 ARCHITECTURE = b"""{
@@ -30,5 +30,5 @@ def test_encode__architecture_and_model__have_the_golden_bytes() -> None:
 
 
 def test_score__tree_and_network_on_raw_rows__have_the_golden_scores() -> None:
-    stump, parabola = (Desk(worker.ENGINE).score(job).scores for job in build_jobs(open_request()))
+    stump, parabola = (Dispatcher(worker.ENGINE).score(job).scores for job in build_jobs(open_request()))
     assert (mean_score(stump), mean_score(parabola), jackknife_lower_bound(stump, parabola)) == GOLDEN_SCORES

@@ -24,9 +24,9 @@ from tests.kit.helm import (
 from tests.kit.paths import ROOT
 from tools.pages.settings import SERVICES
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.runtime.http import SHUTDOWN_SECONDS
 from zarathustra.runtime.lifecycle import DRAIN_SECONDS
 from zarathustra.runtime.settings import list_variables
-from zarathustra.runtime.web.http import SHUTDOWN_SECONDS
 
 TOGGLES = sorted((CHART / "ci").glob("*.yaml"))
 CASES = {"operator": (OPERATOR,), "testnet": (TESTNET,), **{file.stem: (OPERATOR, file) for file in TOGGLES}}

@@ -12,9 +12,9 @@ from statistics import median_low
 from typing import Any
 
 from deploy.monitoring.dashboards import DASHBOARDS
+from devnet.bootstrap import FAUCET
 from devnet.demo import TERMS
 from devnet.example import load_artefacts
-from devnet.founding import FAUCET
 from devnet.parts.anvil import Anvil
 from devnet.running.ledger import fetch_events
 from tests.kit.helm import CHART, TESTNET, run_helm

@@ -14,10 +14,10 @@ from random import Random
 from zarathustra.bus.kafka.access import BusAccess
 from zarathustra.bus.kafka.member import KafkaConsumer, KafkaProducer
 from zarathustra.bus.records import Delivery, Record
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.handling import Clock
-from zarathustra.runtime.map_loop.loop import MapLoop
-from zarathustra.runtime.map_loop.routes import list_topics
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.handling import Clock
+from zarathustra.runtime.consumer_loop.loop import ConsumerLoop
+from zarathustra.runtime.consumer_loop.routes import list_topics
 
 WORK_S = 0.005  # long enough that a kill hits records in flight
 
@@ -31,11 +31,11 @@ async def run(bootstrap_servers: str, group: str, in_topic: str, out_topic: str)
         BusAccess(bootstrap_servers), group=group, topics=list_topics([in_topic], group), session_timeout_ms=3_000
     )
     async with KafkaProducer(BusAccess(bootstrap_servers), client_id="worker") as producer, consumer:
-        loop = MapLoop(
+        loop = ConsumerLoop(
             consumer,
             producer,
             {in_topic: copy},
-            MapLoopSettings(group=group, max_in_flight=16),
+            ConsumerLoopSettings(group=group, max_in_flight=16),
             clock=Clock(lambda: time.time_ns() // 1_000_000, asyncio.sleep),
             random=Random(),
         )

@@ -39,8 +39,8 @@ from zarathustra.core.types import (
     Wei,
 )
 from zarathustra.core.vote import Vote
-from zarathustra.duty.blocks.head import BlockClock
-from zarathustra.duty.blocks.seeds import SeedDeriver
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.store.memory import MemoryStore
 
 BLOCKS_TO_THE_SEED = 4  # from the head at which `open_task` opens a task
@@ -207,7 +207,7 @@ class FakeChain:
         self._check_reachable()
         return self.turn_blocks
 
-    # MovesReader
+    # UpdatesReader
 
     async def fetch_block_hash(self, number: BlockNumber) -> BlockHash | None:
         self._check_reachable()

@@ -9,8 +9,8 @@ from typing import Any
 
 import pytest
 
+from devnet.bootstrap import FAUCET
 from devnet.contributor import open_account, publish_example
-from devnet.founding import FAUCET
 from devnet.parts.anvil import Anvil
 from tests.kit.containers.release import ATTEMPT_BLOCKS
 from tests.kit.containers.terminal import DEADLINE_S, IMAGE_REPOSITORY, IMAGE_TAG, CommandError, run, wait_until_empty

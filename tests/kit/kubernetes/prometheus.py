@@ -10,7 +10,7 @@ from typing import Any, Final
 
 import aiohttp
 
-from devnet.parts.monitoring import READY, build_prometheus
+from devnet.monitoring import READY, build_prometheus
 from devnet.running.children import end_child, spawn_child
 from tests.kit.kubernetes.control_plane import POLL_SECONDS, Api
 from tools.pages.settings import SERVICES

@@ -25,8 +25,8 @@ from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.core.facts.canonical import TimedRecord
+from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.lifecycle import Runtime, now_ms
-from zarathustra.runtime.web.http import build_app, serve_http
 from zarathustra.store.memory import MemoryStore
 
 SHORT_S = 0.05  # between two looks of a job: no test waits for them

@@ -4,11 +4,11 @@ import json
 import sys
 
 from tests.kit.sandbox.attacker import QUESTION_HEADER, attack
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import Read, serve_jailed
-from zarathustra.scoring.legacy.pinned import warmup
-from zarathustra.scoring.legacy.pinned.engine import configure_torch, name_engine
-from zarathustra.scoring.legacy.pinned.worker import LIMITS
+from zarathustra.scoring.legacy_torch import warmup
+from zarathustra.scoring.legacy_torch.engine import configure_torch, name_engine
+from zarathustra.scoring.legacy_torch.worker import LIMITS
 
 
 def answer(read: Read) -> bytes:
@@ -17,7 +17,7 @@ def answer(read: Read) -> bytes:
 
 
 if __name__ == "__main__":
-    jail.die_with(int(sys.argv[2]))
+    isolation.die_with(int(sys.argv[2]))
     configure_torch()
     engine = name_engine(warmup.run_every_op())
     serve_jailed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting={"engine": engine}, limits=LIMITS)

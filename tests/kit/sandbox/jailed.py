@@ -9,10 +9,10 @@ from collections.abc import Callable, Iterator
 from contextlib import contextmanager
 from dataclasses import dataclass
 
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 
 DEADLINE_SECONDS = 60
-LIMITS = jail.Limits(memory_bytes=256 * 1024 * 1024)
+LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024)
 
 
 @dataclass(frozen=True)
@@ -35,13 +35,13 @@ def run_in_fork(act: Callable[[], object], *, watch: Callable[[int], object] = l
 
 
 def run_jailed(
-    act: Callable[[], object], *, limits: jail.Limits = LIMITS, watch: Callable[[int], object] = lambda _: None
+    act: Callable[[], object], *, limits: isolation.Limits = LIMITS, watch: Callable[[int], object] = lambda _: None
 ) -> Outcome:
     """Run `act` in a fork that jails itself first."""
     parent = os.getpid()
 
     def enter_and_act() -> object:
-        jail.enter(limits, parent=parent)
+        isolation.enter(limits, parent=parent)
         return act()
 
     return run_in_fork(enter_and_act, watch=watch)

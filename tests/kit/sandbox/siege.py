@@ -19,13 +19,13 @@ from tests.kit.sandbox.container import enter_container
 from tests.kit.sandbox.corpus import PROGRAMS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.sandbox.jail import NOBODY
+from zarathustra.sandbox.isolation import NOBODY
 from zarathustra.sandbox.process import start_jailed
 from zarathustra.sandbox.worker import close_others
 from zarathustra.scoring.jobs import encode_refusal, parse_engine
 from zarathustra.scoring.owner_code.messages import RoundJob
 from zarathustra.scoring.owner_code.runner import OwnerCode
-from zarathustra.scoring.pins import PINS
+from zarathustra.scoring.worker_environment import PINS
 
 Reports = dict[str, str]
 

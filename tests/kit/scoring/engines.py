@@ -3,11 +3,11 @@
 from zarathustra.core.promotion import ModelRun
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.scoring import worker
-from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.pinned import worker as pinned_worker
+from zarathustra.scoring.legacy_torch import worker as pinned_worker
 
-PINNED_DESK, EXACT_DESK = Desk(pinned_worker.ENGINE), Desk(worker.ENGINE)
+PINNED_DESK, EXACT_DESK = Dispatcher(pinned_worker.ENGINE), Dispatcher(worker.ENGINE)
 
 
 def score_job(job: ScoringJob) -> ModelRun:

@@ -12,7 +12,7 @@ from zarathustra.core.promotion import ModelRun, compute_gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Cid, Micro
-from zarathustra.duty.priority import get_priority
+from zarathustra.operator.priority import get_priority
 from zarathustra.store.cid import BlockId, parse_cid
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.port import ArtefactWriter

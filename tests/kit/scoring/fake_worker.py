@@ -12,8 +12,8 @@ from zarathustra.core.promotion import ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
 from zarathustra.formats.architecture import CPU, EXACT
-from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
-from zarathustra.sandbox import jail
+from zarathustra.formats.python_evaluator import PythonEvaluator
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.worker import Read, serve_jailed
 from zarathustra.scoring.jobs import (
     Call,
@@ -77,4 +77,4 @@ def answer_call(call: bytes) -> bytes:
 
 if __name__ == "__main__":
     greeting = {"message": "no jail"} if "REFUSES" in os.environ else {"engine": os.environ.get("ENGINE", "fake")}
-    serve_jailed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting=greeting, limits=jail.Limits(256 << 20))
+    serve_jailed(int(sys.argv[1]), int(sys.argv[2]), answer, greeting=greeting, limits=isolation.Limits(256 << 20))

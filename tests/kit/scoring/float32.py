@@ -22,7 +22,7 @@ from zarathustra.formats.architecture import FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import NativeKernels
-from zarathustra.scoring.float32.twin import Array, Kernels
+from zarathustra.scoring.float32.reference import Array, Kernels
 
 # The nightly run asks for 10,000. Each test takes a fraction of it that suits its cost.
 NETWORKS = int(os.environ.get("FLOAT32_NETWORKS", "100"))

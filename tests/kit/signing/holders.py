@@ -12,7 +12,7 @@ from tests.kit.signing.values import KEYS, make_signer, open_log
 from tests.kit.waiting import until
 from zarathustra.bus.lease import Lease
 from zarathustra.bus.memory import MemoryBroker
-from zarathustra.duty.voting import SharedSigner
+from zarathustra.operator.voting import SharedSigner
 from zarathustra.signing.address import Certificates
 from zarathustra.signing.backends import load_backend
 from zarathustra.signing.remote import RemoteSigner, signer_path

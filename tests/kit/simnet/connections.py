@@ -23,10 +23,10 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
-from zarathustra.runtime.candidate import Candidate
+from zarathustra.runtime.consumer_loop.routes import list_topics
+from zarathustra.runtime.consumer_loop.service import Bus
+from zarathustra.runtime.leader_election import Candidate
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.runtime.map_loop.routes import list_topics
-from zarathustra.runtime.map_loop.service import Bus
 from zarathustra.runtime.stopping import watch
 from zarathustra.runtime.traced_producer import trace_records
 from zarathustra.store.cid import BlockId

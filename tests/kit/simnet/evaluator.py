@@ -14,8 +14,8 @@ from numpy.typing import NDArray
 from zarathustra.core.promotion import ModelRun
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.formats.architecture import Architecture, Node, parse_architecture
-from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_python
 from zarathustra.formats.parameters import Tensors, parse_model
+from zarathustra.formats.python_evaluator import is_python, prepare_python
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.evaluation import evaluate as attribute_faults

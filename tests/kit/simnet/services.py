@@ -29,10 +29,10 @@ from zarathustra.bus.topics import group_name
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Topic
-from zarathustra.duty.assessment import Assess, Assessor
-from zarathustra.duty.operator import OperatorChain, OperatorSettings, build_chain, follow_chain, load_operator_key
-from zarathustra.duty.service import assemble
 from zarathustra.formats.versions import OPT_IN_FORMATS
+from zarathustra.operator.assessment import Assess, Assessor
+from zarathustra.operator.service import assemble
+from zarathustra.operator.wiring import OperatorChain, OperatorSettings, build_chain, follow_chain, load_operator_key
 from zarathustra.runtime.lifecycle import Job
 from zarathustra.runtime.settings import Secret
 from zarathustra.signing.backends import FAST, load_backend

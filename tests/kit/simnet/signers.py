@@ -18,7 +18,7 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlsSignature, EcdsaSignature, Evaluation, OperatorId, TaskId
 from zarathustra.core.vote import Vote
-from zarathustra.duty.voting import SharedSigner, VotingKey, open_voting_key
+from zarathustra.operator.voting import SharedSigner, VotingKey, open_voting_key
 from zarathustra.runtime.stopping import watch
 from zarathustra.signing.backends import FAST
 from zarathustra.signing.signer import EcdsaSigner

@@ -37,7 +37,7 @@ from zarathustra.core.facts.messages import AttestationSigned, CertificateIssued
 from zarathustra.core.outcomes import SCORED, Code, Outcome
 from zarathustra.core.project import Project, Submission, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, OperatorId, ProjectId, SubmissionIndex, Topic
-from zarathustra.runtime.map_loop.routes import list_topics
+from zarathustra.runtime.consumer_loop.routes import list_topics
 from zarathustra.runtime.records import read_message
 from zarathustra.sdk.operating.operators import claim_fees
 from zarathustra.signing.ecdsa import compute_address

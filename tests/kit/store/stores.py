@@ -10,7 +10,7 @@ import pytest
 
 from services.store.handlers import DEFAULT_KEEP_SECONDS, MIDDLEWARES, build_routes
 from zarathustra.runtime.health import Health
-from zarathustra.runtime.web.http import build_app, serve_http
+from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.store.blocks import DEFAULT_LIMITS, DirectoryBlocks
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import Fetcher, FetchLimits

@@ -27,7 +27,7 @@ from zarathustra.formats.architecture import FLOAT32
 from zarathustra.formats.evaluators.evaluator import MIN_SAMPLES, parse_evaluator
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
-from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.rounds import LoadedModel
 
 ROUNDS = 3

@@ -14,7 +14,7 @@ from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import load_kernels
-from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.float32.reference import Kernels
 
 LENGTH = 29  # more than a block of queries
 WINDOW = {"in_channels": 4, "out_channels": 4, "kernel_size": 3}

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
-from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.sdk.importing.forests import Tree, below, encode_forest
 from zarathustra.sdk.inference.onnx_graph import GraphBuilder
 from zarathustra.sdk.inference.onnx_trees import add_forest

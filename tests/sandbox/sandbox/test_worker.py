@@ -8,7 +8,7 @@ import threading
 import pytest
 
 from tests.kit.sandbox.jailed import LIMITS, list_open, serve_in_fork, wait_for_end
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.frames import read_answer
 from zarathustra.sandbox.worker import Read, close_others, enter_jail, list_descriptors, serve_jailed
 
@@ -67,7 +67,7 @@ def test_enter_jail__impossible__greets_with_the_cause_and_exits(is_jailed: bool
     def enter(link: int) -> None:
         parent = os.getppid()
         if is_jailed:
-            jail.enter(LIMITS, parent=parent)
+            isolation.enter(LIMITS, parent=parent)
         else:
             threading.Thread(target=threading.Event().wait, daemon=True).start()
         enter_jail(link, parent, greeting={}, limits=LIMITS)

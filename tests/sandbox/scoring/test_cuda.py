@@ -11,7 +11,7 @@ from safetensors.numpy import save
 from tests.kit.scoring.artefacts import SEED
 from zarathustra.formats.architecture import CPU, CUDA, ENGINES, parse_architecture
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.scorer import CUDA_WORKER, Scorer
 from zarathustra.sdk.owning.owner import CUDA_TOLERANCE
 

@@ -14,7 +14,7 @@ from tests.kit.scoring.artefacts import PYTHON_EVALUATOR, SEED
 from tests.kit.waiting import until
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.formats.evaluators.python_evaluator import parse_python_evaluator
+from zarathustra.formats.python_evaluator import parse_python_evaluator
 from zarathustra.scoring.jobs import ScoringJob, encode_refusal
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob

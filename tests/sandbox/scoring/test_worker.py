@@ -42,9 +42,9 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.report import conclude
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.jobs import ScoringJob, encode_run
-from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
-from zarathustra.scoring.pins import LARGE_MODELS, PLAIN
+from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.scoring.worker_environment import LARGE_MODELS, PLAIN
 from zarathustra.wire.evaluator import EvaluateRequest
 
 # One loop and one sandbox for all: a worker takes seconds to start, and the scorer must survive every test.

@@ -29,7 +29,7 @@ from zarathustra.formats.ops.costs import Arguments, Cost, Shape
 from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.runtime.settings import _PARSERS, list_variables, setting
-from zarathustra.scoring.legacy.pinned.warmup import build_every_op
+from zarathustra.scoring.legacy_torch.warmup import build_every_op
 
 ARCHITECTURE = ROOT / "docs" / "architecture.md"
 DOCUMENTS = [

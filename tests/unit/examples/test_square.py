@@ -3,8 +3,8 @@
 from devnet.example import FOLDER, INITIAL_SEED, load_artefacts
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.python_evaluator import prepare_python
 from zarathustra.formats.parameters import parse_parameters
+from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.work import validate_work
 from zarathustra.sdk.owning.initial import build_random_parameters
 

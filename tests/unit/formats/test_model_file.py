@@ -23,10 +23,10 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import Input, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.python_evaluator import prepare_python
 from zarathustra.formats.model_file import encode_model, measure_usage, read_graph, read_model
 from zarathustra.formats.open_architecture import parse_any_architecture, parse_open_architecture
 from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.python_evaluator import prepare_python
 from zarathustra.formats.work import Effort, compute_work, find_max_work, prepare_evaluator, validate_work
 
 PROJECT = parse_open_architecture(open_architecture(Input("word", (1,), True, num_values=5)))

@@ -7,7 +7,7 @@ import pytest
 from tests.kit.scoring.artefacts import evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
-from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
+from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.versions import DECLARATION, EVALUATOR_3, find_format, find_level, find_opt_in_format
 
 

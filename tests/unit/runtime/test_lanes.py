@@ -5,14 +5,14 @@ from time import process_time
 import pytest
 
 from zarathustra.bus.records import Delivery, Header, Record
-from zarathustra.runtime.map_loop.lanes import Lanes
-from zarathustra.runtime.map_loop.letters import (
+from zarathustra.runtime.consumer_loop.lanes import Lanes
+from zarathustra.runtime.rate_limits.dead_letters import (
     MAX_BYTES,
     MAX_IN_ALL,
     MAX_PER_SENDER,
     SENDER_BYTES,
     WINDOW_MS,
-    LetterQuota,
+    DeadLetterQuota,
 )
 
 LANE = ("in.v1", b"lane")
@@ -118,7 +118,7 @@ def sent_by(name: bytes, size: int = 0) -> Record:
 
 
 def test_admit__one_sender__has_its_share_of_each_minute() -> None:
-    quota = LetterQuota()
+    quota = DeadLetterQuota()
     admitted = [quota.admit(sent_by(b"a"), now_ms) for now_ms in range(MAX_PER_SENDER + 1)]
     assert admitted == [True] * MAX_PER_SENDER + [False]
     assert quota.admit(sent_by(b"b"), 0)
@@ -127,13 +127,13 @@ def test_admit__one_sender__has_its_share_of_each_minute() -> None:
 
 @pytest.mark.parametrize(("size", "count"), [(0, MAX_IN_ALL), (MAX_BYTES // 4, 3)])
 def test_admit__a_new_name_in_each_record__is_bounded_too(size: int, count: int) -> None:
-    quota = LetterQuota()
+    quota = DeadLetterQuota()
     for window_ms in (0, WINDOW_MS):
         names = (number.to_bytes(4, "big") for number in range(3 * MAX_IN_ALL))
         assert sum(quota.admit(sent_by(name, size), window_ms) for name in names) == count
 
 
 def test_admit__name_is_as_long_as_a_record__only_its_beginning_is_kept() -> None:
-    quota = LetterQuota()
+    quota = DeadLetterQuota()
     quota.admit(sent_by(bytes(100_000)), 0)
     assert [len(name) for name in quota._letters] == [SENDER_BYTES]

@@ -8,16 +8,16 @@ from tests.kit.waiting import until, within
 from zarathustra.bus.memory import MemoryBroker
 from zarathustra.bus.records import Delivery, Record
 from zarathustra.bus.topics import group_topics, lease_name
-from zarathustra.runtime.candidate import Candidate
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.routes import list_topics
+from zarathustra.runtime.consumer_loop.service import Bus, build_consumer_loop
+from zarathustra.runtime.leader_election import Candidate
 from zarathustra.runtime.lifecycle import Runtime
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.routes import list_topics
-from zarathustra.runtime.map_loop.service import Bus, build_map_loop
 
 GROUP = "performer.a1"
 
 
-async def test_build_map_loop__runs_and_ends__counts_and_leaves_no_loop_that_stands() -> None:
+async def test_build_consumer_loop__runs_and_ends__counts_and_leaves_no_loop_that_stands() -> None:
     runtime, broker, stop = Runtime("performer"), MemoryBroker(), asyncio.Event()
     for name in ("in.v1", *group_topics(GROUP)):
         broker.create_topic(name, partitions=1)
@@ -29,7 +29,9 @@ async def test_build_map_loop__runs_and_ends__counts_and_leaves_no_loop_that_sta
         return ()
 
     broker.append(Record("in.v1", b"k", b"v"))
-    running = asyncio.create_task(build_map_loop(bus, {"in.v1": handle}, runtime, MapLoopSettings(GROUP))(stop))
+    running = asyncio.create_task(
+        build_consumer_loop(bus, {"in.v1": handle}, runtime, ConsumerLoopSettings(GROUP))(stop)
+    )
     await until(lambda: count(runtime.metrics, "records_handled_total", topic="in.v1") == 1)
     await until(lambda: count(runtime.metrics, "last_turn_timestamp_seconds", loop=GROUP) > 0)
     stop.set()

@@ -5,8 +5,8 @@ import asyncio
 import pytest
 
 from tests.kit.simulated_time import simulate
+from zarathustra.runtime.concurrency import run_concurrently
 from zarathustra.runtime.stopping import finishes_before, pause, watch
-from zarathustra.runtime.together import do_together
 
 
 @pytest.mark.parametrize(("stops_after_s", "seconds"), [(3.0, 3.0), (99.0, 10.0)])
@@ -64,7 +64,7 @@ def test_do_together__more_than_may_run_at_once__all_are_done_in_their_turns() -
             await asyncio.sleep(seconds)
             ended.append(seconds)
 
-        await do_together(do, [3.0, 1.0, 1.5, 0.2], at_once=2)
+        await run_concurrently(do, [3.0, 1.0, 1.5, 0.2], at_once=2)
         return ended
 
     assert simulate(play()) == [1.0, 1.5, 0.2, 3.0]

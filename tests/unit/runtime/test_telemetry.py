@@ -8,7 +8,7 @@ from tests.kit.metrics import count
 from zarathustra.bus.records import Partition, Record
 from zarathustra.core.errors import Invalid, Retry, TooEarly
 from zarathustra.core.reasons import Reason
-from zarathustra.runtime.map_loop.telemetry import LoopTelemetry
+from zarathustra.runtime.consumer_loop.telemetry import LoopTelemetry
 from zarathustra.telemetry.log import configure_logging, get_logger
 from zarathustra.telemetry.metrics import Metrics
 

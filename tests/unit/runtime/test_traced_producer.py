@@ -10,7 +10,7 @@ from opentelemetry.sdk.trace.export.in_memory_span_exporter import InMemorySpanE
 from tests.kit.bus.records import RecordingProducer, deliver
 from zarathustra.bus.records import Header, Record
 from zarathustra.core.types import Topic
-from zarathustra.runtime.map_loop.telemetry import LoopTelemetry
+from zarathustra.runtime.consumer_loop.telemetry import LoopTelemetry
 from zarathustra.runtime.traced_producer import trace_records
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.otlp import OtlpTracer

@@ -11,10 +11,10 @@ from tests.kit.paths import ROOT
 from tests.kit.sandbox.jailed import run_in_fork
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.scoring.legacy.pinned.engine import configure_torch, judge_libraries, name_engine
-from zarathustra.scoring.pins import PINS
+from zarathustra.scoring.legacy_torch.engine import configure_torch, judge_libraries, name_engine
+from zarathustra.scoring.worker_environment import PINS
 
-SCRIPT = "from zarathustra.scoring.legacy.pinned.engine import find_loose_libraries; print(*find_loose_libraries())"
+SCRIPT = "from zarathustra.scoring.legacy_torch.engine import find_loose_libraries; print(*find_loose_libraries())"
 
 
 def find_loose(environment: dict[str, str]) -> set[str]:

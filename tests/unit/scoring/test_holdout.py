@@ -30,15 +30,15 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.report import compute_scores, conclude
 from zarathustra.scoring import worker
-from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
 from zarathustra.scoring.jobs import ScoringJob, encode_run, parse_run
-from zarathustra.scoring.legacy.exact.graph import Graph
+from zarathustra.scoring.legacy_exact.graph import Graph
 from zarathustra.sdk.trying.trials import judge
 from zarathustra.wire.evaluator import EvaluateResult, decode_result, encode_result
 
-score_job = Desk(worker.ENGINE).score
+score_job = Dispatcher(worker.ENGINE).score
 ROWS = 517  # blocks of 16 and of 17 rows
 ORACLES: dict[str, Callable[[Any, Any], float]] = {
     "accuracy": lambda y, outputs: oracle.accuracy_score(y, outputs.argmax(1)),

@@ -11,7 +11,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.promotion import MAX_LOSSES, ModelRun
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
-from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
+from zarathustra.formats.python_evaluator import PythonEvaluator
 from zarathustra.scoring.jobs import (
     MAX_ENGINE_LENGTH,
     Call,

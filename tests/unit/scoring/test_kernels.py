@@ -13,8 +13,8 @@ from tests.kit.scoring.coins import SOURCES, coin_model
 from tests.kit.scoring.engines import score_job
 from zarathustra.core.errors import Invalid
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.pinned.engine import configure_torch
-from zarathustra.scoring.pins import PINS
+from zarathustra.scoring.legacy_torch.engine import configure_torch
+from zarathustra.scoring.worker_environment import PINS
 
 CANDIDATES = 30
 TOLERANCE = 2  # micro, as the SDK proposes it

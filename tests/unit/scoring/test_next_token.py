@@ -10,7 +10,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.goals import MAX_LOSS
 from zarathustra.scoring import next_token
-from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.next_token import compute_sequence_losses
 from zarathustra.scoring.worker import ENGINE
 
@@ -66,7 +66,7 @@ def test_losses__logits_are_computed_when_they_are_read__have_the_same_bits(monk
     monkeypatch.setattr(next_token, "POSITIONS", 1)
     job = language_job()
     large = replace(job, architecture=job.architecture.replace(b'"exact"', b'"exact-large"'))
-    whole, late = (Desk(ENGINE).score(one) for one in (job, large))
+    whole, late = (Dispatcher(ENGINE).score(one) for one in (job, large))
     assert late.scores == whole.scores
     assert late.losses is not None
     assert (late.losses == whole.losses).all()

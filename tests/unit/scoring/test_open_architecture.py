@@ -16,7 +16,7 @@ from zarathustra.formats.architecture import Input
 from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.open_architecture import parse_any_architecture
 from zarathustra.scoring import worker
-from zarathustra.scoring.desk import Desk
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.jobs import ScoringJob
@@ -25,7 +25,7 @@ from zarathustra.scoring.owner_code.arrays import encode_arrays
 from zarathustra.scoring.rounds import load_model
 from zarathustra.sdk.trying.preflight import score_in_process
 
-score = Desk(worker.ENGINE).score
+score = Dispatcher(worker.ENGINE).score
 
 
 @pytest.mark.parametrize("metric", ["rmse", "mse", "mae", "r2"])

@@ -21,12 +21,12 @@ from tests.kit.scoring.artefacts import (
     square_job,
 )
 from tests.kit.scoring.engines import score_job
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ENGINES, parse_architecture
-from zarathustra.formats.evaluators.python_evaluator import PythonEvaluator
-from zarathustra.scoring.desk import Desk
+from zarathustra.formats.python_evaluator import PythonEvaluator
+from zarathustra.scoring.dispatcher import Dispatcher
 from zarathustra.scoring.jobs import (
     Call,
     Question,
@@ -36,8 +36,8 @@ from zarathustra.scoring.jobs import (
     encode_refusal,
     encode_run,
 )
-from zarathustra.scoring.legacy.pinned.warmup import build_every_op, build_every_op_evaluator, build_tensors
-from zarathustra.scoring.legacy.pinned.worker import explain
+from zarathustra.scoring.legacy_torch.warmup import build_every_op, build_every_op_evaluator, build_tensors
+from zarathustra.scoring.legacy_torch.worker import explain
 from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind
 from zarathustra.scoring.worker import ENGINE
@@ -48,37 +48,37 @@ TOKENS = architecture(
 )
 
 
-def ask(desk: Desk, question: Question) -> bytes:
-    return desk.answer(BytesIO(b"".join(encode_question(question))).read)
+def ask(dispatcher: Dispatcher, question: Question) -> bytes:
+    return dispatcher.answer(BytesIO(b"".join(encode_question(question))).read)
 
 
 def test_answer__declared_evaluator__is_the_models_run() -> None:
     job = square_job()
-    assert ask(Desk(ENGINE), job) == encode_run(score_job(job))
-    assert ask(Desk(ENGINE), replace(job, parameters=b"")) == encode_refusal(Reason.BAD_HEADER)
+    assert ask(Dispatcher(ENGINE), job) == encode_run(score_job(job))
+    assert ask(Dispatcher(ENGINE), replace(job, parameters=b"")) == encode_refusal(Reason.BAD_HEADER)
 
 
 def test_answer__python_evaluator__may_ask_that_model_until_the_next_job() -> None:
-    desk, job = Desk(ENGINE), replace(square_job(), evaluator=PYTHON_EVALUATOR)
+    dispatcher, job = Dispatcher(ENGINE), replace(square_job(), evaluator=PYTHON_EVALUATOR)
     call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.full((256 * 16, 1), 2.0)]))
-    assert ask(desk, call) == encode_refusal(Reason.CRASH)  # there is no model yet
-    assert ask(desk, job) == encode_declared(PythonEvaluator(256, 4.0))
-    (output,) = parse_arrays(ask(desk, call), 1)
+    assert ask(dispatcher, call) == encode_refusal(Reason.CRASH)  # there is no model yet
+    assert ask(dispatcher, job) == encode_declared(PythonEvaluator(256, 4.0))
+    (output,) = parse_arrays(ask(dispatcher, call), 1)
     assert output.tolist() == [[4.0]] * 256 * 16
-    assert ask(desk, call) == encode_refusal(Reason.TOO_EXPENSIVE)
-    ask(desk, square_job())
-    assert ask(desk, call) == encode_refusal(Reason.CRASH)
+    assert ask(dispatcher, call) == encode_refusal(Reason.TOO_EXPENSIVE)
+    ask(dispatcher, square_job())
+    assert ask(dispatcher, call) == encode_refusal(Reason.CRASH)
 
 
 def test_answer__index_that_names_no_row__is_out_of_range() -> None:
-    desk = Desk(ENGINE)
+    dispatcher = Dispatcher(ENGINE)
     parameters = constant_parameters(TOKENS, 1.0)
-    assert ask(desk, ScoringJob(TOKENS, PYTHON_EVALUATOR, parameters, 16, SEED)) == encode_declared(
+    assert ask(dispatcher, ScoringJob(TOKENS, PYTHON_EVALUATOR, parameters, 16, SEED)) == encode_declared(
         PythonEvaluator(256, 4.0)
     )
     for index in (4, -1):
         call = Call(encode_arrays(bytes([Kind.CALL, 0]), [np.array([[index]])]))
-        assert ask(desk, call) == encode_refusal(Reason.OUT_OF_RANGE)
+        assert ask(dispatcher, call) == encode_refusal(Reason.OUT_OF_RANGE)
 
 
 @pytest.mark.parametrize(

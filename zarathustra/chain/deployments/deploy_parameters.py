@@ -9,7 +9,7 @@ from zarathustra.chain.deployments.addresses import format_address, parse_addres
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import MAX_TASK_BLOCKS
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_text, parse_toml
+from zarathustra.core.texts.config_files import decode_text, parse_toml
 from zarathustra.core.types import MAX_OPERATORS, ZERO_ADDRESS, Address, Bps, Wei
 
 DAY_S: Final = 24 * 3_600

@@ -51,8 +51,8 @@ from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Deployment, LaterMarket
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import decode_text, parse_json
-from zarathustra.core.texts.later import NEARLY_THE_SAME, find_meant
+from zarathustra.core.texts.config_files import decode_text, parse_json
+from zarathustra.core.texts.unknown_keys import NEARLY_THE_SAME, find_meant
 from zarathustra.core.types import Address, BlockNumber
 
 FORMAT: Final = "deployment/1"

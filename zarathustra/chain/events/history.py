@@ -13,7 +13,7 @@ from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, fetch_logs_between, scan_spans
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import cid_hash
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.events import (
@@ -46,7 +46,7 @@ class ChainHistory:
         self._deployment = deployment
         self._center = deployment.get_contract(abi.ATTESTATION_CENTER)
         self._pace = Pace()
-        self._params = Newest[ProjectId, ProjectParams](MAX_REMEMBERED_PROJECTS)
+        self._params = BoundedDict[ProjectId, ProjectParams](MAX_REMEMBERED_PROJECTS)
 
     async def fetch_params(self, project_id: ProjectId, created_at: BlockNumber, is_stored: IsStored) -> ProjectParams:
         """Return what the owner published in block `created_at`. `is_stored` compares it with storage.

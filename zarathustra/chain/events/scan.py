@@ -29,7 +29,7 @@ from zarathustra.chain.nodes.quantities import format_data, parse_data
 from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import StoredTask
-from zarathustra.core.bounds.newest import Newest
+from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.canonical import Block, Header, TimedRecord
 from zarathustra.core.facts.events import (
@@ -76,8 +76,8 @@ class ChainScanner:
         self._filter = LogFilter(tuple(self._decoders), tuple(sorted(topics)))
         self._center = deployment.get_contract(abi.ATTESTATION_CENTER)
         self._pace = Pace()
-        self._projects = Newest[TaskId, ProjectId](MAX_REMEMBERED_TASKS)
-        self._blooms = Newest[BlockHash, int](MAX_REMEMBERED_BLOOMS)
+        self._projects = BoundedDict[TaskId, ProjectId](MAX_REMEMBERED_TASKS)
+        self._blooms = BoundedDict[BlockHash, int](MAX_REMEMBERED_BLOOMS)
 
     async def fetch_headers(self, numbers: Sequence[BlockNumber]) -> Sequence[Header]:
         """Return the headers that are canonical now, in order. Raises Retry(STALE_HEAD) when no node has one."""

@@ -5,8 +5,8 @@ from math import inf
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.cli.context import Steps, wrap
-from zarathustra.cli.contributor.desk import GO_ON
 from zarathustra.cli.contributor.notices import INDENT, print_notice
+from zarathustra.cli.contributor.session import GO_ON
 from zarathustra.core.entrant import Stage
 from zarathustra.core.errors import Retry
 from zarathustra.core.outcomes import Code

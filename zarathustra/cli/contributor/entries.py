@@ -16,7 +16,7 @@ from zarathustra.cli.context import (
     network_option,
     signing_options,
 )
-from zarathustra.cli.contributor.desk import tickets_option
+from zarathustra.cli.contributor.session import tickets_option
 from zarathustra.cli.running import act, read
 from zarathustra.core.types import Address, ProjectId
 from zarathustra.sdk.contributing.converting import convert_model

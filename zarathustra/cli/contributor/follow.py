@@ -25,8 +25,8 @@ from zarathustra.cli.context import (
     signing_options,
     wrap,
 )
-from zarathustra.cli.contributor.desk import GO_ON, tickets_option
 from zarathustra.cli.contributor.notices import print_engine_warning
+from zarathustra.cli.contributor.session import GO_ON, tickets_option
 from zarathustra.cli.errors import describe_error, to_document
 from zarathustra.cli.running import read
 from zarathustra.cli.watching import follow

@@ -16,8 +16,8 @@ from zarathustra.cli.context import (
     echo_rows,
     network_option,
 )
-from zarathustra.cli.contributor.desk import Desk, describe_standing, tickets_option
 from zarathustra.cli.contributor.notices import print_notice, print_reveal
+from zarathustra.cli.contributor.session import Session, describe_standing, tickets_option
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
@@ -52,10 +52,10 @@ def sign(
     FILE contains your model, so give it only to somebody you trust. They upload it at its turn.
     """
     key = account.unlock()
-    desk = Desk(network, key, tickets)
+    session = Session(network, key, tickets)
 
     async def work(client: Client) -> None:
-        ticket = await _find_unrevealed(client.reader, desk, project_id, index)
+        ticket = await _find_unrevealed(client.reader, session, project_id, index)
         path, model = tickets.find_parameters(ticket), None
         if upload or path is None:  # without a kept model, this only asks the pinning service
             await hand_in(client, ticket, path)
@@ -64,12 +64,12 @@ def sign(
         write(pack_reveal(sign_reveal(key, ticket, SubmissionIndex(index), model)))
 
     with reserve_file(file, mode=PRIVATE) as write:
-        desk.run(work)
+        session.run(work)
     echo_rows({"signed": file, "then run": f"zarathustra submission send-reveal {file}"})
 
 
-async def _find_unrevealed(reader: Reader, desk: Desk, project_id: int, index: int) -> Ticket:
-    for _path, ticket in desk.list_open().tickets:
+async def _find_unrevealed(reader: Reader, session: Session, project_id: int, index: int) -> Ticket:
+    for _path, ticket in session.list_open().tickets:
         if ticket.project_id == project_id and (standing := await fetch_standing(reader, ticket)).index == index:
             if not standing.is_unfinished:
                 raise Invalid(Reason.BAD_TICKET, f"there is nothing to sign: {describe_standing(standing)}")
@@ -90,4 +90,4 @@ def send(network: Network, account: Account, tickets: TicketFolder, file: Path) 
         await send_reveal(client, signed, partial(print_notice, steps))
         await print_reveal(client.reader, signed.ticket.project_id, signed.index, steps)
 
-    Desk(network, account.unlock(), tickets).run(work)
+    Session(network, account.unlock(), tickets).run(work)

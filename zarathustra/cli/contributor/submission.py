@@ -25,12 +25,12 @@ from zarathustra.cli.context import (
     wrap,
 )
 from zarathustra.cli.contributor.competition import compete, register_model
-from zarathustra.cli.contributor.desk import GO_ON, Desk, is_interruption, tickets_option
 from zarathustra.cli.contributor.dispute import dispute
 from zarathustra.cli.contributor.dry_run import dry_run
 from zarathustra.cli.contributor.entries import consent, pay
 from zarathustra.cli.contributor.follow import follow_progress, list_command, quote, show, tell_outcome, watch
 from zarathustra.cli.contributor.notices import INDENT, print_engine_warning, print_notice, print_reveal
+from zarathustra.cli.contributor.session import GO_ON, Session, is_interruption, tickets_option
 from zarathustra.cli.contributor.signed import send, sign
 from zarathustra.cli.errors import describe_error, find_status, to_document
 from zarathustra.core.errors import Invalid, ZarathustraError
@@ -111,7 +111,7 @@ def submit(
     """
     steps = Steps(as_json=as_json)
     with _nothing_paid_before_the_ticket(steps):
-        desk = Desk(network, account.unlock(), tickets, as_json)
+        session = Session(network, account.unlock(), tickets, as_json)
 
         async def work(client: Client) -> None:
             await print_engine_warning(client.reader, ProjectId(project_id))
@@ -129,7 +129,7 @@ def submit(
             steps.finish()
             entered.end(tickets, is_final=is_final)
 
-        desk.run(work)
+        session.run(work)
 
 
 @submission.command()
@@ -156,8 +156,8 @@ def resume(
     In other projects it commits if that is not done yet, and reveals; the most urgent first. It never pays a bond that
     another account was asked to pay (`sign-entry`).
     """
-    desk = Desk(network, account.unlock(), tickets, as_json)
-    found = desk.list_open()
+    session = Session(network, account.unlock(), tickets, as_json)
+    found = session.list_open()
     runs = [Run(path, ticket, Steps(as_json=as_json)) for path, ticket in found.tickets]
     failures = Failures()
 
@@ -191,7 +191,7 @@ def resume(
 
     if not runs:
         click.echo(f"this account has no open ticket for this network in {tickets.path}", err=True)
-    desk.run(work)
+    session.run(work)
     told = [run.steps for run in runs if run.steps.document]
     for error in found.failures:
         told.append(Steps(as_json=as_json))
@@ -199,7 +199,7 @@ def resume(
     if as_json:
         echo_json([steps.document for steps in told])
     if any(map(is_interruption, failures.errors)):
-        desk.explain()
+        session.explain()
     if failures.errors:
         sys.exit(max(map(find_status, failures.errors)))
 

@@ -20,8 +20,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether, format_payment
 from zarathustra.core.types import Address
-from zarathustra.duty.evaluator_client import EvaluatorClient
 from zarathustra.formats.architecture import CPU, CUDA, ENGINES, FLOAT32_ENGINES, LARGE_ENGINES
+from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import NetworkFile
 from zarathustra.sdk.operating.key_folder import KeyFolder

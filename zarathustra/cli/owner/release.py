@@ -6,7 +6,7 @@ import click
 
 from zarathustra.cli.context import FILE, ID, Account, echo_answer, signing_options
 from zarathustra.cli.running import act
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.files import read_file

@@ -38,10 +38,10 @@ from zarathustra.formats.evaluators.goals import (
     parse_goals,
 )
 from zarathustra.formats.evaluators.holdout import BLOCKS, Holdout, parse_holdout, split_blocks
+from zarathustra.formats.evaluators.legacy_arithmetic import PINNED_FUNCTIONS, open_generator
 from zarathustra.formats.evaluators.numbers import MAX_BOUND, parse_integer, parse_number, parse_positive
 from zarathustra.formats.evaluators.random_stream import Random, RandomStream
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
-from zarathustra.formats.pinned.arithmetic import PINNED_FUNCTIONS, open_generator
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
 from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_3, JSON_FORMATS, find_level
 

@@ -25,8 +25,9 @@ from zarathustra.core.types import Cid, validate_length
 from zarathustra.formats.evaluators.numbers import parse_integer
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
+from zarathustra.formats.versions import EVALUATOR_2
 
-FORMAT: Final = "evaluator/2"
+FORMAT: Final = EVALUATOR_2
 BLOCKS: Final = 32  # the jackknife leaves out one at a time; the project's `rounds` must equal this
 MIN_ROWS: Final = 500  # with fewer, skewed losses let too many models pass that are no better
 MAX_ROWS: Final = MAX_LOSSES

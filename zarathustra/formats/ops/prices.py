@@ -13,7 +13,7 @@ from collections.abc import Sequence
 from dataclasses import dataclass, replace
 from math import prod
 
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES, MAX_DATA_BYTES
 from zarathustra.formats.limits import STANDARD_MODEL_BYTES
 from zarathustra.formats.ops.costs import Arguments, Cost, Shape
 

@@ -8,7 +8,7 @@ from collections.abc import Callable
 
 import aiohttp
 
-from zarathustra.core.bounds.reach import may_reach
+from zarathustra.core.ssrf import may_reach
 
 
 def build_guarded_connector(*, may_be_local: bool) -> aiohttp.TCPConnector:

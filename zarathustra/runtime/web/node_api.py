@@ -12,9 +12,9 @@ from typing import Final
 from aiohttp import web
 
 from zarathustra.runtime.health import DRAINING, Health
+from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.version import VERSION
-from zarathustra.runtime.web.http import serve_http
 
 SPEC_VERSION: Final = "v0.0.1"
 VERSIONS: Final = frozenset({SPEC_VERSION, SPEC_VERSION.removeprefix("v")})  # the specification writes both

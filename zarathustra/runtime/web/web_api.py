@@ -13,9 +13,9 @@ from typing import Any, Final, TypeVar
 from aiohttp import web
 
 from zarathustra.core.errors import Invalid, Retry
+from zarathustra.runtime.http import MAX_BODY_BYTES, serve_http
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.web.body import find_status, read_within
-from zarathustra.runtime.web.http import MAX_BODY_BYTES, serve_http
 
 T = TypeVar("T")
 

@@ -11,7 +11,7 @@ from zarathustra.scoring.float32.graph import VOCABULARY_CHUNK, compute_cross_en
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer, prepare_input
-from zarathustra.scoring.float32.twin import Kernels
+from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.self_test import ALL_OPS, Case, Setup, digest_array, draw, iter_cases, validate_digests
 
 ENGINE: Final = "float32/1"  # reports name it; any other digest needs another engine

@@ -19,7 +19,7 @@ from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import RECTIFYING_OPS, Layer, Run, build_dense, prepare_input
-from zarathustra.scoring.float32.twin import Array, Kernels
+from zarathustra.scoring.float32.reference import Array, Kernels
 
 # The loss of a language model reads the vocabulary in chunks, so all logits are never in memory at once. The size of a
 # chunk is part of the definition of the loss; the number of positions is not.

@@ -1,4 +1,4 @@
-"""The C kernels behind the interface of `twin.Kernels`, and the choice of a library for this CPU.
+"""The C kernels behind the interface of `reference.Kernels`, and the choice of a library for this CPU.
 
 The C code trusts its arguments. So every size that it gets is read from the shape of an array that this module passes,
 after a check that the shapes fit together. A mismatch is a bug in the caller, and raises ValueError.
@@ -15,7 +15,7 @@ import numpy as np
 from numpy._core._multiarray_umath import __cpu_features__  # type: ignore[import-not-found]
 
 from zarathustra.formats.ops.trees import Forest
-from zarathustra.scoring.float32.twin import (
+from zarathustra.scoring.float32.reference import (
     ACTIVATIONS,
     COMBINATIONS,
     LANES,

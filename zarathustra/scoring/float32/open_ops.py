@@ -11,7 +11,7 @@ from zarathustra.exact import functions
 from zarathustra.formats.ops.costs import get_shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.scoring.float32.ops import BUILDERS, Layer, Run, build_activation, map_elements
-from zarathustra.scoring.float32.twin import MAX_EXPONENT, Array, flush
+from zarathustra.scoring.float32.reference import MAX_EXPONENT, Array, flush
 
 SERIES_ELEMENTS: Final = 8192  # at one time: a series makes many passes, which should stay in the cache
 OVERFLOW_EXPONENT: Final = 89.0  # exp(89) is infinite in float32

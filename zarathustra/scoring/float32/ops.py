@@ -17,7 +17,7 @@ from numpy.typing import NDArray
 from zarathustra.exact import functions
 from zarathustra.exact.windows import cut_windows
 from zarathustra.formats.ops.costs import Arguments, Shape, get_integer, get_shape
-from zarathustra.scoring.float32.twin import Array, Kernels, Product, Windows, flush
+from zarathustra.scoring.float32.reference import Array, Kernels, Product, Windows, flush
 
 EPSILON: Final = 1e-5  # added to a variance
 RECTIFYING_OPS: Final = frozenset({"Linear", "Conv1d", "Conv2d", "BatchNorm1d", "BatchNorm2d", "Add"})

@@ -22,7 +22,7 @@ import numpy as np
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
-from zarathustra.formats.evaluators.python_evaluator import MAX_CALLS
+from zarathustra.formats.python_evaluator import MAX_CALLS
 from zarathustra.scoring.jobs import INTEGER
 from zarathustra.scoring.metrics import Round
 

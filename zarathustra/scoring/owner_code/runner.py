@@ -12,7 +12,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
 from zarathustra.core.types import Micro
 from zarathustra.formats.evaluators.evaluator import DEALING
-from zarathustra.formats.evaluators.python_evaluator import MAX_CALLS, PythonEvaluator
+from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sandbox.frames import MAX_GREETING_BYTES
 from zarathustra.sandbox.process import JailedProcess, Link, start_jailed
@@ -26,7 +26,7 @@ from zarathustra.scoring.owner_code.messages import (
     encode_round_job,
     parse_result,
 )
-from zarathustra.scoring.pins import PINS
+from zarathustra.scoring.worker_environment import PINS
 from zarathustra.wire.evaluator import MAX_DETAIL_LENGTH
 
 ZYGOTE_MODULE = "zarathustra.scoring.owner_code.zygote"

@@ -10,11 +10,11 @@ import sys
 import numpy as np
 from numpy._core._multiarray_umath import __cpu_dispatch__, __cpu_features__  # type: ignore[import-not-found]
 
-from zarathustra.sandbox import jail
+from zarathustra.sandbox import isolation
 from zarathustra.sandbox.zygote import serve_forked
 from zarathustra.scoring.owner_code import program
 
-LIMITS = jail.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=5, has_randomness=False)
+LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=5, has_randomness=False)
 
 
 def main(descriptor: int, parent: int) -> None:

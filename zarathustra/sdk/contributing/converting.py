@@ -10,11 +10,11 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.goals import ERROR_POWERS
-from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.model_file import Usage, is_model_file, measure_usage
 from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitecture, parse_any_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.arrays import decode_arrays
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.file_reading import WHOLE_MODELS, describe_content, read_file

@@ -9,8 +9,8 @@ from typing import Any, Final
 
 import aiohttp
 
-from zarathustra.core.bounds.reach import may_reach
 from zarathustra.core.errors import Invalid
+from zarathustra.core.ssrf import may_reach
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import read_bounded

@@ -23,8 +23,8 @@ from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.texts.turns import describe_plan, describe_stopping, describe_turn
 from zarathustra.core.turn import LAST_BLOCKS, Action, Plan, Turn, choose_plan
 from zarathustra.core.types import ProjectId, SubmissionIndex
-from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.contributor import find_submission, read_kept_parameters, show
 from zarathustra.sdk.contributing.retrying import Notice, Notify, can_never_reveal, retry

@@ -26,7 +26,7 @@ from zarathustra.chain.port import Deployment
 from zarathustra.core.digests import commitment
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
-from zarathustra.core.texts.handwritten import parse_json
+from zarathustra.core.texts.config_files import parse_json
 from zarathustra.core.types import Address, BlockNumber, Cid, ProjectId
 from zarathustra.durable import PRIVATE, create_file, lock_folder, sync_folder
 from zarathustra.sdk.payment_folder import Payment

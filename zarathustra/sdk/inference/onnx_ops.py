@@ -13,7 +13,7 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.parameters import Tensors
-from zarathustra.scoring.legacy.exact.ops import compute_turns
+from zarathustra.scoring.legacy_exact.ops import compute_turns
 from zarathustra.sdk.inference.onnx_graph import ML_DOMAIN, GraphBuilder
 from zarathustra.sdk.inference.onnx_trees import add_forest
 

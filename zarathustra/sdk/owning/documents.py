@@ -12,7 +12,7 @@ from types import MappingProxyType
 from typing import Any, Final
 
 from zarathustra.core.errors import Invalid
-from zarathustra.core.texts.handwritten import tidy_json
+from zarathustra.core.texts.config_files import tidy_json
 from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.evaluators.goals import HOLDOUT_METRICS
 from zarathustra.formats.ops.operations import OPERATIONS

@@ -17,7 +17,6 @@ from zarathustra.durable import PRIVATE, create_file
 from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
-from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.legacy import find_leak
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
@@ -26,6 +25,7 @@ from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
 from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
 from zarathustra.formats.preprocessing import parse_preprocessing
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.kit.measures import ONE
 from zarathustra.kit.training import SCRIPT, write_owner_script

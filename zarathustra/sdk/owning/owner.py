@@ -14,12 +14,12 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, BlockNumber, Cid, Micr
 from zarathustra.formats.architecture import CUDA, OPEN_FORMAT, SUCCESSORS, Architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.goals import Goal
-from zarathustra.formats.evaluators.python_evaluator import is_python, prepare_python
 from zarathustra.formats.legacy import describe_small_columns, refuse_leak
 from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.python_evaluator import is_python, prepare_python
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION

@@ -8,8 +8,8 @@ from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import MarketLimits
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId, Wei
 from zarathustra.formats.evaluators.holdout import find_holdout

@@ -20,7 +20,7 @@ from zarathustra.core.project import MAX_OPEN_BLOCKS, MAX_TASK_BLOCKS, RewardRul
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import MAX_AMOUNT, parse_amount
-from zarathustra.core.texts.handwritten import parse_toml
+from zarathustra.core.texts.config_files import parse_toml
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.work import MAX_ROUNDS
 from zarathustra.sdk.owning.owner import Terms

@@ -10,8 +10,8 @@ from typing import Any, Final
 import numpy as np
 from safetensors.numpy import load, save
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro

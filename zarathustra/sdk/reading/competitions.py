@@ -3,8 +3,8 @@
 import asyncio
 from typing import Final
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid, ZarathustraError
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import find_test_set_cid

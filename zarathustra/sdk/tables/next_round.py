@@ -11,9 +11,9 @@ from typing import Any, Final
 import numpy as np
 from safetensors.numpy import load
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.competition import Phase
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.architecture import EXACT

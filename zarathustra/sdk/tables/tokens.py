@@ -13,8 +13,8 @@ from unicodedata import normalize
 import numpy as np
 from numpy.typing import NDArray
 
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.sdk.files import describe_content, read_file
 from zarathustra.sdk.tables.containers import COMPRESSED_ENDINGS, read_unpacked

@@ -22,7 +22,7 @@ from zarathustra.formats.work import prepare_evaluator, validate_work
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
-from zarathustra.scoring.legacy.exact.digest import name_engine
+from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.sdk.owning.offer import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid

@@ -19,9 +19,9 @@ from zarathustra.core.promotion import ModelRun, mean_score
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.architecture import FLOAT32
-from zarathustra.formats.evaluators.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.python_evaluator import is_python, parse_python_evaluator
 from zarathustra.formats.versions import find_level
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.kit.measures import WORK_PER_SECOND, describe_evaluator
@@ -29,9 +29,9 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import score_blocks, validate_baseline
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.scoring.legacy.exact.digest import name_engine
-from zarathustra.scoring.pins import PLAIN
+from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.scoring.scorer import Scorer
+from zarathustra.scoring.worker_environment import PLAIN
 from zarathustra.sdk.owning.initial import compute_scoring_work
 from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.trying.advice import Advice, advise

@@ -17,7 +17,7 @@ from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
-from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import MICRO, REGRESSION
 from zarathustra.sdk.owning.owner import Artefacts

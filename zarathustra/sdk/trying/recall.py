@@ -22,7 +22,7 @@ from zarathustra.formats.evaluators.data_set import DataSet
 from zarathustra.formats.evaluators.evaluator import Evaluator
 from zarathustra.formats.evaluators.goals import MAX_LOSS, Goal
 from zarathustra.formats.evaluators.holdout import find_holdout
-from zarathustra.formats.evaluators.python_evaluator import is_python
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION, score_round, to_micro
 from zarathustra.sdk.owning.owner import Artefacts

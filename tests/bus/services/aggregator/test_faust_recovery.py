@@ -27,7 +27,7 @@ from zarathustra.bus.records import Delivery, Record
 from zarathustra.core.aggregation.changes import Change
 from zarathustra.core.facts.messages import Message
 from zarathustra.core.types import TaskId
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 

@@ -32,7 +32,7 @@ from zarathustra.bus.records import Delivery, Record
 from zarathustra.core.aggregation.changes import Change
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.metrics import Metrics
 
 pytest_plugins = ["tests.kit.bus.kafka_fixture"]

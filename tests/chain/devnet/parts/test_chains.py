@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 import pytest_asyncio
 
-from devnet.founding import ETHER, deploy_contracts, in_a_hurry, offer_token
+from devnet.bootstrap import ETHER, deploy_contracts, in_a_hurry, offer_token
 from devnet.keys import create_administrator_key
 from devnet.parts.chain import DevelopmentChain
 from devnet.parts.chains import CHAINS, build_chain

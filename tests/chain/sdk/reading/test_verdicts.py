@@ -16,8 +16,8 @@ from tests.kit.scoring.holdout import build_rows, holdout_evaluator
 from tests.kit.simnet.evaluator import evaluate
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex, Wei
-from zarathustra.duty.assessment import Assessor
 from zarathustra.formats.receipt import encode_document
+from zarathustra.operator.assessment import Assessor
 from zarathustra.sdk.reading.receipts import build_receipt, verify_receipt
 from zarathustra.sdk.reading.verdicts import CHECKS, check_evidence, collect_evidence
 from zarathustra.sdk.trying.holdout import score_test_set

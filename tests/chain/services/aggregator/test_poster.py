@@ -10,7 +10,7 @@ from zarathustra.chain.nodes.gathering import GatheringRpc
 from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.core.facts.messages import CertificateIssued, CertificatePosted, ConflictFound
 from zarathustra.core.types import Topic
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.runtime.records import build_record, read_message
 from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.telemetry.metrics import Metrics

@@ -19,9 +19,9 @@ from tests.kit.drop_box import FREE, serve_drop_box
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.store.stores import serve_store
 from tests.kit.waiting import until
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.formats.evaluators.holdout import FORMAT, MIN_ROWS
-from zarathustra.runtime.web.shares import Shares
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.endpoints import rpc_endpoint
 from zarathustra.store.fetch import Fetcher
@@ -127,7 +127,7 @@ async def test_upload__others_used_up_quota_and_slots__takes_only_the_files_of_t
     async def has_no_slot() -> bool:
         return (await site.post("test-set", TEST_SET))[0] == 503
 
-    quotas = replace(FREE, project_bytes=Shares(len(MODEL)))
+    quotas = replace(FREE, project_bytes=RateLimiter(len(MODEL)))
     async with open_site(market, tmp_path, quotas=quotas) as site, AsyncExitStack() as stalled:
         assert (await site.post("submissions", OTHER_MODEL))[0] == 201
         await site.competition.register(market.contributor, compute_cid(MODEL))

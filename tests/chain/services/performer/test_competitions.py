@@ -21,7 +21,7 @@ from zarathustra.core.facts import events
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import BlockNumber, OperatorId
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.metrics import Metrics
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

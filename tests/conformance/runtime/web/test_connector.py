@@ -4,8 +4,8 @@ import aiohttp
 import pytest
 
 from zarathustra.runtime.health import Health
+from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.web.connector import build_guarded_connector
-from zarathustra.runtime.web.http import build_app, serve_http
 from zarathustra.telemetry.metrics import Metrics
 
 

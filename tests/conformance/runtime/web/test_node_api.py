@@ -8,7 +8,7 @@ import pytest
 
 from tests.kit.clock import FakeClock
 from zarathustra.runtime.health import DRAINING, Health
-from zarathustra.runtime.web.http import serve_http
+from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.web.node_api import build_node_app
 
 

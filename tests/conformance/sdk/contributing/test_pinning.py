@@ -11,8 +11,8 @@ from aiohttp import web
 from tests.kit.waiting import within
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.settings import Secret
-from zarathustra.runtime.web.http import serve_http
 from zarathustra.sdk.contributing.pinning import TOKEN_VARIABLE, URL_VARIABLE, PinningService, find_pinning_service
 from zarathustra.store.unixfs import compute_cid
 

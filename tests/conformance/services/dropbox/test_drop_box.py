@@ -27,8 +27,8 @@ from tests.kit.waiting import until, within
 from zarathustra.core.types import Address
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import compute_max_bytes
+from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.runtime.web.problems import PROBLEM_TYPE
-from zarathustra.runtime.web.shares import Shares
 from zarathustra.store.blocks import DEFAULT_LIMITS
 from zarathustra.store.endpoints import gateway_endpoint, rpc_endpoint
 from zarathustra.store.fetch import Fetcher
@@ -172,7 +172,7 @@ async def test_project__of_another_owner__is_not_served(tmp_path: Path) -> None:
 async def test_project__asked_before_a_file_comes__says_whether_it_has_room(
     tmp_path: Path, share: str, length: int | str, status: int
 ) -> None:
-    async with open_site(tmp_path, replace(FREE, **{share: Shares(len(PARAMETERS))})) as site:
+    async with open_site(tmp_path, replace(FREE, **{share: RateLimiter(len(PARAMETERS))})) as site:
         for _ in range(2):  # a question takes nothing
             async with site.session.get(f"{site.url}/v1/projects/{PROJECT}?bytes={length}") as response:
                 assert response.status == status
@@ -189,7 +189,7 @@ async def test_project__store_is_almost_full__says_so_before_a_file_comes(tmp_pa
 
 @pytest.mark.parametrize("share", ["requests", "address_bytes", "project_bytes"])
 async def test_submission__share_is_used_up__others_go_on(tmp_path: Path, share: str) -> None:
-    only_one = Shares(1 if share == "requests" else len(PARAMETERS))
+    only_one = RateLimiter(1 if share == "requests" else len(PARAMETERS))
     async with open_site(tmp_path, replace(FREE, **{share: only_one})) as site:
         addresses = ("192.0.2.1", "192.0.2.1", "192.0.2.2")
         statuses = [(await site.put(PARAMETERS, **{"X-Real-IP": address}))[0] for address in addresses]
@@ -198,7 +198,7 @@ async def test_submission__share_is_used_up__others_go_on(tmp_path: Path, share:
 
 async def test_submission__client_leaves_before_its_bytes_are_sent__they_do_not_count(tmp_path: Path) -> None:
     """As contributors do before they pay, to see whether a proxy lets the file pass."""
-    async with open_site(tmp_path, replace(FREE, address_bytes=Shares(len(PARAMETERS)))) as site:
+    async with open_site(tmp_path, replace(FREE, address_bytes=RateLimiter(len(PARAMETERS)))) as site:
         async with site.send_raw(f"Content-Length: {len(PARAMETERS)}"):
             pass
         assert (await site.put(PARAMETERS))[0] == 201

@@ -11,7 +11,7 @@ from tests.kit.scoring.artefacts import PYTHON_EVALUATOR, square_request
 from tests.kit.scoring.evaluator_service import Replica, run_replica, wait_until_ready
 from tests.kit.waiting import until
 from zarathustra.core.errors import Retry
-from zarathustra.duty.evaluator_client import EvaluatorClient
+from zarathustra.operator.evaluator_client import EvaluatorClient
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 QUICK = square_request(evaluator=PYTHON_EVALUATOR)

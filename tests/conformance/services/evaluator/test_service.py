@@ -21,10 +21,10 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.promotion import Gain
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Micro
-from zarathustra.duty.evaluator_client import EvaluatorClient, post
-from zarathustra.duty.priority import use_priority
 from zarathustra.formats.evaluators.holdout import FORMAT
-from zarathustra.runtime.web.http import serve_http
+from zarathustra.operator.evaluator_client import EvaluatorClient, post
+from zarathustra.operator.priority import use_priority
+from zarathustra.runtime.http import serve_http
 from zarathustra.scoring.pool import GetPriority
 from zarathustra.wire.evaluator import (
     MAX_REQUEST_BYTES,

@@ -30,8 +30,8 @@ from tests.kit.store.hostile import (
 from tests.kit.waiting import within
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.settings import Secret
-from zarathustra.runtime.web.http import serve_http
 
 KEY = bytes(range(32))
 SECRET = Secret("whsec_" + base64.b64encode(KEY).decode())

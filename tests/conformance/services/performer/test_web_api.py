@@ -16,7 +16,7 @@ from zarathustra.core.digests import report_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, OperatorId, TaskId
-from zarathustra.runtime.web.http import serve_http
+from zarathustra.runtime.http import serve_http
 
 TASK = TaskId(b"\x01" * 32)
 REPORT = Cid("bafkreport")

@@ -19,7 +19,7 @@ from zarathustra.core.digests import report_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, Evaluation, OperatorId
-from zarathustra.runtime.web.http import serve_http
+from zarathustra.runtime.http import serve_http
 
 REPORT = Cid("bafkreport")
 EVALUATION = replace(make_evaluation(OperatorId(b"\x0a" * 20)), report_hash=report_hash(REPORT))

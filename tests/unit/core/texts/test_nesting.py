@@ -2,7 +2,7 @@
 
 import pytest
 
-from zarathustra.core.texts.handwritten import MAX_NESTING, is_nested_too_deep
+from zarathustra.core.texts.config_files import MAX_NESTING, is_nested_too_deep
 
 
 @pytest.mark.parametrize("pair", ["[]", "{}"])

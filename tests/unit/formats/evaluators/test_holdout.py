@@ -8,8 +8,8 @@ from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import PINNED_SQUARE, PYTHON_EVALUATOR, SQUARE, architecture, evaluator, node
 from tests.kit.scoring.holdout import HIDDEN_ROWS, TEST_SET, TRAINING_FILE, TRAINING_ROWS, build_rows, holdout_evaluator
-from zarathustra.core.bounds.limits import MAX_DATA_BYTES
 from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.evaluator import Evaluator, parse_evaluator
 from zarathustra.formats.evaluators.holdout import BLOCKS, Holdout, find_holdout, find_test_set_cid

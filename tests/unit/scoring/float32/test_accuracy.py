@@ -13,7 +13,7 @@ from zarathustra.formats.architecture import CPU, FLOAT32, Architecture
 from zarathustra.formats.evaluators.evaluator import Samples
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.graph import Graph
-from zarathustra.scoring.legacy.pinned.rounds import build_official, run_module
+from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
 
 ACTIVATIONS = ("ReLU", "LeakyReLU", "Sigmoid", "Tanh", "SiLU", "GELU", "FastGELU")
 

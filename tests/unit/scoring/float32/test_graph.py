@@ -7,10 +7,10 @@ import torch
 from tests.kit.scoring.artefacts import architecture, node
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import parse_architecture
+from zarathustra.scoring.engines import iter_sequence_losses
 from zarathustra.scoring.float32.graph import POSITIONS, VOCABULARY_CHUNK, Graph
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries
-from zarathustra.scoring.float32.twin import fma
-from zarathustra.scoring.next_token import iter_sequence_losses
+from zarathustra.scoring.float32.reference import fma
 
 LENGTH, WIDTH, VOCABULARY = POSITIONS // 2 + 5, 3, 2 * VOCABULARY_CHUNK + 7
 HEAD = node("head", "Linear", "x", in_features=WIDTH, out_features=VOCABULARY)

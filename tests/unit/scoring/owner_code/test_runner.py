@@ -8,7 +8,7 @@ from tests.kit.scoring.artefacts import SEED
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.sub_seeds import sub_seed
-from zarathustra.formats.evaluators.python_evaluator import MAX_CALLS, PythonEvaluator
+from zarathustra.formats.python_evaluator import MAX_CALLS, PythonEvaluator
 from zarathustra.sandbox.frames import encode_greeting
 from zarathustra.sandbox.process import Link
 from zarathustra.scoring.jobs import ScoringJob, encode_refusal

@@ -26,7 +26,7 @@ from zarathustra.core.errors import Invalid, Retry, TooEarly
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus
 from zarathustra.core.types import BlockNumber, TaskId, Topic
-from zarathustra.runtime.map_loop.letters import MAX_PER_SENDER
+from zarathustra.runtime.rate_limits.dead_letters import MAX_PER_SENDER
 from zarathustra.telemetry.metrics import Metrics
 
 TASK = build_task()

@@ -6,8 +6,8 @@ from dataclasses import replace
 
 import pytest
 
+from services.aggregator.early_records import FAR_BEHIND_MS, MAX_CLOCK_SKEW_MS, PATIENCE_MS, EarlyRecordPolicy
 from services.aggregator.intake import MAX_ON_TASK, MAX_RECORD_BYTES, Intake, Tasks
-from services.aggregator.patience import FAR_BEHIND_MS, MAX_CLOCK_SKEW_MS, PATIENCE_MS, Patience
 from tests.kit.aggregation.signed import (
     OPERATORS,
     deliver_message,
@@ -30,8 +30,8 @@ from zarathustra.core.errors import Invalid, Retry, TooEarly
 from zarathustra.core.facts.messages import Abstained, Message
 from zarathustra.core.task import OperatorSet
 from zarathustra.core.types import Cid, SetVersion, Slot, Topic
-from zarathustra.duty.block_shares import MAX_IN_BLOCK
-from zarathustra.duty.blocks.view import ChainView
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.runtime.rate_limits.per_block import MAX_IN_BLOCK
 from zarathustra.runtime.records import build_record
 from zarathustra.signing.envelope import verify_envelope
 from zarathustra.signing.keys import EcdsaSecretKey
@@ -55,7 +55,7 @@ def chain() -> FakeChain:
 async def intake(chain: FakeChain) -> AsyncIterator[Intake]:
     async with running_clock(chain) as driver:
         seeds, tasks = driver.build_seeds(confirmations=1), build_tasks(chain, driver)
-        yield Intake(tasks, seeds, DOMAIN, Patience(tasks.view, driver.clock, CLOCK.now_ms))
+        yield Intake(tasks, seeds, DOMAIN, EarlyRecordPolicy(tasks.view, driver.clock, CLOCK.now_ms))
 
 
 def build_tasks(chain: FakeChain, driver: ChainDriver) -> Tasks:

@@ -28,7 +28,7 @@ from zarathustra.core.errors import Retry, TooEarly
 from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus
 from zarathustra.core.types import BlockNumber, TaskId, Topic
-from zarathustra.duty.blocks.head import BlockClock
+from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.aggregation import decode_state
 

@@ -8,10 +8,10 @@ import pytest
 from services.dropbox.pinning import KEPT_BLOCKS, LAST_PASSES, LATE_BLOCKS, Pinner
 from tests.kit.chain.fake import build_stored_project
 from zarathustra.chain.stored import StoredProject
-from zarathustra.core.bounds.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.events import SubmissionRevealed
 from zarathustra.core.facts.timeline import Seen
+from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex
 from zarathustra.runtime.lifecycle import Runtime

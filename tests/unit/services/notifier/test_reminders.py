@@ -7,14 +7,14 @@ from pathlib import Path
 
 import pytest
 
+from services.notifier.dispatch import CATCH_UP_MS, Teller
 from services.notifier.handlers import Notification
+from services.notifier.message_texts import REMINDER_NAMES
 from services.notifier.outbox import Outbox, open_file
 from services.notifier.reminders import DAY_S, INDEXING_S
 from services.notifier.rules import Channel, Rule, Rules
 from services.notifier.subjects import Subjects
-from services.notifier.telling import CATCH_UP_MS, Teller
 from services.notifier.wiring import TOLD_NAMES
-from services.notifier.words import REMINDER_NAMES
 from tests.kit.chain.projects import build_params
 from zarathustra.core.facts import events
 from zarathustra.core.facts.events import Fact

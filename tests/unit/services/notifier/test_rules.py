@@ -5,8 +5,8 @@ from pathlib import Path
 import pytest
 
 from services.notifier.handlers import TOLD_FACTS
+from services.notifier.message_texts import NAMES, WORDS
 from services.notifier.rules import Rule, Subject, load_rules
-from services.notifier.words import NAMES, WORDS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, ProjectId

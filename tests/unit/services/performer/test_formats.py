@@ -14,7 +14,7 @@ from tests.kit.scoring.open_models import open_architecture
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import SubmissionIndex
-from zarathustra.duty.assessment import Assessor
+from zarathustra.operator.assessment import Assessor
 from zarathustra.store.memory import MemoryStore
 
 HIDDEN = Artefacts(evaluator=holdout_evaluator(data={}))

@@ -46,11 +46,11 @@ from zarathustra.core.types import (
     Topic,
     Wei,
 )
-from zarathustra.duty.assessment import Assessor
-from zarathustra.duty.blocks.moves import TaskMoves
-from zarathustra.duty.blocks.view import ChainView
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.formats.report import check_report
+from zarathustra.operator.assessment import Assessor
+from zarathustra.operator.chain_state.task_updates import TaskUpdates
+from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.runtime.records import read_message
 from zarathustra.signing.ecdsa import recover_address
 from zarathustra.signing.signer import EcdsaSigner
@@ -114,7 +114,7 @@ class Scene:
         ports = Ports(
             reader=self.chain,
             view=ChainView(self.chain, self.driver.clock, seeds),
-            moves=TaskMoves(self.chain, self.driver.clock),
+            moves=TaskUpdates(self.chain, self.driver.clock),
             market=self.chain,
             floors=floors,
             clock=self.driver.clock,

@@ -23,18 +23,18 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.messages import AttestationSigned
 from zarathustra.core.task import attempt_end
 from zarathustra.core.types import Attempt, Cid, Evaluation, Micro, TaskId, Topic
-from zarathustra.duty.block_shares import MAX_IN_BLOCK
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.handling import Clock
-from zarathustra.runtime.map_loop.letters import MAX_PER_SENDER
-from zarathustra.runtime.map_loop.loop import MapLoop
-from zarathustra.runtime.map_loop.routes import Route, list_topics, no_lane
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.handling import Clock
+from zarathustra.runtime.consumer_loop.loop import ConsumerLoop
+from zarathustra.runtime.consumer_loop.routes import Route, list_topics, no_lane
+from zarathustra.runtime.rate_limits.dead_letters import MAX_PER_SENDER
+from zarathustra.runtime.rate_limits.per_block import MAX_IN_BLOCK
 from zarathustra.store.memory import MemoryStore
 
 GROUP = "validator.aa"
 RETRY, DEAD = f"{GROUP}.retry.v1", f"{GROUP}.dlq.v1"
 FLOOD = 200  # records in one block
-SETTINGS = MapLoopSettings(group=GROUP, fetch_timeout_s=0.005, drain_grace_s=0.2)
+SETTINGS = ConsumerLoopSettings(group=GROUP, fetch_timeout_s=0.005, drain_grace_s=0.2)
 
 
 @dataclass
@@ -60,7 +60,7 @@ class Line:
 
 
 @asynccontextmanager
-async def open_line(directory: Path, settings: MapLoopSettings = SETTINGS) -> AsyncIterator[Line]:
+async def open_line(directory: Path, settings: ConsumerLoopSettings = SETTINGS) -> AsyncIterator[Line]:
     broker = MemoryBroker()
     for name in (Topic.EVALUATIONS, Topic.ATTESTATIONS, RETRY, DEAD):
         broker.create_topic(name, partitions=1)
@@ -69,7 +69,7 @@ async def open_line(directory: Path, settings: MapLoopSettings = SETTINGS) -> As
         route = Route(line.site.validator.on_evaluation, no_lane, has_foreign_writers=True)
         stop = asyncio.Event()
         async with broker.consumer(group=GROUP, topics=list_topics([Topic.EVALUATIONS], GROUP)) as consumer:
-            loop = MapLoop(
+            loop = ConsumerLoop(
                 consumer,
                 broker.producer(),
                 {Topic.EVALUATIONS: route},

@@ -19,10 +19,10 @@ from tests.kit.validator import CONFIRMATIONS, KEYS, find_votes, open_scene
 from tests.kit.waiting import until
 from zarathustra.bus.memory import MemoryBroker
 from zarathustra.core.types import TaskId, Topic
-from zarathustra.runtime.map_loop.bounds import MapLoopSettings
-from zarathustra.runtime.map_loop.handling import Clock
-from zarathustra.runtime.map_loop.loop import MapLoop
-from zarathustra.runtime.map_loop.routes import Route, list_topics, no_lane
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.handling import Clock
+from zarathustra.runtime.consumer_loop.loop import ConsumerLoop
+from zarathustra.runtime.consumer_loop.routes import Route, list_topics, no_lane
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 GROUP = "validator.aa"
@@ -88,9 +88,9 @@ async def work_off(vote_log: Path, replicas: int) -> Done:
 async def run_loop(broker: MemoryBroker, validator: Validator) -> AsyncIterator[None]:
     """Run a member of the group within the block."""
     route = Route(validator.on_evaluation, no_lane, has_foreign_writers=True)
-    settings, stop = MapLoopSettings(group=GROUP), asyncio.Event()
+    settings, stop = ConsumerLoopSettings(group=GROUP), asyncio.Event()
     async with broker.consumer(group=GROUP, topics=list_topics([Topic.EVALUATIONS], GROUP)) as consumer:
-        loop = MapLoop(
+        loop = ConsumerLoop(
             consumer,
             broker.producer(),
             {Topic.EVALUATIONS: route},

@@ -30,8 +30,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Task, TaskStatus, attempt_begin, attempt_end
 from zarathustra.core.types import Attempt, Cid, EcdsaSignature, Evaluation, TaskId, Topic
 from zarathustra.core.vote import Vote
-from zarathustra.duty.block_shares import MAX_IN_BLOCK
 from zarathustra.formats.report import conclude
+from zarathustra.runtime.rate_limits.per_block import MAX_IN_BLOCK
 from zarathustra.runtime.records import build_record
 from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.wire.evaluator import EvaluateResult, Priority

@@ -1,0 +1,41 @@
+"""Prometheus beside a development network: it asks every service, and knows the alerts."""
+
+import json
+from collections.abc import Mapping
+from pathlib import Path
+from typing import Final
+
+from devnet.network import READY_SECONDS, Devnet
+from devnet.parts.ports import find_free_port
+from devnet.paths import ROOT
+from devnet.running.processes import ProcessSpec
+
+PROGRAM: Final = "prometheus"  # Debian's package has the same name
+ALERTS: Final = ROOT / "deploy" / "k8s" / "charts" / "zarathustra" / "monitoring" / "alerts.yaml"
+READY: Final = "/-/ready"
+
+
+async def start_prometheus(devnet: Devnet) -> str:
+    """Start it with the network's other processes, and return its address when it answers."""
+    specs = [process.spec for process in devnet.supervisor.processes]
+    targets = {spec.name: spec.ready_url.removeprefix("http://").removesuffix("/readyz") for spec in specs}
+    places = [{"targets": [address], "labels": {"instance": name}} for name, address in targets.items()]
+    spec = build_prometheus(PROGRAM, devnet.directory, {"static_configs": places})
+    devnet.supervisor.start(spec)
+    await devnet.supervisor.wait_until_ready([spec.name], timeout_s=READY_SECONDS)
+    return spec.ready_url.removesuffix(READY)
+
+
+def build_prometheus(program: str, directory: Path, targets: Mapping[str, object]) -> ProcessSpec:
+    """Return how to run a Prometheus that asks the services every second. `targets`: how its job finds them."""
+    job = {"job_name": "zarathustra", "scrape_interval": "1s", **targets}
+    configuration = directory / "prometheus.yaml"
+    configuration.write_text(json.dumps({"rule_files": [str(ALERTS)], "scrape_configs": [job]}))  # JSON is YAML
+    url = f"127.0.0.1:{find_free_port()}"
+    command = (
+        program,
+        f"--config.file={configuration}",
+        f"--storage.tsdb.path={directory / 'prometheus'}",
+        f"--web.listen-address={url}",
+    )
+    return ProcessSpec("prometheus", command, {}, f"http://{url}{READY}")

@@ -1,0 +1,174 @@
+"""From facts to messages, and from messages to channels."""
+
+import json
+from collections.abc import Awaitable, Callable, Mapping, Sequence
+from contextlib import suppress
+from functools import partial
+from typing import Final
+from uuid import uuid5
+
+from services.notifier.handlers import Notification
+from services.notifier.message_texts import WORDS, build_link, describe
+from services.notifier.outbox import HOUR_MS, PATIENCE_MS, Message, Outbox
+from services.notifier.reminders import Planned, Reminder, plan_reminders
+from services.notifier.rules import Rules, Subject
+from services.notifier.subjects import BASELINE, Subjects
+from zarathustra.core.errors import Retry
+from zarathustra.core.facts.events import RECORD_NAMESPACE, Fact, HoldoutReleased, SubmissionReopened
+from zarathustra.core.facts.messages import Message as BusMessage
+from zarathustra.runtime.lifecycle import Job, Runtime
+from zarathustra.runtime.stopping import pause
+from zarathustra.wire.json_view import to_json_value
+
+POLL_SECONDS: Final = 2.0
+SECOND_MS: Final = 1_000
+# Reminders wait this long after a start, and after each old event: the next records may show that the person has acted.
+CATCH_UP_MS: Final = 30_000
+
+Send = Callable[[Sequence[Message]], Awaitable[None]]
+"""Tell messages on one channel, together. Raises Retry(WEBHOOK_FAILED) when it does not take them."""
+
+
+class Teller:
+    """Puts each fact and each reminder into the outbox, for every channel whose rules cover it."""
+
+    def __init__(
+        self, rules: Rules, outbox: Outbox, subjects: Subjects, *, portal_url: str, now_ms: Callable[[], int]
+    ) -> None:
+        self._rules = rules
+        self._outbox = outbox
+        self._subjects = subjects
+        self._competitions = subjects.competitions
+        self._portal_url = portal_url
+        self._now_ms = now_ms
+        self._remind_from_ms = now_ms() + CATCH_UP_MS
+
+    def hear(self, notification: Notification, fact: Fact | BusMessage, time_ms: int) -> None:
+        """Take a fact that happened at `time_ms`. Idempotent.
+
+        A notifier that starts on an old network reads its whole history; nobody wants to be told of that.
+        """
+        self._subjects.learn(fact)
+        self._competitions.record(fact, time_ms // SECOND_MS, is_retracted=notification.is_retracted)
+        now_ms = self._now_ms()
+        if isinstance(fact, Fact) and now_ms - time_ms > HOUR_MS:
+            self._remind_from_ms = now_ms + CATCH_UP_MS
+        if type(fact) not in WORDS or now_ms - time_ms > PATIENCE_MS:
+            return
+        subject = self._subjects.find(fact)
+        for channel, wanted_ms in self._rules.compute_due_times(notification.type, subject, now_ms).items():
+            due_ms = wanted_ms
+            if isinstance(fact, HoldoutReleased):
+                due_ms = _leave_time_to_act(wanted_ms, now_ms, fact.claims_until)
+            elif isinstance(fact, SubmissionReopened):
+                due_ms = now_ms  # the author has only as long as one task lasts, often minutes
+            self._outbox.add(channel, self._build_message(channel, notification, fact, subject), due_ms=due_ms)
+
+    def remind(self) -> None:
+        """Put the reminders that are due into the outbox. Idempotent. Raises Retry(STORE_FULL)."""
+        now_ms = self._now_ms()
+        if now_ms < self._remind_from_ms:
+            return
+        for project_id in self._competitions.list_due(now_ms):
+            owner = self._subjects.find_contributor(project_id, BASELINE)
+            plan = plan_reminders(self._competitions.list_events(project_id), owner)
+            later = [due_ms for planned in plan for due_ms in self._add_reminder(planned, now_ms)]
+            self._competitions.set_wakeup(project_id, min(later, default=None))
+
+    def _add_reminder(self, planned: Planned, now_ms: int) -> list[int]:
+        """Add a reminder for the channels on which it is due now; return when it is due on the others.
+
+        It does not wait in the outbox, where it would be sent even if the person has acted in the meantime.
+        """
+        reminder, start_ms = planned.reminder, planned.start_s * SECOND_MS
+        if now_ms >= planned.end_s * SECOND_MS:
+            return []
+        name, data = type(reminder).__name__, to_json_value(reminder)
+        key = uuid5(RECORD_NAMESPACE, json.dumps([name, data, planned.start_s], sort_keys=True))
+        notification = Notification(str(key), name, is_retracted=False, data=data)
+        subject = Subject(reminder.project_id, people=planned.people, is_competition=True)
+        later = []
+        for channel, wanted_ms in self._rules.compute_due_times(name, subject, start_ms).items():
+            due_ms = _leave_time_to_act(wanted_ms, start_ms, planned.end_s)
+            if due_ms > now_ms:
+                later.append(due_ms)
+            else:
+                self._outbox.add(channel, self._build_message(channel, notification, reminder, subject), due_ms=now_ms)
+        return later
+
+    def _build_message(
+        self, channel: str, notification: Notification, fact: Fact | BusMessage | Reminder, subject: Subject
+    ) -> Message:
+        token = self._subjects.find_token(subject.project_id)
+        text = describe(fact, subject, token, is_retracted=notification.is_retracted)
+        if self._portal_url:
+            text = f"{text}\n{build_link(self._portal_url, subject)}"
+        # People get one message for all that is due, or an attacker's many cheap facts could delay it for hours.
+        return Message(notification, text, is_gathered=not self._rules.channels[channel].is_webhook)
+
+
+async def keep_reminding(teller: Teller, runtime: Runtime) -> None:
+    """Check for due reminders until stopped: a job of the service."""
+    while not runtime.stop.is_set():
+        runtime.note_turn("reminders")
+        with suppress(Retry):  # the disk is full, as `/readyz` says
+            teller.remind()
+        await pause(runtime.stop, POLL_SECONDS)
+
+
+def _leave_time_to_act(due_ms: int, start_ms: int, end_s: int) -> int:
+    """Cap a delay by quiet hours or a digest at half of the time that the reader has to act."""
+    return min(due_ms, max(start_ms, (start_ms + end_s * SECOND_MS) // 2))
+
+
+class Courier:
+    """Takes messages out of the outbox and sends them, for up to a day each. Channels do not wait for each other."""
+
+    def __init__(self, channels: Mapping[str, Send], outbox: Outbox, runtime: Runtime) -> None:
+        self._channels = channels
+        self._outbox = outbox
+        self._runtime = runtime
+        self._ended = runtime.metrics.counter(
+            "messages", "Messages to the channels of the rules, by how they ended", ["channel", "ending"]
+        )
+
+    def build_jobs(self) -> dict[str, Job]:
+        """Build a job for each channel."""
+        return {f"channel-{channel}": partial(self._run, channel) for channel in self._channels}
+
+    async def _run(self, channel: str) -> None:
+        while not self._runtime.stop.is_set():
+            self._runtime.note_turn(f"channel-{channel}")
+            with suppress(Retry):  # the disk is full, as `/readyz` says
+                await self.send_due(channel)
+            await pause(self._runtime.stop, POLL_SECONDS)
+
+    async def send_due(self, channel: str) -> None:
+        """Send what is due on a channel now. Raises Retry(STORE_FULL), and then sends nothing more."""
+        self._outbox.forget_old(self._runtime.now_ms())
+        for messages in _group(self._outbox.list_due(channel, self._runtime.now_ms())):
+            self._runtime.note_turn(f"channel-{channel}")  # a service that does not answer takes a minute for each
+            # First: else a full disk has it told again and again.
+            self._outbox.put_back(messages, self._runtime.now_ms())
+            try:
+                await self._channels[channel](messages)
+            except Retry as error:
+                self._give_up_old(channel, messages, error)
+            else:
+                self._outbox.end(messages)
+                self._ended.labels(channel=channel, ending="told").inc(len(messages))
+
+    def _give_up_old(self, channel: str, messages: Sequence[Message], error: Retry) -> None:
+        """Leave those that are not too old to the next time: a digest has messages of many hours."""
+        now_ms = self._runtime.now_ms()
+        old = [one for one in messages if now_ms - one.since_ms >= PATIENCE_MS]
+        if old:
+            self._outbox.end(old)
+            self._ended.labels(channel=channel, ending=error.reason.code).inc(len(old))
+            self._runtime.log.warning("Message given up", channel=channel, count=len(old), error=str(error))
+
+
+def _group(messages: Sequence[Message]) -> list[list[Message]]:
+    """Return those that were gathered as one group, and each other one by itself."""
+    gathered = [one for one in messages if one.is_gathered]
+    return [*([gathered] if gathered else []), *([one] for one in messages if not one.is_gathered)]

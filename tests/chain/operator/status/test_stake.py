@@ -1,0 +1,64 @@
+"""The operator's stake and earnings in its service's metrics, read from a real chain."""
+
+import asyncio
+from collections.abc import AsyncIterator
+
+import pytest
+
+from tests.kit.chain.market import FEE, OPERATOR_KEYS, STAKE, TestMarket, Verdict, make_params
+from tests.kit.metrics import count
+from tests.kit.waiting import until, within
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.core.types import ZERO_ADDRESS, Address, Wei
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.status.stake import watch_stake
+from zarathustra.operator.wiring import OperatorChain
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.telemetry.metrics import Metrics
+
+pytest_plugins = ["tests.kit.chain.anvil_fixture"]
+
+OPERATOR = OPERATOR_KEYS[0].operator_id
+
+
+@pytest.fixture
+async def metrics(market: TestMarket) -> AsyncIterator[Metrics]:
+    """The metrics of the first operator, which watches its stake."""
+    clock = BlockClock(market.tasks.fetch_block_number, poll_seconds=1)
+    chain = OperatorChain(market.rpc, market.tasks, clock, market.deployment, market.domain)
+    runtime = Runtime("validator")
+    watching = asyncio.create_task(watch_stake(chain, OPERATOR, runtime, pause_s=0.01))
+    yield runtime.metrics
+    runtime.stop.set()
+    await within(watching)
+
+
+async def test_watch_stake__stake_grows__metric_follows(market: TestMarket, metrics: Metrics) -> None:
+    def get_stake() -> float:
+        return count(metrics, "eigen_registered_stakes", avs_name="zarathustra", quorum_number="0", quorum_name="stake")
+
+    await until(lambda: get_stake() == STAKE)
+    await until(lambda: metrics.registry.get_sample_value("eigen_slashing_status", {"avs": "zarathustra"}) == 0)
+    await market.governance.increase_stake(OPERATOR, Wei(STAKE), value=Wei(STAKE))
+    await until(lambda: get_stake() == 2 * STAKE)
+
+
+async def test_watch_stake__task_settled_and_fees_claimed__both_are_counted_once(
+    market: TestMarket, metrics: Metrics
+) -> None:
+    await market.owner_market.create_project(make_params())
+    await market.certify(Verdict())
+    await until(
+        lambda: metrics.registry.get_sample_value("eigen_performance_score", {"avs_name": "zarathustra"}) == 100
+    )
+
+    await market.center.claim(OPERATOR, 1)
+    await market.center.claim(OPERATOR_KEYS[1].operator_id, 1)
+    earned = await market.reader.fetch_credit(Address(OPERATOR), ZERO_ADDRESS)
+    assert 0 < earned < FEE
+    await until(
+        lambda: (
+            count(metrics, "eigen_fees_earned_total", avs_name="zarathustra", token=format_address(ZERO_ADDRESS))
+            == earned
+        )
+    )

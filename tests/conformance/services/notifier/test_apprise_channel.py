@@ -1,0 +1,110 @@
+"""Messages by the real Apprise, in its process, to a receiver on a loopback port."""
+
+import asyncio
+import json
+from collections.abc import AsyncIterator
+from contextlib import asynccontextmanager
+from dataclasses import dataclass, field
+
+import psutil
+import pytest
+from aiohttp import web
+
+from services.notifier.announce import BAD_URL, NO_APPRISE, REFUSED, announce
+from services.notifier.apprise_channel import MAX_TEXT, PeopleChannel, join_texts
+from services.notifier.handlers import Notification
+from services.notifier.outbox import Message
+from services.notifier.rules import Channel
+from tests.kit.waiting import within
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.runtime.http import serve_http
+from zarathustra.runtime.settings import Secret
+
+MESSAGE = Message(Notification("1", "Test", is_retracted=False, data={}), "Submission 2 is settled: IMPROVED. ✓")
+
+
+@dataclass
+class Receiver:
+    """What Apprise's `json://` sends."""
+
+    texts: list[str] = field(default_factory=list)
+
+    async def on_post(self, request: web.Request) -> web.Response:
+        self.texts.append(json.loads(await request.read())["message"])
+        return web.Response()
+
+
+@asynccontextmanager
+async def receiving() -> AsyncIterator[tuple[str, Receiver]]:
+    receiver, app = Receiver(), web.Application()
+    app.add_routes([web.post("/", receiver.on_post)])
+    async with serve_http(app, "127.0.0.1:0") as port:
+        yield f"json://localhost:{port}/", receiver
+
+
+def open_channel(url: str, *, may_be_private: bool) -> PeopleChannel:
+    return PeopleChannel(Channel("team", Secret(url)), may_be_private=may_be_private)
+
+
+async def test_send__private_addresses_are_allowed__arrives() -> None:
+    async with receiving() as (url, receiver):
+        await within(open_channel(url, may_be_private=True).send([MESSAGE, MESSAGE]))
+    assert receiver.texts == [f"{MESSAGE.text}\n\n{MESSAGE.text}"]
+
+
+async def test_send__many_of_one_kind__do_not_hide_another():
+    important = Message(Notification("2", "OperatorSlashed", is_retracted=False, data={}), "Operator 0x… was slashed.")
+    async with receiving() as (url, receiver):
+        await within(open_channel(url, may_be_private=True).send([*[MESSAGE] * 99, important]))
+    assert important.text in receiver.texts[0]
+
+
+async def test_send__name_leads_to_this_machine__is_never_connected() -> None:
+    async with receiving() as (url, receiver):
+        with pytest.raises(Retry) as caught:
+            await within(open_channel(url, may_be_private=False).send([MESSAGE]))
+    assert caught.value.reason is Reason.WEBHOOK_FAILED
+    assert receiver.texts == []
+
+
+async def test_announce__taken_or_refused__the_status_says_so() -> None:
+    async with receiving() as (url, receiver):
+        for text in ("", "text"):
+            request = {"url": url, "text": text, "may_be_private": True}
+            assert await within(asyncio.to_thread(announce, request)) == 0
+    assert receiver.texts == ["text"]
+    assert await within(asyncio.to_thread(announce, request)) == REFUSED
+    assert announce({**request, "url": "slak://token"}) == BAD_URL
+
+
+async def test_send__service_does_not_answer__is_given_up_in_time() -> None:
+    channel = PeopleChannel(Channel("team", Secret("json://team")), may_be_private=True, timeout_seconds=0.01)
+    before = psutil.Process().children()  # a broker of other tests
+    with pytest.raises(Retry, match="did not answer"):
+        await within(channel.send([MESSAGE]))
+    assert psutil.Process().children() == before
+
+
+def test_judge__apprise_is_not_installed__says_what_to_install() -> None:
+    with pytest.raises(Invalid, match="install zarathustra-avs"):
+        open_channel("json://team", may_be_private=True)._judge(NO_APPRISE)
+
+
+async def test_check__no_apprise_url__is_a_wrong_setting_and_not_shown() -> None:
+    with pytest.raises(Invalid) as caught:
+        await within(open_channel("slak://token", may_be_private=False).check())
+    assert caught.value.reason is Reason.BAD_SETTING
+    assert "token" not in str(caught.value)
+
+
+def test_join__too_many_texts__are_counted() -> None:
+    joined = join_texts(["x" * 100] * 50)
+    assert len(joined) <= MAX_TEXT
+    shown = joined.count("x" * 100)
+    assert joined.endswith(f"… and {50 - shown} more")
+
+
+def test_join__texts_just_fit_or_there_is_only_one__are_whole() -> None:
+    for texts in (["x" * (MAX_TEXT // 2 - 1)] * 2, ["x" * 2 * MAX_TEXT]):
+        assert join_texts(texts) == "\n\n".join(texts)

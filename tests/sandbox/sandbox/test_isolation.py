@@ -1,0 +1,241 @@
+"""What the jail lets through, what each of its layers refuses, and what it refuses to start without.
+
+`test_siege` attacks all layers together.
+"""
+
+import ctypes
+import fcntl
+import os
+import platform
+import resource
+import socket
+import struct
+import threading
+import time
+from collections.abc import Callable
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from tests.kit.sandbox.jailed import LIMITS, run_in_fork, run_jailed, serve_in_fork
+from zarathustra.sandbox import isolation, seccomp
+
+MIB = 1 << 20
+BYTES_TO_READ = 0x541B  # FIONREAD, which every socket answers
+UNAVAILABLE = "Retry: sandbox_unavailable"
+MACHINE = platform.machine()
+SYS_PRCTL = {"x86_64": 157, "aarch64": 167}
+
+
+def test_jail__honest_program__computes() -> None:
+    outcome = run_jailed(lambda: sum(x * x for x in range(10)) + len(bytearray(50 * MIB)) + (time.time() > 0))
+    assert (outcome.report, outcome.status) == (str(285 + 50 * MIB + 1), 0)
+
+
+def test_jail__x32_call__kills_the_process() -> None:
+    if platform.machine() != "x86_64":
+        pytest.skip("x32 is an ABI of x86-64")
+    outcome = run_jailed(lambda: ctypes.CDLL(None).syscall(0x40000000 + 39))
+    assert (outcome.report, outcome.status < 0) == ("", True)
+
+
+def test_jail__memory_beyond_its_limit__is_refused() -> None:
+    assert run_jailed(lambda: len(bytearray(300 * MIB))).report.startswith("MemoryError")
+
+
+def test_jail__limits__are_set_and_can_only_be_lowered() -> None:
+    found: dict[str, tuple[str, str]] = {}
+    sizes = []
+
+    def watch(process: int) -> None:
+        for line in Path(f"/proc/{process}/limits").read_text().splitlines()[1:]:
+            found[line[4:26].strip()] = (line[26:47].strip(), line[47:68].strip())
+        sizes.append(int(Path(f"/proc/{process}/statm").read_text().split()[0]) * resource.getpagesize())
+
+    def enter() -> None:
+        resource.setrlimit(resource.RLIMIT_STACK, (8 * MIB, 8 * MIB))
+        isolation.enter(replace(LIMITS, cpu_seconds=5), parent=os.getppid())
+
+    assert run_in_fork(enter, watch=watch).report == "None"
+    memory, data = (int(found[name][0]) for name in ("address space", "data size"))
+    assert abs(memory - sizes[0] - LIMITS.memory_bytes) < 16 * MIB
+    assert LIMITS.memory_bytes < data < memory
+    assert (found["address space"][1], found["data size"][1]) == (str(memory), str(data))
+    assert (found["stack size"], found["cpu time"]) == ((str(8 * MIB),) * 2, ("5", "6"))
+    none = ("core file size", "file size", "processes", "locked memory", "msgqueue size")
+    assert {found[name] for name in none} == {("0", "0")}
+
+
+def test_jail__seen_from_outside__has_no_privilege_and_no_open_files_in_proc() -> None:
+    found: dict[str, str] = {}
+    owners = []
+
+    def watch(process: int) -> None:
+        lines = Path(f"/proc/{process}/status").read_text().splitlines()
+        found.update({name: value.strip() for name, _, value in (line.partition(":") for line in lines)})
+        owners.append(os.stat(f"/proc/{process}/environ").st_uid)
+
+    def enter() -> None:
+        if os.getuid() == 0:
+            os.setgroups([0, 1])
+        isolation.enter(LIMITS, parent=os.getppid())
+
+    assert run_in_fork(enter, watch=watch).report == "None"
+    assert (found["NoNewPrivs"], found["Seccomp"], owners) == ("1", "2", [0])  # root's, as it is not dumpable
+    if os.getuid() == 0:
+        user = [str(isolation.NOBODY)] * 4
+        assert (found["Uid"].split(), found["Gid"].split(), found["Groups"]) == (user, user, "")
+
+
+def test_jail__plain_user__has_no_open_files_in_proc_either() -> None:
+    """The kernel closes them to others when root becomes another user, but a plain user stays who it is."""
+    owners = []
+
+    def enter() -> None:
+        if os.getuid() == 0:
+            os.setresuid(isolation.NOBODY, isolation.NOBODY, isolation.NOBODY)
+            isolation._prctl(isolation.PR_SET_DUMPABLE, 1)
+        isolation.enter(LIMITS, parent=os.getppid())
+
+    def watch(process: int) -> None:
+        owners.append(os.stat(f"/proc/{process}/environ").st_uid)
+
+    assert run_in_fork(enter, watch=watch).report == "None"
+    assert owners == [0]
+
+
+def test_jail__root_that_may_not_change_its_user__refuses() -> None:
+    if os.getuid() != 0:
+        pytest.skip("only root can be root without its rights")
+
+    def enter() -> None:
+        version, no_rights = 0x20080522, bytes(24)
+        assert ctypes.CDLL(None).capset(struct.pack("=Ii", version, 0), no_rights) == 0
+        isolation.enter(LIMITS, parent=os.getppid())
+
+    assert run_in_fork(enter).report.startswith(f"{UNAVAILABLE}: drop root")
+
+
+@pytest.mark.parametrize(
+    ("act", "since"),
+    [
+        (lambda: Path("/etc/passwd").read_text(), 1),
+        (lambda: os.listdir("/"), 1),
+        (lambda: Path(f"/tmp/{os.getpid()}").write_text("x"), 1),  # noqa: S108
+        (lambda: socket.create_server(("127.0.0.1", 0)), 4),
+        (lambda: os.kill(os.getppid(), 0), 6),
+    ],
+    ids=["read", "list", "write", "listen", "signal"],
+)
+def test_landlock__alone__refuses_what_its_version_knows(act: Callable[[], object], since: int) -> None:
+    """Seccomp refuses the same, so each layer is tested without the other."""
+
+    def restrict() -> object:
+        isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
+        isolation._restrict_with_landlock()
+        return act()
+
+    if get_landlock_version() < since:
+        pytest.skip("this kernel's Landlock does not know it")
+    assert run_in_fork(restrict).report.startswith("PermissionError")
+
+
+def test_landlock__alone__leaves_no_descriptor_open() -> None:
+    def restrict() -> int:
+        os.close(0)
+        isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
+        isolation._restrict_with_landlock()
+        return os.dup(1)  # the first free one
+
+    assert run_in_fork(restrict).report == "0"
+
+
+def get_landlock_version() -> int:
+    version: int = ctypes.CDLL(None).syscall(isolation.SYS_LANDLOCK_CREATE_RULESET, None, ctypes.c_size_t(0), 1)
+    return version
+
+
+def test_jail__device__is_the_only_descriptor_that_can_be_controlled() -> None:
+    """As a GPU's driver needs it, with a thread of its own. A socket stands in for the device."""
+    device, other = socket.socketpair()
+
+    def control() -> str:
+        threading.Thread(target=threading.Event().wait, daemon=True).start()
+        isolation.enter(replace(LIMITS, devices=frozenset({device.fileno()})), parent=os.getppid())
+        fcntl.ioctl(device, BYTES_TO_READ, bytes(4))
+        fcntl.ioctl(other, BYTES_TO_READ, bytes(4))
+        return "controls both"
+
+    with device, other:
+        assert run_in_fork(control).report.startswith("PermissionError")
+        assert run_jailed(
+            lambda: fcntl.ioctl(device, BYTES_TO_READ, bytes(4)),
+            limits=replace(LIMITS, devices=frozenset({device.fileno()})),
+        ).report == str(bytes(4))
+
+
+def test_jail__process_with_threads__refuses() -> None:
+    def enter() -> None:
+        threading.Thread(target=threading.Event().wait, daemon=True).start()
+        isolation.enter(LIMITS, parent=os.getppid())
+
+    assert run_in_fork(enter).report.startswith(UNAVAILABLE)
+
+
+@pytest.mark.parametrize(
+    ("call", "argument", "value", "cause"),
+    [
+        (
+            isolation.SYS_LANDLOCK_CREATE_RULESET,
+            2,
+            isolation.LANDLOCK_CREATE_RULESET_VERSION,
+            "Landlock is not enabled",
+        ),
+        (isolation.SYS_LANDLOCK_CREATE_RULESET, 2, 0, "create Landlock ruleset"),
+        (isolation.SYS_LANDLOCK_RESTRICT_SELF, 1, 0, "enforce Landlock ruleset"),
+        (isolation.SYS_SECCOMP[MACHINE], 0, isolation.SECCOMP_SET_MODE_FILTER, "load seccomp filter"),
+        (SYS_PRCTL[MACHINE], 0, isolation.PR_SET_DUMPABLE, "call prctl"),
+    ],
+    ids=["no_landlock", "ruleset", "landlock", "seccomp", "prctl"],
+)
+def test_jail__kernel_refuses_a_layer__refuses(call: int, argument: int, value: int, cause: str) -> None:
+    """A filter of the test's own stands in for such a kernel: it refuses the call with this argument."""
+    number, place = seccomp.OFFSET_NUMBER, seccomp.OFFSET_DESCRIPTOR + 8 * argument
+    kernel = [
+        (seccomp.LOAD, 0, 0, number),
+        (seccomp.JUMP_EQUAL, 0, 3, call),
+        (seccomp.LOAD, 0, 0, place),
+        (seccomp.JUMP_EQUAL, 0, 1, value),
+        (seccomp.RETURN, 0, 0, seccomp.REFUSE),
+        (seccomp.RETURN, 0, 0, seccomp.ALLOW),
+    ]
+
+    def enter() -> None:
+        isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
+        isolation._restrict_with_seccomp(seccomp._encode(kernel))
+        isolation.enter(LIMITS, parent=os.getppid())
+
+    assert run_in_fork(enter).report.startswith(f"{UNAVAILABLE}: {cause}")
+
+
+def test_jail__parent_is_gone__exits() -> None:
+    assert run_in_fork(lambda: isolation.enter(LIMITS, parent=1)).report == "SystemExit: parent is gone"
+
+
+def test_jail__parent_ends_later__ends_too() -> None:
+    """The jailed process holds the last copy of the socket's other end, so that its end can be seen here."""
+
+    def live(link: int) -> None:
+        parent = os.getpid()
+        if os.fork() == 0:
+            isolation.enter(LIMITS, parent=parent)
+            os.write(link, b"jailed")
+            time.sleep(60)
+        time.sleep(60)
+
+    with serve_in_fork(live) as (link, parent):
+        link.settimeout(30)
+        assert link.recv(6) == b"jailed"
+        os.kill(parent, 9)
+        assert link.recv(1) == b""

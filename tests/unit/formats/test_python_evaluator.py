@@ -1,0 +1,192 @@
+"""A Python evaluator's file: what it declares, and what is refused before anyone runs it."""
+
+import numpy as np
+import pytest
+from safetensors.numpy import save
+
+from tests.kit.scoring.artefacts import (
+    PYTHON_EVALUATOR,
+    SQUARE,
+    build_squares,
+    encode_file,
+    evaluator,
+    python_data_evaluator,
+)
+from zarathustra.core.errors import Invalid
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.formats.architecture import EXACT, parse_architecture
+from zarathustra.formats.evaluators.data_set import read_arrays
+from zarathustra.formats.limits import MAX_EVALUATOR_BYTES
+from zarathustra.formats.python_evaluator import (
+    PythonEvaluator,
+    is_python,
+    parse_python_evaluator,
+    prepare_python,
+)
+
+FUNCTION = b"def evaluate(model, rng): return 1\n"
+DATA_FUNCTION = b"def evaluate(model, rng, data): return 1\n"
+DATA = build_squares(rows=300)
+
+
+def test_is_python__any_file__follows_from_its_first_character() -> None:
+    assert is_python(PYTHON_EVALUATOR)
+    assert is_python(b"")
+    assert not is_python(b"\n " + evaluator())
+
+
+def test_parse__constants__are_read_without_running_the_file() -> None:
+    assert parse_python_evaluator(PYTHON_EVALUATOR) == PythonEvaluator(samples=256, loss_range=4)
+    annotated = b"SAMPLES: int = 300\nLOSS_RANGE: float = 2\n" + FUNCTION
+    assert parse_python_evaluator(annotated) == PythonEvaluator(samples=300, loss_range=2)
+    assert parse_python_evaluator(b"1 / 0\n" + FUNCTION) == PythonEvaluator(samples=1024, loss_range=None)
+    largest = b"SAMPLES = 65536\nLOSS_RANGE = 1000.0\n" + FUNCTION
+    assert parse_python_evaluator(largest) == PythonEvaluator(samples=65_536, loss_range=1000)
+
+
+def test_parse__code_beside_the_function__is_the_owners_own() -> None:
+    source = b"TABLE = [1, 2]\ndef look_up(row): return TABLE[row]\n" + FUNCTION
+    assert parse_python_evaluator(source.ljust(MAX_EVALUATOR_BYTES)) == PythonEvaluator(samples=1024, loss_range=None)
+
+
+@pytest.mark.parametrize(
+    "imports",
+    [b"import numpy as np, math", b"from math import sqrt", b"from zarathustra.scoring.metrics import LOSSES"],
+)
+def test_parse__allowed_import__is_accepted(imports: bytes) -> None:
+    assert parse_python_evaluator(imports + b"\n" + FUNCTION)
+
+
+def test_parse__exact_engine__has_functions_and_small_rounds_of_its_own() -> None:
+    source = b"from zarathustra.exact.elementwise import exp\n" + FUNCTION
+    assert parse_python_evaluator(source, "exact")
+    few = b'SAMPLES = 4\nDATA = "bafk"\ndef evaluate(model, rng, data): return data.rows[0]\n'
+    assert parse_python_evaluator(few, "exact").samples == 4
+    for refused in (source, few):
+        with pytest.raises(Invalid):
+            parse_python_evaluator(refused)
+
+
+@pytest.mark.parametrize(
+    "source",
+    [
+        b"import os\n" + FUNCTION,
+        b"import numpy.linalg\n" + FUNCTION,
+        b"from . import x\n" + FUNCTION,
+        b"def evaluate(model, rng):\n    import random\n",
+        b"def evaluate(model): return 1\n",
+        b"evaluate = max\n",
+        b"SAMPLES = 255\n" + FUNCTION,
+        b"SAMPLES = 1024.0\n" + FUNCTION,
+        b"SAMPLES = 2 * 512\n" + FUNCTION,
+        b"LOSS_RANGE = 0\n" + FUNCTION,
+        b"LOSS_RANGE = 1001\n" + FUNCTION,
+        b"LOSS_RANGE = True\n" + FUNCTION,
+        b"LOSS_RANGE = '4'\n" + FUNCTION,
+        b"def f[T](x: T): pass\n" + FUNCTION,  # the syntax of Python 3.12
+        b"DATA = 'bafk'\n" + FUNCTION,
+        DATA_FUNCTION,
+        b"DATA = 'ba' + 'fk'\n" + DATA_FUNCTION,
+        b"DATA = 5\n" + DATA_FUNCTION,
+        b"x = 1; DATA = 'bafk'\n" + DATA_FUNCTION,  # operators would not fetch it
+        b'"""\nDATA = "bafk"\n"""\n' + FUNCTION,  # and this one in vain
+        b"DATA = 'bafk'\nDATA = 'bafy'\n" + DATA_FUNCTION,
+        b"x = (\n",
+        b"\xff",
+        b"x = '\0'\n" + FUNCTION,
+        b"-" * 60_000 + b"1",
+        b"a" + b".b" * 30_000,
+    ],
+)
+def test_parse__file_that_operators_would_not_run_alike__is_refused(source: bytes) -> None:
+    with pytest.raises(Invalid, match=r"^bad_evaluator:"):
+        parse_python_evaluator(source)
+
+
+def test_parse__long_file__is_refused_unread() -> None:
+    with pytest.raises(Invalid, match=r"^oversize:"):
+        parse_python_evaluator(b"(" * (MAX_EVALUATOR_BYTES + 1))
+
+
+@pytest.mark.parametrize(("samples", "rounds"), [(65_536, 128), (1024, 8)])
+def test_prepare__over_the_budget__is_refused(samples: int, rounds: int) -> None:
+    with pytest.raises(Invalid):
+        prepare_python(parse_architecture(SQUARE), f"SAMPLES = {samples}\n".encode() + FUNCTION, b"", rounds)
+
+
+def test_prepare__largest_number_of_rounds__fits() -> None:
+    prepare_python(parse_architecture(SQUARE), FUNCTION, b"", 128)
+    with pytest.raises(
+        Invalid, match=r"^bad_data:"
+    ):  # the largest file is within the budget: it is read, and is no data set
+        prepare_python(parse_architecture(SQUARE), b"DATA = 'bafk'\n" + DATA_FUNCTION, bytes(MAX_DATA_BYTES), 128)
+
+
+def test_prepare__data_set__is_read_without_expecting_names_or_shapes() -> None:
+    assert prepare_python(parse_architecture(SQUARE), python_data_evaluator(DATA), DATA, 16).has_data
+    assert {name: values.shape for name, values in read_arrays(DATA).items()} == {"x": (300, 1), "y": (300,)}
+    deep = np.zeros((1, 1, 1, 1, 1, 2), np.float32)
+    assert read_arrays(save({"x": deep}, metadata={"format": "np"}))["x"].shape == deep.shape
+
+
+def test_read_arrays__over_the_limit__is_oversize() -> None:
+    with pytest.raises(Invalid, match=r"^oversize:"):
+        read_arrays(bytes(MAX_DATA_BYTES + 1))
+
+
+@pytest.mark.parametrize(
+    "content",
+    [
+        b"",
+        DATA[:-1],
+        DATA.replace(b"[300]", b"[-30]").replace(b"[300,1]", b"[-30,-10]"),
+        encode_file(b'{"x":5}'),
+        encode_file(b'{"x":{"dtype":"F32","shape":[0,5],"data_offsets":[0,0]}}'),
+        encode_file(b'{"x":{"dtype":"F32","shape":[1,1,1,1,1,1,1],"data_offsets":[0,4]}}', bytes(4)),
+        encode_file(b'{"x":{"dtype":"F64","shape":[1],"data_offsets":[0,8]}}', bytes(8)),
+    ],
+    ids=["missing", "cut", "negative shape", "no tensor", "no rows", "many directions", "type"],
+)
+def test_prepare__other_file__is_refused(content: bytes) -> None:
+    with pytest.raises(Invalid, match=r"^bad_data:"):
+        prepare_python(parse_architecture(SQUARE), python_data_evaluator(DATA), content, 16)
+
+
+SIMULATOR = b"SAMPLES = 8\nCALLS = 1000\nLOSS_RANGE = 4\nDIFFERENCE_RANGE = 1\nGRID = 1e-6\n" + FUNCTION
+
+
+def test_parse__simulator__declares_its_calls_and_may_play_few_episodes() -> None:
+    declared = parse_python_evaluator(SIMULATOR, "exact")
+    assert (declared.samples, declared.calls, declared.difference_range) == (8, 1000, 1.0)
+    assert declared.asked_samples == 8000
+
+
+@pytest.mark.parametrize(
+    "changed",
+    [(b"CALLS = 1000", b"CALLS = 0"), (b"GRID = 1e-6", b"GRID = 2"), (b"RANGE = 1\n", b"RANGE = 5\n")],
+)
+def test_parse__simulator_out_of_range__is_refused(changed: tuple[bytes, bytes]) -> None:
+    with pytest.raises(Invalid):
+        parse_python_evaluator(SIMULATOR.replace(*changed), "exact")
+    with pytest.raises(Invalid, match="need the engine exact"):
+        parse_python_evaluator(SIMULATOR, "cpu")
+
+
+def test_prepare__simulator__is_priced_by_the_work_of_its_calls() -> None:
+    prepare_python(parse_architecture(SQUARE), SIMULATOR, b"", 16)
+    with pytest.raises(Invalid, match="too much work"):
+        prepare_python(parse_architecture(SQUARE), SIMULATOR.replace(b"1000", b"100000"), b"", 128)
+
+
+@pytest.mark.parametrize(
+    "line", [b"import scipy.integrate", b"from scipy import signal", b"from scipy.linalg import expm"]
+)
+def test_parse__imports_solvers__needs_an_exact_engine(line: bytes) -> None:
+    assert parse_python_evaluator(line + b"\n" + FUNCTION, EXACT).has_solvers
+    with pytest.raises(Invalid, match="may not import"):
+        parse_python_evaluator(line + b"\n" + FUNCTION)
+
+
+def test_parse__part_of_scipy_that_no_jail_has__is_refused() -> None:
+    with pytest.raises(Invalid, match="may not import"):
+        parse_python_evaluator(b"from scipy import io\n" + FUNCTION, EXACT)

@@ -1,0 +1,198 @@
+"""The view reads each fact once a block, and shares the answer."""
+
+import asyncio
+from collections.abc import AsyncIterator
+from dataclasses import dataclass
+from typing import Any
+
+import pytest
+
+from tests.kit.chain.fake import ChainDriver, FakeChain, open_task, running_clock
+from tests.kit.signing.operators import make_keys, seal_operators
+from tests.kit.waiting import let_others_run
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.task import OperatorSet, Task, TaskStatus
+from zarathustra.core.types import SetVersion, TaskId
+from zarathustra.operator.chain_state.task_updates import OVERLAP_BLOCKS, TaskUpdates
+from zarathustra.operator.chain_state.view import ChainView
+from zarathustra.store.memory import MemoryStore
+
+KEYS = tuple(make_keys(number) for number in range(4))
+AWAY = Retry(Reason.RPC_UNREACHABLE, "ask node")
+
+
+@dataclass
+class Scene:
+    chain: FakeChain
+    driver: ChainDriver
+    view: ChainView
+    task: Task
+
+
+@pytest.fixture
+async def scene() -> AsyncIterator[Scene]:
+    chain = FakeChain(seal_operators(*KEYS[:2]), head=10)
+    async with running_clock(chain) as driver:
+        task = await open_task(chain, MemoryStore())
+        await driver.mine()
+        yield Scene(chain, driver, ChainView(chain, driver.clock, driver.build_seeds(confirmations=1)), task)
+
+
+async def test_fetch_task__many_ask_in_one_block__is_read_once(scene: Scene) -> None:
+    answers = await asyncio.gather(*(scene.view.fetch_task(scene.task.task_id) for _ in range(50)))
+    assert set(answers) == {scene.task}
+    assert scene.chain.task_reads == 1
+    await scene.driver.mine()
+    await scene.view.fetch_task(scene.task.task_id)
+    assert scene.chain.task_reads == 2
+
+
+async def test_fetch_task__asker_is_cancelled__others_get_the_answer(scene: Scene) -> None:
+    first = asyncio.create_task(scene.view.fetch_task(scene.task.task_id))
+    second = asyncio.create_task(scene.view.fetch_task(scene.task.task_id))
+    await asyncio.sleep(0)
+    first.cancel()
+    assert await second == scene.task
+
+
+async def test_fetch_task__final__is_read_less_and_less_often(scene: Scene) -> None:
+    scene.chain.close_task(scene.task.task_id)
+    for _ in range(64):
+        assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.SETTLED
+        await scene.driver.mine()
+    assert scene.chain.task_reads == 7
+
+
+async def test_fetch_task__settlement_is_taken_back__is_open_again_at_the_next_block(scene: Scene) -> None:
+    scene.chain.close_task(scene.task.task_id)
+    await scene.view.fetch_task(scene.task.task_id)
+    scene.chain.put_task(scene.task)
+    await scene.driver.mine()
+    assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.OPEN
+
+
+async def test_fetch_task__settled_a_second_time__is_doubted_anew(scene: Scene) -> None:
+    for age in (20, 1):
+        scene.chain.close_task(scene.task.task_id)
+        await scene.driver.mine()
+        assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.SETTLED
+        await scene.driver.mine(age)
+        scene.chain.put_task(scene.task)
+        assert (await scene.view.fetch_task(scene.task.task_id)).status is TaskStatus.OPEN
+
+
+async def test_fetch_task__moves_are_followed__open_task_is_read_only_when_it_may_have_moved(scene: Scene) -> None:
+    clock, task_id = scene.driver.clock, scene.task.task_id
+    view = ChainView(scene.chain, clock, scene.driver.build_seeds(confirmations=1), TaskUpdates(scene.chain, clock))
+
+    async def look_at_each_block() -> int:
+        for _ in range(5):
+            assert await view.fetch_task(task_id) == scene.chain.get_task(task_id)
+            await scene.driver.mine()
+        return scene.chain.task_reads
+
+    assert await look_at_each_block() == 1
+    scene.chain.reject_attempt(task_id)
+    await scene.driver.mine()
+    assert await look_at_each_block() == 1 + OVERLAP_BLOCKS
+    await scene.driver.reorganise(2, mined=3)
+    assert await look_at_each_block() == 2 + OVERLAP_BLOCKS
+
+
+async def test_fetch_task__unknown__is_asked_once_a_block(scene: Scene) -> None:
+    for _ in range(3):
+        with pytest.raises(Retry, match=r"^unknown_task:"):
+            await scene.view.fetch_task(TaskId(bytes(32)))
+    assert scene.chain.task_reads == 1
+
+
+async def test_fetch_task__node_did_not_answer__is_asked_again(scene: Scene) -> None:
+    scene.chain.is_reachable = False
+    with pytest.raises(Retry):
+        await scene.view.fetch_task(scene.task.task_id)
+    scene.chain.is_reachable = True
+    assert await scene.view.fetch_task(scene.task.task_id) == scene.task
+
+
+class HangingChain(FakeChain):
+    """A node that keeps its first question, and fails in the end."""
+
+    def __init__(self, operators: OperatorSet, *, head: int, failure: Exception = AWAY) -> None:
+        super().__init__(operators, head=head)
+        self.failure = failure
+        self.fails = asyncio.Event()
+
+    async def fetch_task(self, task_id: TaskId) -> Task:
+        if self.task_reads:
+            return await super().fetch_task(task_id)
+        self.task_reads = 1
+        await self.fails.wait()
+        raise self.failure
+
+
+async def test_fetch_task__read_of_an_earlier_block_fails__the_answer_of_this_block_stays() -> None:
+    chain = HangingChain(seal_operators(*KEYS), head=10)
+    async with running_clock(chain) as driver:
+        view = ChainView(chain, driver.clock, driver.build_seeds(confirmations=1))
+        task = await open_task(chain, MemoryStore())
+        early = asyncio.create_task(view.fetch_task(task.task_id))
+        await let_others_run()
+        await driver.mine()
+        assert await view.fetch_task(task.task_id) == task
+        chain.fails.set()
+        with pytest.raises(Retry):
+            await early
+        assert await view.fetch_task(task.task_id) == task
+        assert chain.task_reads == 2
+
+
+async def test_fetch_task__bug_in_a_read__is_not_kept() -> None:
+    chain = HangingChain(seal_operators(*KEYS), head=10, failure=ZeroDivisionError())
+    async with running_clock(chain) as driver:
+        view = ChainView(chain, driver.clock, driver.build_seeds(confirmations=1))
+        task = await open_task(chain, MemoryStore())
+        chain.fails.set()
+        with pytest.raises(ZeroDivisionError):
+            await view.fetch_task(task.task_id)
+        assert await view.fetch_task(task.task_id) == task
+
+
+def test_fetch_task__service_ends_meanwhile__that_is_no_error() -> None:
+    errors: list[Any] = []
+
+    async def begin() -> None:
+        chain = HangingChain(seal_operators(*KEYS), head=10)
+        async with running_clock(chain) as driver:
+            view = ChainView(chain, driver.clock, driver.build_seeds(confirmations=1))
+            reading = asyncio.create_task(view.fetch_task(TaskId(bytes(32))))
+            await let_others_run()
+            assert not reading.done()
+
+    with asyncio.Runner() as runner:
+        runner.get_loop().set_exception_handler(lambda _loop, context: errors.append(context))
+        runner.run(begin())
+    assert errors == []
+
+
+async def test_is_listed__newest_three_sets__count(scene: Scene) -> None:
+    def seal(version: int, *numbers: int) -> None:
+        scene.chain.seal(seal_operators(*(KEYS[number] for number in numbers), version=SetVersion(version)))
+
+    seal(2, 1, 2)
+    seal(3, 2, 3)
+    seal(4, 2, 3)
+    await scene.driver.mine()
+    listed = [await scene.view.is_listed(keys.operator_id) for keys in KEYS]
+    assert listed == [False, True, True, True]
+
+
+async def test_is_listed__node_does_not_answer__the_last_answer_counts(scene: Scene) -> None:
+    scene.chain.is_reachable = False
+    with pytest.raises(Retry):
+        await scene.view.is_listed(KEYS[0].operator_id)
+    scene.chain.is_reachable = True
+    assert await scene.view.is_listed(KEYS[0].operator_id)
+    scene.chain.is_reachable = False
+    await scene.driver.mine()
+    assert await scene.view.is_listed(KEYS[0].operator_id)

@@ -1,0 +1,26 @@
+"""Bases and data sets are fetched once while their project is evaluated, and hold no more than one large file."""
+
+from tests.kit.scoring.fake_models import ArtefactStore
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.operator.file_cache import FileCache
+from zarathustra.store.memory import MemoryStore
+
+
+async def test_fetch__same_file_again__is_not_fetched_again() -> None:
+    store = MemoryStore()
+    artefacts = ArtefactStore(store)
+    small, other = await store.add(b"small"), await store.add(b"other")
+    named_files = FileCache(artefacts)
+    assert [await named_files.fetch(cid) for cid in (small, other, small)] == [b"small", b"other", b"small"]
+    assert artefacts.fetched == [small, other]
+
+
+async def test_fetch__more_than_the_room__forgets_what_was_used_longest_ago() -> None:
+    store = MemoryStore()
+    artefacts = ArtefactStore(store)
+    small, other = await store.add(b"small"), await store.add(b"other")
+    largest = await store.add(bytes(MAX_DATA_BYTES - len(b"small")))
+    named_files = FileCache(artefacts)
+    for cid in (small, other, small, largest, small, other):
+        await named_files.fetch(cid)
+    assert artefacts.fetched == [small, other, largest, other]

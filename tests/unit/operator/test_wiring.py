@@ -1,0 +1,42 @@
+"""A key that replicas share: only the replica that holds its lease sends transactions."""
+
+import pytest
+
+from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
+from tests.kit.chain.fake_pool import DIALECTS, FakePool
+from tests.kit.signing.operators import make_keys
+from tests.kit.waiting import until, within
+from zarathustra.bus.lease import Lease
+from zarathustra.bus.memory import MemoryBroker
+from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.core.errors import Retry
+from zarathustra.core.types import TaskId
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.wiring import OperatorChain, build_task_sender
+from zarathustra.runtime.lifecycle import Runtime
+
+TOPIC = "poster.a1.lease.v1"
+TASK = TaskId(b"\x01" * 32)
+
+
+async def test_task_sender__without_the_lease__broadcasts_nothing() -> None:
+    """Two senders with one key would take each other's nonces."""
+    pool, broker, runtime = FakePool(DIALECTS["geth"]), MemoryBroker(), Runtime("performer")
+    broker.create_topic(TOPIC, partitions=1)
+    reader = ChainTaskReader(pool, DEPLOYMENT)
+    chain = OperatorChain(pool, reader, BlockClock(reader.fetch_block_number, poll_seconds=1), DEPLOYMENT, DOMAIN)
+    async with (
+        broker.consumer(group="a1", topics=[TOPIC]) as consumer,
+        Lease("poster.a1", TOPIC, consumer, lambda: broker.producer(fence="a1")) as lease,
+    ):
+        sender = build_task_sender(chain, make_keys(0).ecdsa, lease, runtime, poll_seconds=0.001)
+        with pytest.raises(Retry, match=r"^lease_lost:"):
+            await within(sender.expire_task(TASK))
+        assert pool.offered == []
+
+        async def holds() -> bool:
+            return await lease.renew(wait_s=0.001) is not None
+
+        await until(holds)
+        assert await within(sender.expire_task(TASK)) is not None
+        assert len(pool.offered) == 1

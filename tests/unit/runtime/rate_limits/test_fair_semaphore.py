@@ -1,0 +1,110 @@
+"""The bound on what is held: its projects take turns, and nothing is lost when a waiter leaves."""
+
+import asyncio
+
+from tests.kit.waiting import let_others_run
+from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
+
+
+class Holder:
+    """Takes room in the background until it is told to leave."""
+
+    def __init__(self, room: FairSemaphore, size: int, project: int) -> None:
+        self.is_in = False
+        self._leaving = asyncio.Event()
+        self.task = asyncio.create_task(self._hold(room, size, project))
+
+    async def _hold(self, room: FairSemaphore, size: int, project: int) -> None:
+        async with room.take(size, project):
+            self.is_in = True
+            await self._leaving.wait()
+        self.is_in = False
+
+    async def leave(self) -> None:
+        self._leaving.set()
+        await self.task
+
+
+async def hold(room: FairSemaphore, *sizes: int, project: int = 1) -> list[Holder]:
+    holders = [Holder(room, size, project) for size in sizes]
+    await let_others_run()
+    return holders
+
+
+async def test_take__full__waits_until_bytes_are_free() -> None:
+    first, second, third = await hold(FairSemaphore(10), 6, 4, 5)
+    assert (first.is_in, second.is_in, third.is_in) == (True, True, False)
+    await second.leave()
+    await let_others_run()
+    assert not third.is_in
+    await first.leave()
+    await let_others_run()
+    assert third.is_in
+    await third.leave()
+
+
+async def test_take__small_one_behind_a_large_one__does_not_overtake_it() -> None:
+    first, large, small = await hold(FairSemaphore(10), 6, 8, 1)
+    assert (large.is_in, small.is_in) == (False, False)
+    await first.leave()
+    await let_others_run()
+    assert (large.is_in, small.is_in) == (True, True)
+    await large.leave()
+    await small.leave()
+
+
+async def test_take__other_project_holds_less__comes_next() -> None:
+    room = FairSemaphore(10)
+    first, second = await hold(room, 10, 10)
+    (other,) = await hold(room, 10, project=2)
+    await first.leave()
+    await let_others_run()
+    assert (second.is_in, other.is_in) == (False, True)
+    await other.leave()
+    await second.leave()
+
+
+async def test_take__new_project_comes_later__one_that_had_a_turn_long_ago_is_first() -> None:
+    """Else a stranger's new projects, one after another, would keep it waiting for good."""
+    room = FairSemaphore(1)
+    (earlier,) = await hold(room, 1, project=1)
+    await earlier.leave()
+    (holder,) = await hold(room, 1, project=2)
+    (waiting,) = await hold(room, 1, project=1)
+    (new,) = await hold(room, 1, project=3)
+    await holder.leave()
+    await let_others_run()
+    assert (waiting.is_in, new.is_in) == (True, False)
+    await waiting.leave()
+    await new.leave()
+
+
+async def test_take__more_than_the_room__has_it_alone() -> None:
+    room = FairSemaphore(10)
+    huge, small = await hold(room, 1_000, 1)
+    assert (huge.is_in, small.is_in, room.held) == (True, False, 10)
+    await huge.leave()
+    await let_others_run()
+    assert (small.is_in, room.held) == (True, 1)
+    await small.leave()
+    assert room.held == 0
+
+
+async def test_take__waiter_is_cancelled__lets_the_next_in() -> None:
+    room = FairSemaphore(10)
+    first, waiter, next_one = await hold(room, 6, 8, 4)
+    waiter.task.cancel()
+    await let_others_run()
+    assert (waiter.task.cancelled(), next_one.is_in) == (True, True)
+    await first.leave()
+    await next_one.leave()
+    assert room.held == 0
+
+
+async def test_take__cancelled_in_the_moment_of_its_turn__frees_its_bytes() -> None:
+    room = FairSemaphore(10)
+    async with room.take(10, 1):
+        (waiter,) = await hold(room, 10)
+    waiter.task.cancel()  # before it could notice that the bytes are its own now
+    await asyncio.wait({waiter.task})
+    assert (waiter.task.cancelled(), room.held) == (True, 0)

@@ -1,0 +1,47 @@
+"""What a sender may cost in a block: the bound is met exactly, and counts again in the next one."""
+
+import pytest
+
+from tests.kit.signing.operators import make_keys
+from zarathustra.core.errors import Invalid
+from zarathustra.core.types import BlockNumber
+from zarathustra.runtime.rate_limits.per_block import MAX_IN_BLOCK, PerBlockLimiter
+
+SENDER, OTHER = (make_keys(number).operator_id for number in range(2))
+BLOCK = BlockNumber(7)
+
+
+@pytest.fixture
+def full() -> PerBlockLimiter:
+    """One sender has used its whole share of the block."""
+    shares = PerBlockLimiter()
+    for item in range(MAX_IN_BLOCK):
+        shares.admit(SENDER, item, BLOCK)
+    return shares
+
+
+def test_admit__one_more_than_the_share__is_refused(full: PerBlockLimiter) -> None:
+    with pytest.raises(Invalid, match=r"^too_many_records:"):
+        full.admit(SENDER, "one more", BLOCK)
+
+
+def test_check__share_is_used_up__refuses_what_admit_would_and_counts_nothing(full: PerBlockLimiter) -> None:
+    with pytest.raises(Invalid, match="too_many_records"):
+        full.check(SENDER, "one more", BLOCK)
+    full.check(SENDER, 0, BLOCK)
+    for item in range(MAX_IN_BLOCK + 1):
+        full.check(OTHER, item, BLOCK)
+    full.check(SENDER, "one more", BlockNumber(BLOCK + 1))
+
+
+def test_admit__repeated_item_other_sender_or_next_block__is_counted_apart(full: PerBlockLimiter) -> None:
+    full.admit(SENDER, 0, BLOCK)
+    full.admit(OTHER, "one more", BLOCK)
+    full.admit(SENDER, "one more", BlockNumber(BLOCK + 1))
+
+
+def test_has_place__known_thing_or_none_left__is_false() -> None:
+    shares = PerBlockLimiter()
+    shares.admit(SENDER, 1, BLOCK)
+    asked = [(1, 2), (2, 2), (2, 1)]  # a thing, and how many the sender may cause
+    assert [shares.has_place(SENDER, thing, BLOCK, share=share) for thing, share in asked] == [False, True, False]

@@ -1,0 +1,102 @@
+"""What one client may take in a while, that it gets a new share afterwards, and who counts as one client."""
+
+import asyncio
+from collections.abc import Mapping
+from contextlib import ExitStack
+from dataclasses import dataclass, field
+
+import pytest
+
+from tests.kit.simulated_time import simulate
+from zarathustra.core.errors import Invalid
+from zarathustra.runtime.rate_limits.per_client import MAX_NAMES, ConcurrencyLimiter, RateLimiter, name_client
+
+WINDOW_S = 60.0
+
+
+def test_take__share_is_used_up__refused_until_the_window_is_over() -> None:
+    async def play() -> None:
+        shares = RateLimiter(2, window_seconds=WINDOW_S)
+        shares.take("one", 2)
+        shares.take("other")
+        with pytest.raises(Invalid, match=r"^too_many_requests:"):
+            shares.take("one")
+        await asyncio.sleep(WINDOW_S)
+        shares.take("one", 2)
+
+    simulate(play())
+
+
+async def test_take__more_than_is_left__counts_nothing() -> None:
+    shares = RateLimiter(2)
+    shares.take("one")
+    with pytest.raises(Invalid):
+        shares.take("one", 2)
+    shares.take("one")
+
+
+async def test_take__more_names_than_are_kept__counts_anew() -> None:
+    shares = RateLimiter(1)
+    shares.take("one")
+    for number in range(MAX_NAMES - 2):
+        shares.take(str(number))
+    with pytest.raises(Invalid):
+        shares.take("one")
+    shares.take("the last")
+    shares.take("one")
+
+
+def test_hold__all_places_of_one_name_are_taken__others_get_theirs_and_a_place_comes_back() -> None:
+    places = ConcurrencyLimiter(2)
+    with places.hold("one"):
+        with places.hold("one"), places.hold("other"), pytest.raises(Invalid, match=r"^too_many_requests:"):
+            places.hold("one").__enter__()
+        with places.hold("one"):
+            pass
+
+
+def test_hold__a_home_uses_all_its_networks__has_the_places_of_two() -> None:
+    places = ConcurrencyLimiter(2)
+    with ExitStack() as stack:
+        for number in range(4):
+            stack.enter_context(places.hold(f"2001:0db8:0001:000{number}"))
+        with pytest.raises(Invalid):
+            stack.enter_context(places.hold("2001:0db8:0001:0005"))
+        stack.enter_context(places.hold("2001:0db8:0002:0005"))
+
+
+async def test_take__a_home_uses_all_its_networks__has_the_shares_of_two() -> None:
+    shares = RateLimiter(2)
+    shares.take("2001:0db8:0001:0001", 2)
+    shares.take("2001:0db8:0001:0002", 2)
+    with pytest.raises(Invalid):
+        shares.take("2001:0db8:0001:0003")
+    shares.take("2001:0db8:0002:0003")
+
+
+@dataclass
+class Request:
+    """What says who sent a request."""
+
+    remote: str | None
+    headers: Mapping[str, str] = field(default_factory=dict)
+
+
+@pytest.mark.parametrize(
+    ("request_", "address_header", "name"),
+    [
+        (Request("192.0.2.1"), None, "192.0.2.1"),
+        (Request("2001:db8:1:2:3:4:5:6"), None, "2001:0db8:0001:0002"),
+        (Request("10.0.0.1", {"X-Forwarded-For": "6.6.6.6, 192.0.2.1"}), "X-Forwarded-For", "192.0.2.1"),
+        (Request("10.0.0.1", {"X-Forwarded-For": "6.6.6.6"}), None, "10.0.0.1"),
+        (Request("10.0.0.1", {"X-Forwarded-For": "192.0.2.1:51234"}), "X-Forwarded-For", "192.0.2.1"),
+        (Request("10.0.0.1", {"X-Forwarded-For": "[2001:db8::1]:443"}), "X-Forwarded-For", "2001:0db8:0000:0000"),
+        (Request("::ffff:192.0.2.1"), None, "192.0.2.1"),
+        (Request("10.0.0.1"), "X-Forwarded-For", "unknown"),
+        (Request(None), None, "unknown"),
+    ],
+)
+def test_name_client__proxy_or_none__is_the_address_that_no_client_can_choose(
+    request_: Request, address_header: str | None, name: str
+) -> None:
+    assert name_client(request_, address_header) == name  # type: ignore[arg-type]

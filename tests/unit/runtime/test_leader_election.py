@@ -1,0 +1,184 @@
+"""Of several replicas one works, and the others take over."""
+
+import asyncio
+from collections.abc import AsyncIterator, Sequence
+
+import pytest
+
+from tests.kit.metrics import count
+from tests.kit.simulated_time import simulate
+from tests.kit.waiting import until, within
+from zarathustra.bus.lease import Term
+from zarathustra.bus.memory import MemoryBroker, MemoryConsumer
+from zarathustra.bus.records import Delivery
+from zarathustra.bus.topics import group_topics, lease_name
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.runtime.leader_election import DRAIN_S, Candidate, Work
+from zarathustra.runtime.lifecycle import Runtime
+
+GROUP = "poster.a1"
+ONE_WORKS = [("active", True), ("standby", False)]
+
+
+class Replica:
+    """One replica on the broker of all, and how often its work began and ended."""
+
+    def __init__(self, broker: MemoryBroker) -> None:
+        self.runtime = Runtime("aggregator")
+        self.consumer: MemoryConsumer = broker.consumer(group=lease_name(GROUP), topics=[group_topics(GROUP).lease])
+        self.candidate = Candidate(GROUP, self.consumer, lambda: broker.producer(fence=GROUP), self.runtime)
+        self.begun = self.ended = 0
+        self.running: asyncio.Task[None] | None = None
+
+    @property
+    def role(self) -> str:
+        return self.runtime.health.get_roles().get("poster", "")
+
+    @property
+    def is_working(self) -> bool:
+        return self.begun > self.ended
+
+    def start(self, work: Work | None = None) -> "asyncio.Task[None]":
+        self.running = asyncio.create_task(self.candidate.run("poster", work or self.work))
+        return self.running
+
+    async def work(self, _term: Term, over: asyncio.Event) -> None:
+        self.begun += 1
+        await over.wait()
+        self.ended += 1
+
+
+def build_broker() -> MemoryBroker:
+    broker = MemoryBroker()
+    broker.create_topic(group_topics(GROUP).lease, partitions=1)
+    return broker
+
+
+@pytest.fixture
+async def replicas() -> AsyncIterator[list[Replica]]:
+    broker = build_broker()
+    opened = [Replica(broker), Replica(broker)]
+    yield opened
+    for replica in opened:
+        replica.runtime.stop.set()
+        if replica.running is not None:
+            await asyncio.wait({replica.running})
+
+
+async def test_run__two_replicas__one_works_and_the_other_says_that_it_stands_by(replicas: list[Replica]) -> None:
+    for replica in replicas:
+        replica.start()
+    await until(lambda: sorted((replica.role, replica.is_working) for replica in replicas) == ONE_WORKS)
+    assert all(replica.runtime.health.is_ready for replica in replicas)
+
+
+async def test_run__holder_crashes__the_other_works(replicas: list[Replica]) -> None:
+    first, second = replicas
+    first.start()
+    await until(lambda: first.begun == 1)
+    await first.consumer.crash()
+    second.start()
+    await until(lambda: second.is_working)
+
+
+async def test_run__term_ends__the_work_begins_again_in_the_next_one(replicas: list[Replica]) -> None:
+    replica = replicas[0]
+    replica.start()
+    await until(lambda: replica.begun == 1)
+    await replica.candidate.lease._resign()  # as after any record that the broker refused
+    await until(lambda: (replica.begun, replica.ended) == (2, 1))
+
+
+async def test_run__service_stops__the_work_is_told_and_has_ended(replicas: list[Replica]) -> None:
+    replica = replicas[0]
+    running = replica.start()
+    await until(lambda: replica.begun == 1)
+    replica.runtime.stop.set()
+    await within(running)
+    assert replica.ended == 1
+
+
+async def test_run__bug_in_the_work__reaches_the_service(replicas: list[Replica]) -> None:
+    async def fail(_term: Term, _over: asyncio.Event) -> None:
+        raise ZeroDivisionError
+
+    with pytest.raises(ZeroDivisionError):
+        await within(replicas[0].start(fail))
+
+
+async def test_run__work_ends_by_itself__is_not_begun_again(replicas: list[Replica]) -> None:
+    begun: list[int] = []
+
+    async def work(term: Term, _over: asyncio.Event) -> None:
+        begun.append(term.number)
+
+    await within(replicas[0].start(work))
+    assert len(begun) == 1
+
+
+def test_run__bus_is_away_for_a_minute__works_on_and_begins_again_only_after_a_lost_term() -> None:
+    async def play() -> None:
+        broker = build_broker()
+        replica = Replica(broker)
+        running = replica.start()
+        await asyncio.sleep(60)
+        assert (replica.begun, replica.ended, replica.role) == (1, 0, "active")
+        assert count(replica.runtime.metrics, "last_turn_timestamp_seconds", loop="poster-lease") > 0
+
+        broker.is_reachable = False
+        with pytest.raises(Retry):
+            await replica.candidate.lease.confirm()
+        await asyncio.sleep(60)
+        assert (replica.begun, replica.ended, replica.role) == (1, 1, "standby")
+
+        broker.is_reachable = True
+        await asyncio.sleep(2)
+        assert (replica.begun, replica.role) == (2, "active")
+        replica.runtime.stop.set()
+        await running
+
+    simulate(play())
+
+
+def test_run__bus_fails_at_every_question__is_not_asked_without_a_pause() -> None:
+    class Broken(MemoryConsumer):
+        asked = 0
+
+        async def fetch(self, *, max_records: int, timeout_s: float) -> Sequence[Delivery]:
+            self.asked += 1
+            raise Retry(Reason.BUS_UNREACHABLE, "fetch records")
+
+    async def play() -> None:
+        broker, runtime = build_broker(), Runtime("aggregator")
+        consumer = Broken(broker, group=lease_name(GROUP), topics=frozenset([group_topics(GROUP).lease]))
+        candidate = Candidate(GROUP, consumer, lambda: broker.producer(fence=GROUP), runtime)
+        running = asyncio.create_task(candidate.run("poster", Replica(broker).work))
+        await asyncio.sleep(60)
+        assert 10 < consumer.asked < 200
+        runtime.stop.set()
+        await running
+
+    simulate(play())
+
+
+def test_run__work_does_not_end_with_its_term__is_cancelled_and_has_tidied_up() -> None:
+    async def play() -> None:
+        replica, tidied = Replica(build_broker()), list[float]()
+        loop = asyncio.get_running_loop()
+
+        async def work(_term: Term, _over: asyncio.Event) -> None:
+            try:
+                await asyncio.Event().wait()
+            finally:
+                await asyncio.sleep(1)
+                tidied.append(loop.time())
+
+        running = replica.start(work)
+        await asyncio.sleep(10)
+        replica.runtime.stop.set()
+        stopped = loop.time()
+        await running
+        assert tidied == [pytest.approx(stopped + DRAIN_S + 1, abs=1)]
+
+    simulate(play())

@@ -1,0 +1,31 @@
+"""What Landlock is asked to restrict, on this kernel and on all others. `tests/sandbox` tries the jail itself."""
+
+import struct
+
+import pytest
+
+from zarathustra.core.errors import Retry
+from zarathustra.sandbox.isolation import build_ruleset
+
+
+@pytest.mark.parametrize(
+    ("abi", "rights"),
+    [
+        (1, [0x1FFF]),
+        (2, [0x3FFF]),  # to move files between folders
+        (3, [0x7FFF]),  # to truncate
+        (4, [0x7FFF, 0b11]),  # TCP
+        (5, [0xFFFF, 0b11]),  # to control devices
+        (6, [0xFFFF, 0b11, 0b11]),  # abstract sockets and signals
+        (9, [0xFFFF, 0b11, 0b11]),
+    ],
+)
+def test_build_ruleset__abi__has_every_right_that_it_knows_and_no_other(abi: int, rights: list[int]) -> None:
+    """A right too many, and the kernel refuses the whole ruleset."""
+    assert build_ruleset(abi) == struct.pack(f"={len(rights)}Q", *rights)
+
+
+@pytest.mark.parametrize("abi", [-1, 0])
+def test_build_ruleset__kernel_without_landlock__is_refused(abi: int) -> None:
+    with pytest.raises(Retry):
+        build_ruleset(abi)

@@ -1,0 +1,30 @@
+import numpy as np
+import pytest
+
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.evaluators.goals import METRIC_NAMES
+from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.scoring.legacy_exact.digest import DIGESTS, FUNCTIONS, name_engine
+
+
+class OtherNumpy:
+    """Numpy, but for a maximum that is off by the last bit."""
+
+    def __getattr__(self, name: str) -> object:
+        return getattr(np, name)
+
+    def maximum(self, x: np.ndarray, y: np.ndarray) -> np.ndarray:
+        return np.nextafter(np.maximum(x, y), np.inf)
+
+
+def test_digests__every_op_function_and_metric__has_its_own() -> None:
+    assert list(DIGESTS) == [*OPERATIONS, *FUNCTIONS, "draws", *METRIC_NAMES]
+    assert len(set(DIGESTS.values())) == len(DIGESTS)
+
+
+def test_name_engine__a_library_that_rounds_in_another_way__names_what_differs() -> None:
+    with pytest.raises(Retry, match=r"bits: MaxPool2d, LeakyReLU$") as caught:
+        name_engine(OtherNumpy())
+
+    assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE

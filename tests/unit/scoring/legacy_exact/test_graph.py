@@ -1,0 +1,64 @@
+import numpy as np
+import pytest
+
+from benchmarks.exact.cases import encode
+from zarathustra.core.errors import Invalid
+from zarathustra.formats.architecture import Architecture, parse_architecture
+from zarathustra.scoring.legacy_exact.graph import Graph
+
+
+def build_chain(*ops: str) -> Architecture:
+    """Build an architecture whose ops follow one another."""
+    names = ["x", *(f"n{index}" for index in range(len(ops)))]
+    nodes = [{"id": names[index + 1], "op": op, "in": [names[index]]} for index, op in enumerate(ops)]
+    return encode([{"id": "x", "shape": [4]}], nodes)
+
+
+def test_run__two_outputs__gives_each_as_columns() -> None:
+    architecture = parse_architecture(
+        b"""{"format": "architecture/1", "inputs": [{"id": "x", "shape": [2, 3]}], "outputs": ["all", "part"],
+            "nodes": [{"id": "all", "op": "ReLU", "in": ["x"]},
+                      {"id": "part", "op": "Slice", "in": ["all"], "args": {"stop": 1}}]}"""
+    )
+    x = np.arange(12.0).reshape(2, 2, 3)
+
+    outputs = Graph(architecture, {}).run({"x": x})
+
+    assert outputs["all"].tolist() == x.reshape(2, 6).tolist()
+    assert outputs["part"].tolist() == x[:, 0].tolist()
+
+
+def test_run__more_samples_than_a_batch_holds__keeps_their_order() -> None:
+    architecture = build_chain("ReLU", "ReLU")
+    x = np.arange(6.0 * architecture.batch_size).reshape(-1, 4)
+
+    outputs = Graph(architecture, {}).run({"x": x})
+
+    assert (outputs["n1"] == x).all()
+
+
+@pytest.mark.parametrize("value", [np.nan, np.inf])
+def test_run__output_that_is_not_finite__is_invalid(value: float) -> None:
+    with pytest.raises(Invalid, match=r"^not_finite:"):
+        Graph(build_chain("ReLU"), {}).run({"x": np.full((3, 4), value)})
+
+
+def test_run__zeros__have_no_sign() -> None:
+    outputs = Graph(build_chain("Flatten"), {}).run({"x": np.full((3, 4), -0.0)})
+
+    assert not np.signbit(outputs["n0"]).any()
+
+
+def test_run__samples__are_not_changed() -> None:
+    x = np.linspace(-1, 1, 12).reshape(3, 4)
+    before = x.copy()
+
+    Graph(build_chain("Tanh", "Sigmoid", "GELU", "SiLU", "Softmax"), {}).run({"x": x})
+
+    assert (x == before).all()
+
+
+def test_run__numbers_near_zero__count_as_zero() -> None:
+    outputs = Graph(build_chain("Flatten"), {}).run({"x": np.full((1, 4), 5e-324)})
+
+    assert outputs["n0"].tolist() == [[0, 0, 0, 0]]

@@ -1,0 +1,34 @@
+"""Each op in exact arithmetic gives what torch's float64 layer gives, but for the rounding of its factors."""
+
+from dataclasses import replace
+
+import numpy as np
+import pytest
+
+from benchmarks.exact.cases import CASES, WIDE, build_architecture, draw
+from benchmarks.models.corners import Case
+from zarathustra.formats.architecture import CPU
+from zarathustra.formats.ops.operations import OPERATIONS
+from zarathustra.scoring.legacy_exact.graph import Graph
+from zarathustra.scoring.legacy_exact.ops import BUILDERS
+from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
+
+TOLERANCE = 1e-5  # of the largest output
+WIDE_TOLERANCE = 1e-4  # where 65,536 terms share 53 bits
+
+
+def test_builders__every_op_of_the_table__has_one() -> None:
+    assert BUILDERS.keys() == OPERATIONS.keys() == {case.op for case in CASES}
+
+
+@pytest.mark.parametrize("case", CASES, ids=str)
+def test_op__small_values__is_near_the_float64_layer(case: Case) -> None:
+    architecture = build_architecture(case)
+    is_wide = any(WIDE in shape for shape in case.shapes)
+    tensors, inputs = draw(architecture, lambda x, _: x / 4, np.random.default_rng(1), 2 if is_wide else 9)
+
+    (found,) = Graph(architecture, tensors).run(inputs).values()
+
+    (expected,) = run_module(build_official(replace(architecture, engine=CPU), tensors), inputs).values()
+    tolerance = WIDE_TOLERANCE if is_wide else TOLERANCE
+    np.testing.assert_allclose(found, expected, rtol=0, atol=tolerance * np.abs(expected).max())

@@ -1,0 +1,303 @@
+"""From facts to channels: what is told to whom, in which order, how often, and for how long it is tried."""
+
+import asyncio
+from collections.abc import Iterator, Sequence
+from contextlib import closing, contextmanager
+from dataclasses import dataclass, field
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from services.notifier.dispatch import POLL_SECONDS, Courier, Teller
+from services.notifier.handlers import Notification
+from services.notifier.message_texts import NAMES
+from services.notifier.outbox import HOUR_MS, KEEP_MS, PATIENCE_MS, Message, Outbox, open_file
+from services.notifier.rules import Channel, Rule, Rules
+from services.notifier.subjects import Subjects
+from services.notifier.wiring import TOLD_NAMES
+from tests.golden.make_wire import EXAMPLES
+from tests.kit.full_disk import limit_files
+from tests.kit.metrics import count
+from tests.kit.simulated_time import simulate
+from zarathustra.core.errors import Retry
+from zarathustra.core.facts import events
+from zarathustra.core.facts.events import ChainEvent, Fact
+from zarathustra.core.facts.messages import TaskStalled
+from zarathustra.core.outcomes import Outcome
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address, Attempt, Micro, ProjectId, SubmissionIndex, TaskId, Wei
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.settings import Secret
+
+NOW_MS = 1_700_000_000_000
+ALICE, BOB = Address(b"\xa1" * 20), Address(b"\xb0" * 20)
+PROJECT, INDEX, TASK = ProjectId(1), SubmissionIndex(2), TaskId(b"\x11" * 32)
+COMMITTED = events.SubmissionCommitted(PROJECT, INDEX, ALICE, bytes(32))
+SETTLED = events.SubmissionSettled(
+    PROJECT, INDEX, TASK, Outcome.IMPROVED, Micro(500_000), Micro(900_000), Micro(300_000)
+)
+ALL = Rule("all", "team", NAMES)
+
+
+@dataclass
+class Desk:
+    """A notifier's rules and file, with a channel that takes messages or refuses them."""
+
+    folder: Path
+    rule: Rule = ALL
+    channel: Channel = Channel("team", Secret("json://team"))  # noqa: RUF009  a constant
+    portal_url: str = "http://portal/"
+    now_ms: int = NOW_MS
+    is_up: bool = True
+    answer_ms: int = 0  # how long the channel takes for one
+    tried: int = 0
+    told: list[str] = field(default_factory=list)
+
+    @contextmanager
+    def open(self) -> Iterator[tuple[Teller, Courier]]:
+        """Start on the same file, as after a restart."""
+        self.runtime = Runtime("notifier", now_ms=lambda: self.now_ms)
+        with closing(open_file(self.folder / "outbox.sqlite")) as connection:
+            outbox, rules = Outbox(connection), Rules({"team": self.channel}, {self.rule.name: self.rule})
+            teller = Teller(rules, outbox, Subjects(connection), portal_url=self.portal_url, now_ms=lambda: self.now_ms)
+            yield teller, Courier({"team": self.send}, outbox, self.runtime)
+
+    async def send(self, messages: Sequence[Message]) -> None:
+        self.tried += 1
+        self.now_ms += self.answer_ms
+        if not self.is_up:
+            raise Retry(Reason.WEBHOOK_FAILED, "service refused")
+        self.told.append("; ".join(one.text for one in messages))
+
+    def count(self, ending: str) -> float:
+        return count(self.runtime.metrics, "messages_total", channel="team", ending=ending)
+
+
+@pytest.fixture
+def desk(tmp_path: Path) -> Desk:
+    return Desk(tmp_path)
+
+
+def hear(
+    teller: Teller, fact: Fact | TaskStalled, *, name: str = "", is_retracted: bool = False, at: int = NOW_MS
+) -> None:
+    kind = type(fact).__name__
+    teller.hear(Notification(f"{name or kind}/{is_retracted}", kind, is_retracted, {"is": repr(fact)}), fact, at)
+
+
+async def test_hear__settled__is_told_in_words_with_the_link(desk: Desk) -> None:
+    with desk.open() as (teller, courier):
+        hear(teller, SETTLED)
+        await courier.send_due("team")
+    [text] = desk.told
+    assert text.startswith("Submission 2 of project 1 is settled: IMPROVED. The model is the new champion.")
+    assert text.endswith("\nhttp://portal/projects/1/submissions/2")
+
+
+async def test_hear__same_fact_after_a_restart__is_told_once(desk: Desk) -> None:
+    for _ in range(3):
+        with desk.open() as (teller, courier):
+            hear(teller, SETTLED)
+            hear(teller, SETTLED)
+            await courier.send_due("team")
+    assert len(desk.told) == 1
+
+
+async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -> None:
+    desk.rule = Rule("mine", "team", NAMES, contributors=frozenset({ALICE}))
+    opened = EXAMPLES["TaskOpened"]
+    place = opened.fact.project_id, opened.fact.submission_index
+    stalled = TaskStalled(opened.fact.task_id, Attempt(0), Reason.QUORUM_UNREACHABLE.code)
+    for contributor in (BOB, ALICE):
+        with desk.open() as (teller, courier):
+            hear(teller, events.SubmissionCommitted(*place, contributor, bytes(32)), name=contributor.hex())
+            hear(teller, opened.fact)
+            hear(teller, stalled, name=f"stalled {contributor.hex()}")
+            await courier.send_due("team")
+    [text] = desk.told  # people get what is due together as one message
+    committed, failed = text.split("; ")
+    assert "is committed" in committed
+    assert Reason.QUORUM_UNREACHABLE.long in failed
+    assert f"Submission {place[1]} of project {place[0]}" in failed
+
+
+async def test_hear__task_without_a_verdict__author_is_told_at_once_to_prepay_another(desk: Desk) -> None:
+    desk.rule = Rule("mine", "team", TOLD_NAMES, contributors=frozenset({ALICE}), digest_minutes=60)
+    with desk.open() as (teller, courier):
+        hear(teller, COMMITTED)
+        hear(teller, events.SubmissionReopened(PROJECT, INDEX))
+        await courier.send_due("team")
+    [text] = desk.told
+    assert "prepay a further task" in text
+
+
+async def test_hear__history_of_an_old_network__is_not_told(desk: Desk) -> None:
+    with desk.open() as (teller, courier):
+        hear(teller, SETTLED, at=NOW_MS - PATIENCE_MS - 1)
+        await courier.send_due("team")
+        assert desk.told == []
+        hear(teller, SETTLED, at=NOW_MS - PATIENCE_MS)
+        await courier.send_due("team")
+    assert len(desk.told) == 1
+
+
+async def test_hear__no_portal__has_no_link(desk: Desk) -> None:
+    desk.portal_url = ""
+    with desk.open() as (teller, courier):
+        hear(teller, events.ProjectClosed(PROJECT))
+        await courier.send_due("team")
+    assert desk.told == ["Project 1 is closed."]
+
+
+async def test_send__retraction_of_what_was_not_told_yet__comes_after_it(desk: Desk) -> None:
+    with desk.open() as (teller, courier):
+        desk.is_up = False
+        hear(teller, SETTLED)
+        await courier.send_due("team")
+        desk.is_up = True
+        hear(teller, SETTLED, is_retracted=True)
+        await courier.send_due("team")
+        assert desk.told == []  # the retraction alone would say that nothing is true, and then that it is
+        desk.now_ms += HOUR_MS
+        await courier.send_due("team")
+        await courier.send_due("team")
+    first, second = desk.told
+    assert second == f"No longer true, because the chain was reorganised: {first}"
+
+
+async def test_send__channel_is_away__is_tried_for_a_day_and_not_at_every_turn(desk: Desk) -> None:
+    desk.is_up = False
+    with desk.open() as (teller, courier):
+        hear(teller, SETTLED)
+        while not desk.count("webhook_failed"):
+            await courier.send_due("team")
+            tried = desk.tried
+            await courier.send_due("team")
+            assert desk.tried == tried
+            desk.now_ms += HOUR_MS
+            assert desk.now_ms - NOW_MS <= PATIENCE_MS + 2 * HOUR_MS
+        assert desk.now_ms - NOW_MS == PATIENCE_MS + HOUR_MS
+        desk.is_up = True
+        await courier.send_due("team")
+    assert desk.told == []
+
+
+async def test_send_due__channel_takes_its_time__each_message_is_a_turn(desk: Desk) -> None:
+    """Else a service that does not answer has the whole notifier restarted."""
+    desk.answer_ms = 60_000
+    desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
+    with desk.open() as (teller, courier):
+        for name in "abc":
+            hear(teller, SETTLED, name=name)
+        await courier.send_due("team")
+        turn_s = count(desk.runtime.metrics, "last_turn_timestamp_seconds", loop="channel-team")
+    assert desk.now_ms - 1_000 * turn_s == desk.answer_ms
+
+
+def test_build_jobs__job_runs__sends_at_each_turn_and_forgets_after_a_month(desk: Desk) -> None:
+    async def play() -> None:
+        with desk.open() as (teller, courier):
+            [job] = courier.build_jobs().values()
+            running = asyncio.ensure_future(job())
+            for sent in (1, 2):
+                hear(teller, SETTLED, at=desk.now_ms)
+                await asyncio.sleep(1.5 * POLL_SECONDS)
+                assert len(desk.told) == sent
+                desk.now_ms += KEEP_MS + 1
+                await asyncio.sleep(1.5 * POLL_SECONDS)
+            assert count(desk.runtime.metrics, "last_turn_timestamp_seconds", loop="channel-team") > 0
+            desk.runtime.stop.set()
+            await running
+
+    simulate(play())
+
+
+async def test_send__digest_for_a_program__is_a_message_for_each_fact(desk: Desk) -> None:
+    desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
+    desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
+    with desk.open() as (teller, courier):
+        hear(teller, COMMITTED)
+        hear(teller, events.BondSlashed(PROJECT, INDEX, Wei(5)))
+        desk.now_ms += HOUR_MS
+        await courier.send_due("team")
+    assert len(desk.told) == 2
+
+
+async def test_send__digest__is_one_message(desk: Desk) -> None:
+    desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
+    with desk.open() as (teller, courier):
+        hear(teller, COMMITTED)
+        hear(teller, events.BondSlashed(PROJECT, INDEX, Wei(5)))
+        await courier.send_due("team")
+        assert desk.told == []
+        desk.now_ms += HOUR_MS
+        await courier.send_due("team")
+    [text] = desk.told
+    assert "is committed" in text
+    assert "5 (smallest unit) of its bond" in text
+
+
+async def test_send__digest_with_messages_of_a_whole_day__gives_up_only_the_old_ones(desk: Desk) -> None:
+    desk.rule = Rule("digest", "team", NAMES, digest_minutes=60)
+    desk.is_up = False
+    with desk.open() as (teller, courier):
+        hear(teller, COMMITTED)
+        desk.now_ms += PATIENCE_MS
+        hear(teller, events.BondSlashed(PROJECT, INDEX, Wei(5)), at=desk.now_ms)
+        desk.now_ms += HOUR_MS
+        await courier.send_due("team")
+        desk.is_up = True
+        desk.now_ms += HOUR_MS
+        await courier.send_due("team")
+        assert desk.count("webhook_failed") == 1
+    [text] = desk.told
+    assert "of its bond" in text
+    assert "is committed" not in text
+
+
+@pytest.mark.parametrize("name", sorted(NAMES))
+async def test_hear__every_fact_with_words__can_be_told(desk: Desk, name: str) -> None:
+    example = EXAMPLES[name]
+    fact = example.fact if isinstance(example, ChainEvent) else example
+    with desk.open() as (teller, courier):
+        hear(teller, fact)  # type: ignore[arg-type]
+        await courier.send_due("team")
+    [text] = desk.told
+    assert "{" not in text
+
+
+async def test_send_due__disk_is_full__tells_nothing_rather_than_the_same_again_and_again(desk: Desk) -> None:
+    with desk.open() as (teller, courier):
+        hear(teller, SETTLED)
+        with limit_files(100):
+            for _ in range(2):
+                with pytest.raises(Retry, match="store_full"):
+                    await courier.send_due("team")
+        assert desk.told == []
+        await courier.send_due("team")
+    assert len(desk.told) == 1
+
+
+@pytest.mark.parametrize("step", [1, -1], ids=["slow rule first", "slow rule last"])
+@pytest.mark.parametrize(
+    ("slow", "other", "minutes"),
+    [
+        ({"quiet_hours": (22 * 60, 7 * 60)}, {}, 0),
+        ({"digest_minutes": 60}, {}, 0),
+        ({"quiet_hours": (22 * 60, 7 * 60)}, {"digest_minutes": 60}, 47),
+        ({"digest_minutes": 24 * 60}, {"quiet_hours": (22 * 60, 23 * 60)}, 47),
+    ],
+)
+def test_hear__two_rules_for_one_channel__the_earlier_time_counts(
+    tmp_path: Path, step: int, slow: dict[str, Any], other: dict[str, Any], minutes: int
+) -> None:
+    """NOW_MS is 22:13 UTC."""
+    both = [Rule("slow", "team", NAMES, **slow), Rule("other", "team", NAMES, **other)][::step]
+    rules = Rules({"team": Channel("team", Secret("json://team"))}, {rule.name: rule for rule in both})
+    with closing(open_file(tmp_path / "outbox.sqlite")) as connection:
+        outbox = Outbox(connection)
+        hear(Teller(rules, outbox, Subjects(connection), portal_url="", now_ms=lambda: NOW_MS), SETTLED)
+        assert not outbox.list_due("team", NOW_MS + (minutes - 1) * 60_000)
+        assert len(outbox.list_due("team", NOW_MS + minutes * 60_000)) == 1
+        assert len(outbox.list_due("team", NOW_MS + PATIENCE_MS)) == 1

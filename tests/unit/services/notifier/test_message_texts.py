@@ -1,0 +1,69 @@
+"""What messages say, and the page that they lead to."""
+
+import pytest
+
+from services.notifier.message_texts import build_link, describe
+from services.notifier.rules import Subject
+from tests.golden.make_wire import EXAMPLES
+from zarathustra.core.facts import events
+from zarathustra.core.facts.events import Fact
+from zarathustra.core.facts.messages import TaskStalled
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_payment
+from zarathustra.core.types import Address, Attempt, Micro, ProjectId, SubmissionIndex, TaskId, Wei
+
+ALICE, TOKEN = Address(b"\xa1" * 20), Address(b"\x05" * 20)
+PROJECT, INDEX = ProjectId(1), SubmissionIndex(2)
+SUBMISSION = Subject(PROJECT, INDEX)
+AMOUNT = Wei(5 * 10**18)
+
+
+@pytest.mark.parametrize(
+    ("fact", "subject", "text"),
+    [
+        (events.Paused(ALICE, 1_700_000_000), Subject(), "New work is paused until 2023-11-14 22:13 UTC."),
+        (
+            events.ModelImproved(PROJECT, INDEX, Micro(250_000)),
+            SUBMISSION,
+            "Submission 2 of project 1 is the new champion, better by at least +0.250000.",
+        ),
+        (events.ProjectClosed(PROJECT), Subject(PROJECT), "Project 1 is closed."),
+        (
+            events.RewardWithheld(PROJECT, INDEX, AMOUNT, 4),
+            SUBMISSION,
+            f"Submission 2 of project 1: the reward of {format_payment(TOKEN, AMOUNT)} is withheld until block 4.",
+        ),
+        (
+            TaskStalled(TaskId(bytes(32)), Attempt(1), "strangers_words"),
+            Subject(),
+            "A submission: an attempt failed.",
+        ),
+        (
+            TaskStalled(TaskId(bytes(32)), Attempt(1), Reason.NO_SEED.code),
+            Subject(),
+            f"A submission: an attempt failed. {Reason.NO_SEED.long}",
+        ),
+    ],
+    ids=lambda value: type(value).__name__,
+)
+def test_describe__fact__is_said_in_words(fact: Fact | TaskStalled, subject: Subject, text: str) -> None:
+    assert describe(fact, subject, TOKEN, is_retracted=False) == text
+
+
+def test_describe__operator__is_named_by_its_address() -> None:
+    slashed = EXAMPLES["OperatorSlashed"].fact  # type: ignore[union-attr]
+    text = describe(slashed, Subject(), None, is_retracted=False)  # type: ignore[arg-type]
+    assert text.lower() == f"operator 0x{'01' * 20} was slashed."
+
+
+@pytest.mark.parametrize(
+    ("subject", "page"),
+    [
+        (Subject(), "network"),
+        (Subject(operators=frozenset({ALICE})), "operators"),
+        (Subject(PROJECT, operators=frozenset({ALICE})), "projects/1"),
+        (SUBMISSION, "projects/1/submissions/2"),
+    ],
+)
+def test_build_link__subject__is_its_page(subject: Subject, page: str) -> None:
+    assert build_link("http://portal/", subject) == f"http://portal/{page}"

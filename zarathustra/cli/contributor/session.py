@@ -1,0 +1,149 @@
+"""One account on one network with its tickets, and what an interrupted command says."""
+
+import asyncio
+import signal
+import sys
+from collections.abc import Callable, Coroutine
+from contextlib import suppress
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+import click
+
+from zarathustra.cli import INTERRUPTED
+from zarathustra.cli.context import FOLDER, F, echo_json
+from zarathustra.core.errors import Retry, ZarathustraError
+from zarathustra.core.project import SubmissionStatus
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address
+from zarathustra.sdk.client import Client, open_client, open_reader
+from zarathustra.sdk.contributing.competing import Position, fetch_position
+from zarathustra.sdk.contributing.entering import Standing, fetch_standing
+from zarathustra.sdk.contributing.tickets import OpenTickets, Ticket, TicketFolder
+from zarathustra.sdk.network import Network
+from zarathustra.sdk.profiles import find_folder
+from zarathustra.sdk.reading.competitions import is_in_competition
+from zarathustra.signing.ecdsa import compute_address
+from zarathustra.signing.keys import EcdsaSecretKey
+
+EXPLAIN_SECONDS: Final = 15.0
+GO_ON: Final = "zarathustra submission resume"
+
+
+def tickets_option(command: F) -> F:
+    """Add --tickets, as a `TicketFolder`."""
+
+    def load(_context: click.Context, _parameter: click.Parameter, value: Path | None) -> TicketFolder:
+        return TicketFolder(value or find_folder() / "tickets")
+
+    option = click.option(
+        "--tickets",
+        envvar="ZARATHUSTRA_TICKETS",
+        type=FOLDER,
+        callback=load,
+        help="Folder of the tickets. Default: zarathustra/tickets in $XDG_CONFIG_HOME or ~/.config.",
+    )
+    return option(command)
+
+
+@dataclass(frozen=True)
+class Session:
+    """One account on one network, with its tickets."""
+
+    network: Network
+    key: EcdsaSecretKey
+    folder: TicketFolder
+    as_json: bool = False
+
+    def list_open(self) -> OpenTickets:
+        """Return the account's open tickets."""
+        return self.folder.list_open(self.network.deployment, Address(compute_address(self.key)))
+
+    def run(self, work: Callable[[Client], Coroutine[Any, Any, None]]) -> None:
+        """Run `work` with the account. When the user or the network ends it, say what is on chain and how to go on."""
+
+        async def run() -> None:
+            async with open_client(self.network, self.key) as client:
+                working = asyncio.ensure_future(work(client))
+                # As asyncio does with SIGINT: an exception raised in any callback would be told as a failure.
+                with suppress(NotImplementedError):  # Windows has no such signal
+                    asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, working.cancel)
+                await working
+
+        try:
+            asyncio.run(run())
+        except (KeyboardInterrupt, asyncio.CancelledError):
+            left = self.explain()
+            if self.as_json:
+                echo_json({"interrupted": left, "then_run": GO_ON})
+            sys.exit(INTERRUPTED)
+        except ZarathustraError as error:
+            if is_interruption(error):
+                self.explain()
+            raise
+
+    def explain(self) -> list[dict[str, object]]:
+        """Print the state of every open ticket, and the command that finishes them; return the same for programs."""
+        left = self.list_open().tickets
+        if not left:
+            click.echo("interrupted     nothing was paid", err=True)
+            return []
+        try:
+            standings = asyncio.run(_fetch_all(self.network, [ticket for _path, ticket in left]))
+        except (ZarathustraError, TimeoutError):
+            standings = [None] * len(left)
+        for (path, ticket), standing in zip(left, standings, strict=True):
+            state = "the chain did not say what is paid" if standing is None else describe_standing(standing)
+            click.echo(f"interrupted     project {ticket.project_id}: {state}; ticket {path}", err=True)
+        click.echo(f"go on with      {GO_ON}", err=True)
+        return [to_facts(path, ticket, standing) for (path, ticket), standing in zip(left, standings, strict=True)]
+
+
+def is_interruption(error: ZarathustraError) -> bool:
+    """Return whether a failure left a paid bond that can still be lost, or something undone that time may heal.
+
+    A wait that ended first did not.
+    """
+    is_paid = error.details.get("reveal_until") is not None
+    return is_paid or (isinstance(error, Retry) and error.reason is not Reason.STILL_RUNNING)
+
+
+async def _fetch_all(network: Network, tickets: list[Ticket]) -> list[Standing | Position | None]:
+    async with asyncio.timeout(EXPLAIN_SECONDS), open_reader(network) as reader:
+        return [
+            await fetch_position(reader, [ticket])
+            if await is_in_competition(reader, ticket.project_id)
+            else await fetch_standing(reader, ticket)
+            for ticket in tickets
+        ]
+
+
+def describe_standing(standing: Standing | Position) -> str:
+    """Say in words how far a ticket's submission is."""
+    if isinstance(standing, Position):
+        return standing.status.rstrip(".")
+    index, last = standing.index, standing.reveal_until
+    if index is None:
+        return "no bond is paid, unless the transaction is still on its way"
+    if standing.status is SubmissionStatus.FINAL:
+        return f"submission {index} is final: {standing.outcome.name}"
+    if not standing.is_unfinished:
+        return f"submission {index} is revealed; the operators do the rest"
+    if last is None:
+        return f"submission {index} is committed; it is revealed when its turn comes"
+    return f"submission {index} is committed; reveal it until block {last}, now {standing.head}, or the bond is lost"
+
+
+def to_facts(path: Path, ticket: Ticket, standing: Standing | Position | None) -> dict[str, object]:
+    """Say the same in fields; without a `standing`, what the chain knows is null."""
+    if isinstance(standing, Position):
+        return {**to_facts(path, ticket, None), "stage": standing.stage.value}
+    return {
+        "project_id": ticket.project_id,
+        "ticket": str(path),
+        "index": standing and standing.index,
+        "status": standing and standing.status,
+        "reveal_until": standing and standing.reveal_until,
+        "head": standing and standing.head,
+    }

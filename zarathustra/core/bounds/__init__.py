@@ -1,1 +1,0 @@
-"""How much strangers may fill, and where a request may go."""

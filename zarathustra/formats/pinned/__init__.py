@@ -1,1 +1,0 @@
-"""Draws, target functions and prices that only the engines `cpu` and `cuda` need: to be deleted with them."""

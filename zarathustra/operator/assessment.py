@@ -1,0 +1,296 @@
+"""Fetches a task's artefacts, asks the evaluator service, and concludes. Performer and attester use the same code.
+
+The project owner is responsible for architecture, evaluator and champion, the contributor for the challenger. An
+invalid artefact leads to a code (EVALUATOR_FAILED or INVALID). An artefact that no node serves now raises Retry.
+"""
+
+import asyncio
+import random
+from collections.abc import AsyncIterator, Awaitable, Callable, Coroutine, Mapping
+from contextlib import AbstractAsyncContextManager, asynccontextmanager, nullcontext
+from dataclasses import dataclass, field
+from typing import Any, Final, TypeVar
+
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.digests import input_hash
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.outcomes import Code
+from zarathustra.core.promotion import Scores
+from zarathustra.core.reasons import MACHINE_REASONS, LaterReason, Reason
+from zarathustra.core.task import Task
+from zarathustra.core.types import Cid, ProjectId, Seed
+from zarathustra.formats.evaluators.holdout import find_holdout, find_test_set_cid
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
+from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.open_architecture import parse_any_architecture
+from zarathustra.formats.opt_in import list_opt_ins
+from zarathustra.formats.parameters import compute_max_base_bytes, compute_max_parameters_bytes
+from zarathustra.formats.report import conclude, unavailable_result
+from zarathustra.formats.versions import JSON_FORMATS, OPT_IN_FORMATS, find_format
+from zarathustra.operator.file_cache import FileCache
+from zarathustra.operator.priority import get_priority
+from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
+from zarathustra.store.cid import choose_data
+from zarathustra.store.port import ArtefactSource
+from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
+
+# One task with the largest files at one time; of smaller ones, the next are fetched while one is scored.
+MAX_HELD_BYTES: Final = 2 * MAX_PARAMETERS_BYTES + 2 * MAX_DATA_BYTES
+BUSY_SECONDS: Final = 1.0
+MAX_UNFINISHED: Final = 1024  # tasks of strangers; past this, the oldest are tried again
+
+T = TypeVar("T")
+
+Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
+
+
+@dataclass(frozen=True)
+class Assessment:
+    """The scores, the reason unless the code is VALID, and the report that states both.
+
+    `named_cids` are the base and the data set that were evaluated: the task does not name them itself. `is_exact`
+    says that every honest machine finds this result: the evaluator is JSON, and the engine is bit-exact.
+    `losses_digest` is the secret behind evaluation proofs; it is empty unless the result is exact and VALID.
+    `is_opt_in` says that the task has a format or engine that releases before 0.3.0 cannot evaluate.
+    """
+
+    scores: Scores
+    reason: Reason | LaterReason | None
+    report: bytes
+    named_cids: tuple[Cid, ...] = ()
+    is_exact: bool = False
+    losses_digest: bytes = field(default=b"", repr=False)
+    is_opt_in: bool = False
+
+
+# `Assessor.assess`, or a function that falsifies its result in the development network
+Assess = Callable[..., Coroutine[Any, Any, Assessment]]
+
+
+class ChallengerAbsent(Retry):
+    """Nobody serves the challenger's parameters now."""
+
+
+def give_up(task: Task, seed: Seed, reason: Reason) -> Assessment:
+    """Return what an operator says of a task that its machine cannot finish, or whose challenger is absent."""
+    is_unfinished = reason in MACHINE_REASONS
+    result = EvaluateResult(Code.UNFINISHED, reason, (), ()) if is_unfinished else unavailable_result()
+    conclusion = conclude(result, task_id=task.task_id, input_hash=input_hash(task.input_root, seed))
+    return Assessment(conclusion.scores, reason, conclusion.report)
+
+
+class Assessor:
+    """Assesses tasks. Bounds what all calls hold together, and remembers what this machine could not finish."""
+
+    def __init__(
+        self,
+        artefacts: ArtefactSource,
+        evaluate: Evaluate,
+        *,
+        count_workers: Callable[[], int] = lambda: 1,
+        busy_seconds: float = BUSY_SECONDS,
+        draw: Callable[[], float] = random.random,
+    ) -> None:
+        """`count_workers` says how many models the evaluator scores at one time. It is asked for no more evaluations
+        of one priority, and for only one of the lowest.
+
+        `busy_seconds` is the pause before a busy evaluator is asked again, if it does not say how long.
+
+        `draw` gives a number from 0 to 1, which makes each pause shorter or longer.
+        """
+        self._artefacts = artefacts
+        self._named_files = FileCache(artefacts)
+        self._evaluate = evaluate
+        self._busy_seconds = busy_seconds
+        self._draw = draw
+        self._room = FairSemaphore(MAX_HELD_BYTES)
+        self._count_workers = count_workers
+        self._turns = {priority: FairSemaphore(1) for priority in Priority}  # none waits for a slot of a lower one
+        self._unfinished = BoundedDict[bytes, Reason](MAX_UNFINISHED)
+
+    async def assess(self, task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
+        """Assess `task` on the data that `seed` draws. Waits for room, and while the evaluator service is busy.
+
+        Raises Retry if an artefact or the evaluator service cannot be reached, and Invalid if the service refuses the
+        request. Raises Retry with one of `MACHINE_REASONS` if the evaluation is too much for this machine, and then at
+        once for the same input, so that it costs nothing again. Raises ChallengerAbsent if no node has the challenger's
+        parameters; with `gives_up_on_challenger`, the code is UNAVAILABLE then.
+        """
+        key = input_hash(task.input_root, seed)
+        if key in self._unfinished:
+            raise Retry(self._unfinished[key], "this machine did not finish the evaluation before")
+        named_cids: tuple[Cid, ...] = ()
+        is_exact = is_opt_in = False
+        try:
+            files = await self._measure(task)
+            named_cids = tuple(filter(None, (files.base_cid, files.data_cid)))
+            is_exact, is_opt_in = files.is_exact, files.is_opt_in
+            result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
+        except _Concluded as end:
+            result = end.result
+        except Retry as error:
+            if error.reason in MACHINE_REASONS:
+                self._unfinished[key] = error.reason
+            raise
+        conclusion = conclude(result, task_id=task.task_id, input_hash=key)
+        is_exact = is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed answer is CRASH
+        digest = result.losses_digest if is_exact else b""
+        return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact, digest, is_opt_in)
+
+    async def _measure(self, task: Task) -> "_Files":
+        """Return what the task's files are, once our node has all of them. Keeps none: many tasks may wait for room."""
+        architecture, evaluator = await self._fetch_small(task)
+        base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
+        max_bytes, max_base_bytes, has_exact_engine = _inspect(architecture)
+        parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # a baseline's are one file
+        sizes = {cid: await self._prepare(cid, max_bytes) for cid in parameters}
+        for cid, most in ((base_cid, max_base_bytes), (data_cid, MAX_DATA_BYTES)):
+            if cid is not None:
+                sizes[cid] = self._named_files.get_size(cid) or await self._prepare(cid, most)
+                if isinstance(absence := sizes[cid], Retry):
+                    raise absence
+        sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
+        is_exact = has_exact_engine and find_format(evaluator) in JSON_FORMATS
+        is_opt_in = bool(list_opt_ins(architecture, evaluator))
+        return _Files(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact, is_opt_in)
+
+    async def _fetch_small(self, task: Task) -> tuple[bytes, bytes]:
+        fetch = self._artefacts.fetch
+        return (
+            await _blame_owner(fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)),
+            await _blame_owner(fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)),
+        )
+
+    async def _evaluate_task(self, task: Task, seed: Seed, files: "_Files", gives_up: bool) -> EvaluateResult:
+        async def fetch(cid: Cid) -> bytes:
+            """Fetch parameters that were here before. Some that come only now would have no room."""
+            if isinstance(absence := files.sizes[cid], Retry):
+                raise absence
+            return await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
+
+        given = task.input
+        cids = given.architecture_cid, given.evaluator_cid, given.champion_cid, given.challenger_cid
+        named = filter(None, (files.base_cid, files.data_cid))
+        sizes = [files.sizes[cid] for cid in (*cids, *named)]  # one file may come in several places, each time anew
+        held_bytes = sum(size for size in sizes if isinstance(size, int))
+        async with self._reserve(held_bytes, task.project_id) as turn:
+            architecture, evaluator = await self._fetch_small(task)
+            request = EvaluateRequest(
+                input_hash=input_hash(task.input_root, seed),
+                architecture=architecture,
+                evaluator=evaluator,
+                base=await _blame_owner(self._named_files.fetch(files.base_cid, max_bytes=files.max_base_bytes)),
+                data=await _blame_owner(self._named_files.fetch(files.data_cid)),
+                champion=await _blame_owner(fetch(task.input.champion_cid)),
+                challenger=await _blame_contributor(fetch(task.input.challenger_cid), gives_up),
+                seed=seed,
+                rounds=task.input.rounds,
+                k=task.input.k,
+                alpha_ppm=task.input.alpha_ppm,
+                formats=OPT_IN_FORMATS,
+            )
+            async with turn:
+                return await self._ask(request)
+
+    @asynccontextmanager
+    async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
+        """Hold memory for a request, and yield what waits for its turn at the evaluator.
+
+        Urgent work fetches its files while it waits. Other work waits first, or its files would fill the memory.
+        """
+        priority = get_priority()
+        turns = self._turns[priority]
+        turns.size = 1 if priority is Priority.LOW else self._count_workers()
+        turn, memory = turns.take(1, project_id), self._room.take(size, project_id)
+        if priority < Priority.EARLY:
+            async with memory:
+                yield turn
+        else:
+            async with turn, memory:
+                yield nullcontext()
+
+    async def _prepare(self, cid: Cid, max_bytes: int) -> int | Retry:
+        """Return the size of a file once our node has all of it: one that comes slowly, or never, must hold no room.
+
+        Returns 0 when `fetch` will refuse the file, and the error when no node has it: who is to blame is found in its
+        order.
+        """
+        try:
+            return await self._artefacts.prepare(cid, max_bytes=max_bytes)
+        except Invalid:
+            return 0
+        except Retry as error:
+            if error.details.get("is_absent") is True:
+                return error
+            raise
+
+    async def _ask(self, request: EvaluateRequest) -> EvaluateResult:
+        """Ask the evaluator service. While it is busy the artefacts stay here, so that they are fetched once."""
+        while True:
+            try:
+                return await self._evaluate(request)
+            except Retry as error:
+                if error.reason is not Reason.EVALUATOR_BUSY:
+                    raise
+                seconds = error.details.get("retry_after_seconds", self._busy_seconds)
+            # Many tasks are refused in one moment. If all came back in one moment too, few of them would find a place,
+            # and the evaluator would have nothing to do until the next one.
+            await asyncio.sleep(float(str(seconds)) * (0.5 + self._draw()))
+
+
+@dataclass(frozen=True)
+class _Files:
+    """What a task's files are: the two that its artefacts name, the sizes of all, or why one has none, and limits."""
+
+    base_cid: Cid | None
+    data_cid: Cid | None
+    sizes: Mapping[Cid, int | Retry]
+    max_bytes: int  # of parameters
+    max_base_bytes: int
+    is_exact: bool
+    is_opt_in: bool
+
+
+def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
+    """Return the CID of a task's data set, given the digest that its gate named, if any."""
+    if digest and find_holdout(evaluator):
+        return find_test_set_cid(evaluator, digest)
+    return choose_data(find_named_cid(evaluator), digest)
+
+
+def _inspect(architecture: bytes) -> tuple[int, int, bool]:
+    """Return the largest sizes of parameters and base that can fit the architecture, and whether it is bit-exact."""
+    try:
+        parsed = parse_any_architecture(architecture)
+    except Invalid:  # the evaluator finds out why
+        return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
+    return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_exact
+
+
+class _Concluded(Exception):  # noqa: N818  (an early result, no error)
+    """The evaluation ends before the evaluator service is asked."""
+
+    def __init__(self, result: EvaluateResult) -> None:
+        self.result = result
+
+
+async def _blame_owner(work: Awaitable[T]) -> T:
+    try:
+        return await work
+    except Invalid as error:
+        raise _Concluded(EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), ())) from error
+
+
+async def _blame_contributor(work: Awaitable[T], gives_up: bool) -> T:
+    try:
+        return await work
+    except Invalid as error:
+        raise _Concluded(EvaluateResult(Code.INVALID, error.reason, (), ())) from error
+    except Retry as error:
+        # Only if every endpoint *answered* that it lacks the file: our own outage is not the contributor's fault.
+        if error.details.get("is_absent") is not True:
+            raise
+        if gives_up:
+            raise _Concluded(unavailable_result()) from error
+        raise ChallengerAbsent(error.reason, error.message, **error.details) from error

@@ -1,0 +1,139 @@
+"""Which tasks moved on in the newest blocks: a few requests a block, however many tasks a service follows.
+
+Strangers decide how many tasks are open. A task that is read at every block would cost the node a request each.
+"""
+
+import asyncio
+from collections.abc import Collection
+from dataclasses import dataclass
+from typing import Any, Final, NamedTuple, Protocol
+
+from zarathustra.chain import abi
+from zarathustra.chain.calls import build_header_call
+from zarathustra.chain.events.logs import LogFilter, fetch_logs_between
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.core.errors import Retry
+from zarathustra.core.facts.canonical import Header
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import BlockHash, BlockNumber, TaskId
+from zarathustra.operator.chain_state.head import BlockClock
+
+MOVES: Final = ("TaskRejected", "TaskSubmitted", "TaskExpired")  # all else that a task does, it does at known blocks
+OVERLAP_BLOCKS: Final = 2  # read again: a node may index a block's logs a moment after it has the block
+MAX_GAP_BLOCKS: Final = 64  # after a longer one, everyone looks
+
+
+class UpdatesReader(Protocol):
+    """The part of the chain that is read at each block. Both methods raise Retry when no node answers."""
+
+    async def fetch_block_hash(self, number: BlockNumber) -> BlockHash | None:
+        """Return the hash of the block that is canonical now; None when the node has none of that number."""
+        ...
+
+    async def fetch_moved_tasks(self, first: BlockNumber, last: BlockNumber) -> Collection[TaskId]:
+        """Return the tasks that an attempt's verdict or their expiry changed in the blocks first … last."""
+        ...
+
+
+@dataclass(frozen=True)
+class ChainUpdatesReader:
+    """See `UpdatesReader`."""
+
+    rpc: Rpc
+    deployment: Deployment
+
+    async def fetch_block_hash(self, number: BlockNumber) -> BlockHash:
+        """See `UpdatesReader`. Each node is given a moment to get the block."""
+        call = build_header_call(number)
+
+        def parse(answer: Any) -> BlockHash:
+            header: Header | None = call.parse(answer)
+            if header is None:
+                raise Retry(Reason.STALE_HEAD, "node lacks its head", number=number)
+            return header.block_hash
+
+        found: BlockHash = await self.rpc.call(call.method, *call.params, parse=parse)
+        return found
+
+    async def fetch_moved_tasks(self, first: BlockNumber, last: BlockNumber) -> Collection[TaskId]:
+        """See `UpdatesReader`."""
+        center = self.deployment.get_contract(abi.ATTESTATION_CENTER)
+        hashes = tuple(center.abi.get_event(name).hash for name in MOVES)
+        logs = await fetch_logs_between(self.rpc, LogFilter((center.address,), hashes), first, last)
+        return {TaskId(log.topics[1]) for log in logs}
+
+
+class _Seen(NamedTuple):
+    """The last head that was looked at."""
+
+    number: BlockNumber
+    block_hash: BlockHash
+
+
+class News(NamedTuple):
+    """The tasks that moved after the head `since`; None if any may have."""
+
+    since: BlockNumber
+    tasks: Collection[TaskId] | None
+
+
+class TaskUpdates:
+    """Lets many coroutines wait for their tasks, and asks the node once a block for all of them."""
+
+    def __init__(self, reader: UpdatesReader, clock: BlockClock) -> None:
+        self._reader = reader
+        self._clock = clock
+        self._seen: _Seen | None = None
+        self._looking: tuple[BlockNumber, asyncio.Task[News]] | None = None
+
+    async def wait(self, task_id: TaskId, *, after: BlockNumber, until: int) -> None:
+        """Return at the first head from `until` on, or sooner when the task may have changed since the head `after`.
+
+        After a reorganisation every task may have. While no node answers, it goes on waiting and misses nothing.
+        """
+        head = known = after
+        while True:
+            head = await self._clock.wait_for_next(after=head)
+            if head >= until:
+                return
+            try:
+                news = await self.fetch_news(head)
+            except Retry:
+                continue
+            # Others looked while the caller was busy: what they were told then is not told again.
+            has_missed_some = news.since != known
+            if has_missed_some or news.tasks is None or task_id in news.tasks:
+                return
+            known = head
+
+    async def fetch_news(self, head: BlockNumber) -> News:
+        """Return what happened since the last look. All who ask at one head share the look, unless it failed before.
+
+        Raises Retry when no node answers.
+        """
+        if self._looking is None or self._looking[0] != head or _has_failed(self._looking[1]):
+            self._looking = head, asyncio.create_task(self._look(head))
+        looking = self._looking[1]
+        if not looking.done():
+            await asyncio.wait({looking})  # not `await looking`: another asker may be cancelled, and with it the look
+        return looking.result()
+
+    async def _look(self, head: BlockNumber) -> News:
+        seen, block_hash = self._seen, await self._reader.fetch_block_hash(head)
+        if block_hash is None:
+            raise Retry(Reason.STALE_HEAD, "node lacks its head", number=head)
+        tasks = None if seen is None else await self._fetch_moved(seen, head)
+        self._seen = _Seen(head, block_hash)
+        return News(head if seen is None else seen.number, tasks)
+
+    async def _fetch_moved(self, seen: _Seen, head: BlockNumber) -> Collection[TaskId] | None:
+        if not 0 < head - seen.number <= MAX_GAP_BLOCKS:
+            return None
+        if await self._reader.fetch_block_hash(seen.number) != seen.block_hash:
+            return None
+        return await self._reader.fetch_moved_tasks(BlockNumber(max(0, seen.number - OVERLAP_BLOCKS + 1)), head)
+
+
+def _has_failed(looking: "asyncio.Task[News]") -> bool:
+    return looking.done() and (looking.cancelled() or looking.exception() is not None)

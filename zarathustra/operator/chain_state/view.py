@@ -1,0 +1,151 @@
+"""What an operator's own node says at the present head, each fact read once a block.
+
+Records of strangers ask for these facts. However many records come, the node is asked as often as there are facts.
+"""
+
+import asyncio
+from collections.abc import Callable, Coroutine, Hashable
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final, TypeVar
+
+from zarathustra.chain.port import TaskReader
+from zarathustra.core.bounded_dict import BoundedDict
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.task import OperatorSet, Task, TaskStatus, next_look
+from zarathustra.core.types import BlockNumber, OperatorId, Seed, SetVersion, TaskId
+from zarathustra.operator.chain_state.announced_tasks import fetch_announced_task
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.chain_state.task_updates import TaskUpdates
+
+MAX_KNOWN_TASKS: Final = 10_000  # a stranger can replay every old record; past this, the oldest are read again
+LISTED_SETS: Final = 3  # operators still serve the tasks of earlier sets, and a task may outlive an epoch
+
+T = TypeVar("T")
+
+
+@dataclass(frozen=True)
+class _Final:
+    """A final task, since which head we know that, and when it is read again."""
+
+    task: Task
+    since: BlockNumber
+    next_look: BlockNumber
+
+
+class ChainView:
+    """Answers from memory until the head changes. Safe for concurrent use within one event loop.
+
+    With `moves`, an open task is read again only once it may have moved: for a service that asks for all its tasks at
+    each block.
+    """
+
+    def __init__(
+        self, reader: TaskReader, clock: BlockClock, seeds: SeedDeriver, moves: TaskUpdates | None = None
+    ) -> None:
+        self._reader = reader
+        self._clock = clock
+        self._seeds = seeds
+        self._head = clock.head
+        self._reads: dict[Hashable, asyncio.Future[Any]] = {}
+        self._final = BoundedDict[TaskId, _Final](MAX_KNOWN_TASKS)
+        self._moves = moves
+        self._open = BoundedDict[TaskId, Task](MAX_KNOWN_TASKS)  # as they are at the head `_looked_at`
+        self._looked_at: BlockNumber | None = None
+        self._listed: frozenset[OperatorId] | None = None
+
+    async def fetch_task(self, task_id: TaskId) -> Task:
+        """Return the task. Raises Retry if the node does not answer, or does not know it (yet)."""
+        known = self._final.get(task_id)
+        if known is not None and self._clock.head < known.next_look:
+            return known.task
+        task = await self._once(("task", task_id), lambda: self._read_task(task_id))
+        if task.status is not TaskStatus.OPEN:
+            self._remember_final(task)
+        else:
+            self._final.pop(task_id, None)  # a reorganisation opened it again
+        return task
+
+    async def fetch_operators(self, version: SetVersion) -> OperatorSet:
+        """Return a sealed set. Raises Retry if the node does not have it (yet)."""
+        return await self._once(("set", version), lambda: self._reader.fetch_operator_set(version))
+
+    async def derive_seed(self, task: Task) -> Seed:
+        """Return the seed of a task whose seed is due. Raises Retry if the node lacks its block."""
+        header = await self._once(("seed block", task.seed_block), lambda: self._seeds.fetch_header(task))
+        return self._seeds.compute(task, header)
+
+    async def is_listed(self, operator_id: OperatorId) -> bool:
+        """Return whether the operator is in one of the newest sealed sets.
+
+        While the node does not answer, the last answer counts. Raises Retry if there is none.
+        """
+        try:
+            self._listed = await self._once(("listed",), self._fetch_listed)
+        except Retry:
+            if self._listed is None:
+                raise
+        return operator_id in self._listed
+
+    async def fetch_head_time(self) -> int:
+        """Return the head's timestamp in seconds. Raises Retry if the node does not answer."""
+        return await self._once(("time",), self._reader.fetch_head_time)
+
+    async def _read_task(self, task_id: TaskId) -> Task:
+        if self._moves is not None:
+            await self._once(("moves",), partial(self._forget_moved, self._moves))
+        if (still := self._open.get(task_id)) is not None:
+            return still
+        head = self._clock.head
+        task = await fetch_announced_task(self._reader, task_id)
+        if task.status is TaskStatus.OPEN and head == self._looked_at:  # else it may have moved since then
+            self._open[task_id] = task
+        return task
+
+    async def _forget_moved(self, moves: TaskUpdates) -> None:
+        head = self._clock.head
+        news = await moves.fetch_news(head)
+        if news.tasks is None or news.since != self._looked_at:
+            self._open.clear()
+        else:
+            for task_id in news.tasks:
+                self._open.pop(task_id, None)
+        self._looked_at = head
+
+    async def _fetch_listed(self) -> frozenset[OperatorId]:
+        latest = await self._reader.fetch_latest_version()
+        versions = [SetVersion(number) for number in range(max(1, latest - LISTED_SETS + 1), latest + 1)]
+        sets = [await self.fetch_operators(version) for version in versions]
+        return frozenset(operator.operator_id for sealed in sets for operator in sealed.operators)
+
+    async def _once(self, key: Hashable, read: Callable[[], Coroutine[Any, Any, T]]) -> T:
+        """Return what `read` gives; all who ask at the same head share one call. A failure is not kept."""
+        if self._head != self._clock.head:
+            self._head = self._clock.head
+            self._reads.clear()
+        reading = self._reads.get(key)
+        if reading is None:
+            reading = self._reads[key] = asyncio.ensure_future(read())
+            reading.add_done_callback(lambda done: self._drop_failed(key, done))
+        if not reading.done():
+            await asyncio.wait({reading})  # not `await reading`: another asker may be cancelled, and with it the read
+        result: T = reading.result()
+        return result
+
+    def _drop_failed(self, key: Hashable, done: "asyncio.Future[Any]") -> None:
+        """Ask again the next time, unless the node did answer."""
+        is_answer = not done.cancelled() and _is_answer(done.exception())
+        if not is_answer and self._reads.get(key) is done:
+            del self._reads[key]
+
+    def _remember_final(self, task: Task) -> None:
+        known, head = self._final.get(task.task_id), self._clock.head
+        since = head if known is None else known.since
+        self._final[task.task_id] = _Final(task, since, next_look(since, head))
+
+
+def _is_answer(error: BaseException | None) -> bool:
+    """Return whether the node answered: also that it does not know the task at this head is an answer."""
+    return error is None or (isinstance(error, Retry) and error.reason is Reason.UNKNOWN_TASK)

@@ -1,0 +1,143 @@
+"""How performer and validator are joined: the same parts, another signer and other handlers.
+
+nodes ─▶ chain ─┐
+own IPFS node ──┼─▶ Parts ─▶ role.build_jobs ─▶ serve until stopped
+evaluator ──────┤              ▲
+Kafka ──────────┘   signer ────┘
+"""
+
+from collections.abc import Callable, Mapping
+from contextlib import AbstractContextManager, AsyncExitStack
+from dataclasses import dataclass, field, replace
+from typing import Generic, Protocol, TypeVar
+
+from zarathustra.bus.topics import group_name
+from zarathustra.core.digests import Domain
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import OperatorId, Topic
+from zarathustra.operator.assessment import Assess, Assessor
+from zarathustra.operator.chain_state.seeds import SeedDeriver
+from zarathustra.operator.evaluator_client import EvaluatorClient
+from zarathustra.operator.status.membership import log_membership
+from zarathustra.operator.wiring import OperatorChain, OperatorSettings, follow_chain, open_chain
+from zarathustra.runtime.consumer_loop.bounds import ConsumerLoopSettings
+from zarathustra.runtime.consumer_loop.routes import Routes
+from zarathustra.runtime.consumer_loop.service import Bus, RunLoop, build_consumer_loop, open_kafka
+from zarathustra.runtime.lifecycle import Job, Runtime, serve
+from zarathustra.runtime.probes import Probe, keep_probing, probe_bus
+from zarathustra.runtime.settings import setting
+from zarathustra.runtime.web.node_api import serve_node_api
+from zarathustra.signing.signer import LocalSigner
+from zarathustra.store.endpoints import list_endpoints
+from zarathustra.store.fetch import Fetcher
+from zarathustra.store.port import ArtefactSource
+
+
+@dataclass(frozen=True, kw_only=True)
+class TaskServiceSettings(OperatorSettings):
+    """Settings of the services that evaluate."""
+
+    confirmations: int = setting("how deep the seed block must be before its hash is used; at least 1", default=2)
+    ipfs_api_url: str = setting("the operator's own IPFS node or content store, `http://host:port`")
+    ipfs_gateway_urls: tuple[str, ...] = setting("trustless gateways to try after it", default=())
+    evaluator_url: str = setting("the evaluator: `tcp:host:port` or `unix:/path`", default="tcp:127.0.0.1:9500")
+    http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`")
+    node_api_listen: str = setting("address of EigenLayer's AVS Node API")
+    web_api_listen: str | None = setting("address of the AVS WebAPI, whose answers cost evaluations", default=None)
+
+
+class HasOperatorId(Protocol):
+    @property
+    def operator_id(self) -> OperatorId: ...
+
+
+S = TypeVar("S", bound=TaskServiceSettings)
+K = TypeVar("K", bound=HasOperatorId)
+
+
+@dataclass(frozen=True)
+class Parts:
+    """What both services act through, open."""
+
+    chain: OperatorChain
+    seeds: SeedDeriver
+    bus: Bus
+    assess: Assess
+    artefacts: ArtefactSource
+    probes: Mapping[str, Probe] = field(default_factory=dict)  # of what the service depends on, beside the chain
+
+
+@dataclass(frozen=True)
+class Role(Generic[S, K]):
+    """What makes one service of the common parts."""
+
+    name: str
+    topics: tuple[Topic, ...]
+    open_signer: Callable[[S, Domain], AbstractContextManager[K]]
+    build_jobs: Callable[[S, Runtime, Parts, K], dict[str, Job]]
+
+
+def be_honest(assess: Assess) -> Assess:
+    """The assessment as it is."""
+    return assess
+
+
+async def run_role(
+    role: Role[S, K], settings: S, runtime: Runtime, *, distort: Callable[[Assess], Assess] = be_honest
+) -> None:
+    """Run until stopped. The development network's liars pass another `distort`."""
+    async with AsyncExitStack() as stack:
+        endpoints = list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)
+        fetcher = await stack.enter_async_context(Fetcher(endpoints))
+        evaluator = await stack.enter_async_context(EvaluatorClient(settings.evaluator_url))
+        chain = await stack.enter_async_context(open_chain(settings, runtime))
+        signer = stack.enter_context(role.open_signer(settings, chain.domain))
+        voting_key = signer.public_key if isinstance(signer, LocalSigner) else None
+        await log_membership(chain.reader, signer.operator_id, runtime.log, voting_key=voting_key)
+        group = group_name(role.name, signer.operator_id)
+        bus = await stack.enter_async_context(open_kafka(settings, runtime, group=group, topics=role.topics))
+        assessor = Assessor(
+            fetcher, evaluator.evaluate, count_workers=lambda: evaluator.workers, draw=runtime.random.random
+        )
+        assess = distort(assessor.assess)
+        parts = replace(
+            assemble(settings, chain, bus, assess=assess, artefacts=fetcher),
+            probes={
+                "bus": probe_bus(bus.consumer),
+                "store": Probe(fetcher.probe, Reason.UNAVAILABLE),
+                "evaluator": Probe(evaluator.probe, Reason.EVALUATOR_UNREACHABLE),
+            },
+        )
+        await stack.enter_async_context(serve_node_api(runtime, settings.node_api_listen))
+        await serve(runtime, settings.http_listen, role.build_jobs(settings, runtime, parts, signer))
+
+
+def assemble(
+    settings: TaskServiceSettings, chain: OperatorChain, bus: Bus, *, assess: Assess, artefacts: ArtefactSource
+) -> Parts:
+    """The parts over adapters that are open, whatever they are."""
+    seeds = SeedDeriver(
+        reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=settings.confirmations
+    )
+    return Parts(chain=chain, seeds=seeds, bus=bus, assess=assess, artefacts=artefacts)
+
+
+def build_task_loop(
+    settings: TaskServiceSettings, runtime: Runtime, parts: Parts, routes: Routes, *, drain_seconds: float
+) -> RunLoop:
+    """The loop that handles the records of both services."""
+    bounds = ConsumerLoopSettings(
+        parts.bus.group,
+        first_delay_ms=settings.retry_delay_ms,
+        drain_grace_s=drain_seconds,
+        revoke_grace_s=drain_seconds,
+    )
+    return build_consumer_loop(parts.bus, routes, runtime, bounds)
+
+
+def build_task_jobs(runtime: Runtime, parts: Parts) -> dict[str, Job]:
+    """The jobs of both services beside their loop: follow the chain, and ask what they depend on."""
+    return {
+        "clock": lambda: follow_chain(parts.chain, runtime),
+        "probes": lambda: keep_probing(parts.probes, runtime),
+    }

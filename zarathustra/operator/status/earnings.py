@@ -1,0 +1,71 @@
+"""What the operator's work came to, as its own node tells it, in the metrics that EigenLayer's specification names."""
+
+from collections import deque
+from collections.abc import Sequence
+from typing import Final
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.standing import Standing
+from zarathustra.core.facts.events import TaskSubmitted
+from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, OperatorId
+from zarathustra.operator.wiring import OperatorChain
+from zarathustra.telemetry.avs_labels import AVS_NAME
+from zarathustra.telemetry.metrics import Metrics
+
+SCORED_TASKS: Final = 100  # also in the score's help text
+LOOKBACK_BLOCKS: Final = 7_200  # a day, of blocks of 12 s: how far a start looks for tasks to score
+
+
+class Earnings:
+    """Reads what happened since the last reading. The first one finds all fees since the deployment."""
+
+    def __init__(self, chain: OperatorChain, search: EventSearch, operator_id: OperatorId, metrics: Metrics) -> None:
+        self._reader = chain.reader
+        self._search = search
+        self._operator_id = operator_id
+        self._claimed = 0
+        self._fees_from = chain.deployment.deployed_at
+        self._tasks_from: BlockNumber | None = None
+        self._has_signed = deque[bool](maxlen=SCORED_TASKS)
+        self._fees = metrics.counter(
+            "eigen_fees_earned", "Fees that the operator claimed, in the token's smallest unit", ["avs_name", "token"]
+        )
+        self._score = metrics.gauge(
+            "eigen_performance_score",
+            "Percent of the last 100 settled tasks that have the operator's vote",
+            ["avs_name"],
+        ).labels(avs_name=AVS_NAME)
+        self._score.set(100)  # a new operator has missed no vote; 0 would be the worst score
+        self._fees.labels(avs_name=AVS_NAME, token=format_address(ZERO_ADDRESS))  # export 0 before the first claim
+
+    async def read(self, standing: Standing) -> None:
+        """Read up to the block of `standing`. Raises Retry when no node answers; the next call then reads the rest."""
+        await self._read_tasks(standing.block)  # first: many nodes lack the logs of the older blocks, where fees may be
+        await self._read_fees(standing)
+
+    async def _read_fees(self, standing: Standing) -> None:
+        if standing.claimed == self._claimed:
+            return  # no claim, or not yet in every market: nothing needs to be searched
+        for fee in await self._search.find_fees(standing.operator, self._fees_from, standing.block):
+            self._fees.labels(avs_name=AVS_NAME, token=format_address(fee.token)).inc(fee.amount)
+        self._claimed, self._fees_from = standing.claimed, BlockNumber(standing.block + 1)
+
+    async def _read_tasks(self, last: BlockNumber) -> None:
+        first = max(0, last - LOOKBACK_BLOCKS) if self._tasks_from is None else self._tasks_from
+        settled = (await self._search.find_settled(BlockNumber(first), last))[-SCORED_TASKS:]
+        if settled:
+            self._has_signed.extend(await self._find_votes(settled))
+        if self._has_signed:
+            self._score.set(100 * sum(self._has_signed) / len(self._has_signed))
+        self._tasks_from = BlockNumber(last + 1)
+
+    async def _find_votes(self, settled: Sequence[TaskSubmitted]) -> list[bool]:
+        """Return whether each certificate has our vote, without the tasks whose set lacks our key."""
+        versions = await self._reader.fetch_set_versions([one.task_id for one in settled])
+        votes = []
+        for one, version in zip(settled, versions, strict=True):
+            seat = (await self._reader.fetch_operator_set(version)).find(self._operator_id)
+            if seat is not None:
+                votes.append(bool(one.bitmap >> seat.slot & 1))
+        return votes

@@ -1,0 +1,41 @@
+"""The operator's stake as its own node tells it, in the metrics that EigenLayer's specification names."""
+
+from typing import Final
+
+from zarathustra.chain.events.search import EventSearch
+from zarathustra.chain.standing import fetch_standing
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.types import OperatorId
+from zarathustra.operator.status.earnings import Earnings
+from zarathustra.operator.wiring import OperatorChain
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.stopping import pause
+from zarathustra.telemetry.avs_labels import AVS_NAME, QUORUM_NAME, QUORUM_NUMBER
+
+PAUSE_S: Final = 60.0
+
+
+async def watch_stake(
+    chain: OperatorChain, operator_id: OperatorId, runtime: Runtime, *, pause_s: float = PAUSE_S
+) -> None:
+    """Read stake and earnings until stopped: a job of the service. While no node answers, the last values stay."""
+    stakes = runtime.metrics.gauge(
+        "eigen_registered_stakes",
+        "The operator's stake, in the smallest unit of its token",
+        ["avs_name", "quorum_number", "quorum_name"],
+    )
+    slashed = runtime.metrics.gauge("eigen_slashing_status", "1 if the operator was ever slashed, else 0", ["avs"])
+    search, known = EventSearch(chain.rpc, chain.deployment), None
+    earnings = Earnings(chain, search, operator_id, runtime.metrics)
+    while not runtime.stop.is_set():
+        try:
+            standing = await fetch_standing(chain.rpc, chain.deployment, operator_id)
+            stake = standing.record.stake
+            stakes.labels(avs_name=AVS_NAME, quorum_number=QUORUM_NUMBER, quorum_name=QUORUM_NAME).set(stake)
+            await earnings.read(standing)
+            if stake != known:  # a slash changes it; else the events need not be searched again
+                slashed.labels(avs=AVS_NAME).set(await search.is_slashed(standing.operator))
+            known = stake
+        except (Retry, Invalid) as error:  # the next reading asks again; a metric must not end the service
+            runtime.log.warning("Stake not read", reason=error.reason.code, error=str(error))
+        await pause(runtime.stop, pause_s)

@@ -1,0 +1,140 @@
+"""What an operator's services have in common: settings, and the adapters those settings name."""
+
+from collections import deque
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Final
+
+from zarathustra.bus.lease import Lease
+from zarathustra.chain.deployments.deployment import load_record
+from zarathustra.chain.nodes.gathering import GatheringRpc
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.chain.reader import ChainTaskReader
+from zarathustra.chain.sending.operator_sender import ChainTaskSender
+from zarathustra.chain.sending.transactions import Intent, Sender
+from zarathustra.core.digests import Domain
+from zarathustra.core.errors import Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import BlockNumber
+from zarathustra.operator.chain_state.head import BlockClock
+from zarathustra.runtime.bus_settings import BusSettings
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.rpc_nodes import open_nodes
+from zarathustra.runtime.settings import Secret, setting
+from zarathustra.signing.backends import FAST, load_backend
+from zarathustra.signing.keys import EcdsaSecretKey
+from zarathustra.signing.keystore import load_ecdsa_keystore
+
+CHAIN: Final = "chain"  # the name in /readyz
+REMEMBERED_HEADS: Final = 16  # nodes that stand at different heights answer in turn: that is no new block
+
+
+@dataclass(frozen=True, kw_only=True)
+class OperatorSettings(BusSettings):
+    """Settings of every service that acts for an operator."""
+
+    # Providers put API keys into URLs, and settings are logged.
+    eth_rpc_urls: Secret = setting("the operator's own nodes, comma-separated; the next one is asked when one fails")
+    deployment_file: Path = setting("chain id, contract addresses and first block, JSON")
+    operator_key_file: Path = setting("web3 v3 keystore of the operator's signing (ECDSA) key")
+    operator_key_password: Secret = setting("password of that keystore")
+    poll_seconds: float = setting("pause between two requests for the head; shorter when a block is due", default=2.0)
+    max_head_seconds: float = setting("after how long without a new block the service is not ready", default=300.0)
+    retry_delay_ms: int = setting("first delay of a record that is put back", default=1_000)
+    log_level: str = setting("lowest level that is logged", default="INFO")
+    trace_url: str | None = setting("collector for traces (OTLP), `http://host:4318/v1/traces`", default=None)
+
+
+@dataclass(frozen=True)
+class OperatorChain:
+    """The operator's own view of the chain. Run `clock.run` as a job."""
+
+    rpc: Rpc
+    reader: ChainTaskReader
+    clock: BlockClock
+    deployment: Deployment
+    domain: Domain  # AttestationCenter's
+
+
+@asynccontextmanager
+async def open_chain(settings: OperatorSettings, runtime: Runtime) -> AsyncIterator[OperatorChain]:
+    """The operator's own nodes and what is derived from them. Raises as `open_nodes`."""
+    record = load_record(settings.deployment_file)
+    async with open_nodes(settings.eth_rpc_urls, record, runtime.metrics) as rpc:
+        yield build_chain(settings, runtime, rpc, record.deployment)
+
+
+def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployment: Deployment) -> OperatorChain:
+    """What is derived from nodes that are open."""
+    rpc = GatheringRpc(rpc)
+    reader = ChainTaskReader(rpc, deployment)
+    watch = HeadWatch(reader.fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
+    clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds)
+    runtime.metrics.gauge("head_block", "The head of the operator's chain").set_function(lambda: clock.head)
+    return OperatorChain(
+        rpc=rpc,
+        reader=reader,
+        clock=clock,
+        deployment=deployment,
+        domain=Domain(deployment.chain_id, deployment.attestation_center),
+    )
+
+
+async def follow_chain(chain: OperatorChain, runtime: Runtime) -> None:
+    """The job that polls the head. The service is ready while the nodes answer and the head moves."""
+    runtime.health.wait_for(CHAIN, Reason.RPC_UNREACHABLE.code)
+    await chain.clock.run(runtime.stop)
+
+
+class HeadWatch:
+    """Asks for the head, and tells the service's health how that went."""
+
+    def __init__(
+        self, fetch_block_number: Callable[[], Awaitable[BlockNumber]], runtime: Runtime, *, max_seconds: float
+    ) -> None:
+        self._fetch = fetch_block_number
+        self._runtime = runtime
+        self._max_ms = int(max_seconds * 1000)
+        self._heads = deque[BlockNumber](maxlen=REMEMBERED_HEADS)
+        self._moved_at_ms = runtime.now_ms()
+
+    async def fetch(self) -> BlockNumber:
+        """Return the head's number. Raises as the function that it asks."""
+        self._runtime.note_turn("clock")
+        try:
+            head = await self._fetch()
+        except Retry as error:
+            self._runtime.health.wait_for(CHAIN, error.reason.code)
+            raise
+
+        now_ms = self._runtime.now_ms()
+        if head not in self._heads:
+            self._heads.append(head)
+            self._moved_at_ms = now_ms
+        self._moved_at_ms = min(self._moved_at_ms, now_ms)  # the machine's clock may be set back
+        if now_ms - self._moved_at_ms > self._max_ms:
+            self._runtime.health.wait_for(CHAIN, Reason.STALE_HEAD.code)
+        else:
+            self._runtime.health.fulfil(CHAIN)
+        return head
+
+
+def build_task_sender(
+    chain: OperatorChain, key: EcdsaSecretKey, lease: Lease, runtime: Runtime, *, poll_seconds: float
+) -> ChainTaskSender:
+    """Build the sender of a key that replicas share. It broadcasts only while this replica holds the lease."""
+
+    async def confirm(intent: Intent) -> None:
+        await lease.confirm()
+        runtime.log.info("Transaction signed", sender=intent.sender, nonce=intent.nonce)
+
+    sender = Sender(chain.rpc, key.reveal(), chain_id=chain.deployment.chain_id, on_intent=confirm, poll_s=poll_seconds)
+    return ChainTaskSender(sender, chain.deployment, curve=load_backend(FAST))
+
+
+def load_operator_key(settings: OperatorSettings) -> EcdsaSecretKey:
+    """The operator's signing key."""
+    return load_ecdsa_keystore(settings.operator_key_file, settings.operator_key_password.reveal())

@@ -1,0 +1,158 @@
+"""What a jailed worker answers: an architecture's engine, jobs and their slices, and a Python evaluator's calls."""
+
+from collections.abc import Callable
+from dataclasses import dataclass
+from functools import lru_cache
+from typing import Protocol
+
+from zarathustra.core.errors import Invalid
+from zarathustra.core.promotion import ModelRun
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Seed
+from zarathustra.formats.architecture import Architecture
+from zarathustra.formats.evaluators.evaluator import Evaluator
+from zarathustra.formats.model_file import read_model
+from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
+from zarathustra.formats.parameters import Tensors
+from zarathustra.formats.python_evaluator import PythonEvaluator, is_python, prepare_python
+from zarathustra.formats.work import prepare_evaluator
+from zarathustra.sandbox.worker import Read
+from zarathustra.scoring.jobs import (
+    MEASURED,
+    Call,
+    EngineQuestion,
+    Join,
+    Load,
+    Question,
+    ScoringJob,
+    encode_declared,
+    encode_engine,
+    encode_refusal,
+    encode_run,
+    read_question,
+)
+from zarathustra.scoring.owner_code.answers import AskedModel, Compute
+from zarathustra.scoring.rounds import LoadedModel
+
+MAX_CACHED_ARCHITECTURES = 8  # champion and challenger, and all tasks of a project, share one; values are immutable
+
+
+class ScoreModel(Protocol):
+    """Scores a model in all rounds. Raises Invalid with the reason why there is no score."""
+
+    def __call__(
+        self, architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
+    ) -> ModelRun: ...
+
+
+@dataclass(frozen=True)
+class Engine:
+    """How a worker computes models.
+
+    `validate` raises Invalid for an architecture that it does not compute. `explain` says why a model has no score,
+    from what scoring it raised, or raises the error again if the model may not be the cause: the worker then ends.
+    """
+
+    validate: Callable[[Architecture], Architecture]
+    score: ScoreModel
+    load: Callable[[Architecture, Tensors, Seed], Compute]
+    explain: Callable[[Exception], Reason]
+
+
+@dataclass(frozen=True)
+class _PythonModel:
+    """A loaded model whose evaluator is Python."""
+
+    architecture: Architecture
+    declared: PythonEvaluator
+    compute: Compute
+
+
+class Dispatcher:
+    """Answers the parent's questions. Keeps a loaded model until a question is about another one."""
+
+    def __init__(self, engine: Engine) -> None:
+        self._engine = engine
+        self._parse = lru_cache(MAX_CACHED_ARCHITECTURES)(self._parse_architecture)
+        self._loaded: LoadedModel | _PythonModel | None = None
+        self._skips_failed_rounds = False
+        self._asked: AskedModel | None = None
+
+    def answer(self, read: Read) -> bytes:
+        """Answer the next question, with the reason if what it names has no score."""
+        question = read_question(read, self._unload)
+        try:
+            return self._answer(question)
+        except (Invalid, MemoryError, IndexError, RuntimeError) as error:
+            return encode_refusal(self._engine.explain(error))
+
+    def score(self, job: ScoringJob) -> ModelRun:
+        """Score the model. Raises Invalid with the reason why it has no score."""
+        if job.skips_failed_rounds:
+            model = LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
+            return model.score(range(job.rounds), skips_failed_rounds=True)
+        return self._engine.score(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
+
+    def _answer(self, question: Question) -> bytes:
+        match question, self._loaded:
+            case EngineQuestion(architecture), _:
+                return encode_engine(parse_any_architecture(architecture).engine)
+            case ScoringJob() as job, _ if is_python(job.evaluator):
+                return self._allow_calls(self._load_python(job), job.rounds)
+            case ScoringJob() as job, _:
+                return encode_run(self.score(job))
+            case Load(job), _:
+                self._loaded, self._skips_failed_rounds = self._load(job), job.skips_failed_rounds
+                return b""
+            case range() as rounds, _PythonModel() as python:
+                return self._allow_calls(python, len(rounds))
+            case range() as rounds, LoadedModel() as model:
+                if model.has_blocks:
+                    return bytes([MEASURED]) + model.measure(rounds)
+                return encode_run(model.score(rounds, skips_failed_rounds=self._skips_failed_rounds))
+            case Join(measured), LoadedModel() as model:
+                return encode_run(model.join(measured))
+            case Call(message), _ if self._asked is not None:
+                return self._asked.answer(message)
+        raise Invalid(Reason.CRASH, "no model is loaded")
+
+    def _load(self, job: ScoringJob) -> LoadedModel | _PythonModel:
+        if is_python(job.evaluator):
+            return self._load_python(job)
+        return LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
+
+    def _parse_architecture(self, raw: bytes) -> AnyArchitecture:
+        architecture = parse_any_architecture(raw)
+        return self._engine.validate(architecture) if isinstance(architecture, Architecture) else architecture
+
+    def _parse_job(self, job: ScoringJob) -> tuple[Architecture, Evaluator, Tensors]:
+        architecture = self._parse(job.architecture)
+        evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
+        graph, tensors = read_model(architecture, job.parameters, job.base)
+        return graph, evaluator, tensors
+
+    def _load_python(self, job: ScoringJob) -> _PythonModel:
+        architecture = self._parse(job.architecture)
+        declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
+        graph, tensors = read_model(architecture, job.parameters, job.base)
+        return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
+
+    def _allow_calls(self, model: _PythonModel, rounds: int) -> bytes:
+        """Give the evaluator the sample budget of so many rounds, and tell the parent to run it."""
+        self._asked = AskedModel(model.architecture, model.compute, samples=rounds * model.declared.asked_samples)
+        return encode_declared(model.declared)
+
+    def _unload(self) -> None:
+        self._loaded = self._asked = None
+
+
+def find_reason(error: Exception) -> Reason:
+    """Return why a model has no score, from what scoring it raised. Raises anything else again: it is a bug."""
+    match error:
+        case Invalid(reason=reason):
+            return reason
+        case IndexError():  # an Embedding got an index outside its table
+            return Reason.OUT_OF_RANGE
+        case MemoryError():
+            return Reason.MEMORY
+    raise error

@@ -38,7 +38,8 @@ from zarathustra.core.vote import Vote
 from zarathustra.sdk.client import Client, log_intent, open_client
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.operating.operators import consent_to_owner, register_operator
-from zarathustra.sdk.owning.owner import Terms, build_params
+from zarathustra.sdk.owning.owner import build_params
+from zarathustra.sdk.project.definition import Terms
 from zarathustra.signing.backends import load_backend
 from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey

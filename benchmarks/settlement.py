@@ -29,8 +29,8 @@ from devnet.running.progress import Progress
 from zarathustra.chain.reader import CACHE_DEPTH
 from zarathustra.core.types import BlockNumber, Wei
 from zarathustra.operator.service import TaskServiceSettings
-from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
 from zarathustra.telemetry.log import configure_logging
 

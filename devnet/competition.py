@@ -39,17 +39,18 @@ from zarathustra.core.types import Micro, ProjectId, Wei
 from zarathustra.formats.model_file import read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.kit.measures import Measure
+from zarathustra.sdk.auditing.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.competing import Entrant, register
 from zarathustra.sdk.contributing.contributor import withdraw
 from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.creating.start import TARGET
 from zarathustra.sdk.inference.loading import fetch_predictor
 from zarathustra.sdk.owning.competition import release_test_set
-from zarathustra.sdk.owning.owner import Terms, publish_project
+from zarathustra.sdk.owning.owner import publish_project
 from zarathustra.sdk.owning.publishing import LocalProject, load_project
-from zarathustra.sdk.reading.verdicts import check_evidence, collect_evidence
+from zarathustra.sdk.project.definition import Terms
 from zarathustra.sdk.tables.sources import load_rows
-from zarathustra.sdk.tables.start import TARGET
 from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.store.unixfs import compute_cid
 

@@ -34,9 +34,10 @@ from zarathustra.sdk.contributing.contributor import withdraw
 from zarathustra.sdk.contributing.entering import enter
 from zarathustra.sdk.contributing.extending import Extender
 from zarathustra.sdk.contributing.tickets import TicketFolder
+from zarathustra.sdk.creating.folders import create_project
 from zarathustra.sdk.network import Network, NetworkFile, load_network_file, save_network
-from zarathustra.sdk.owning.folder import create_project, load_artefacts, load_terms
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.folder import load_artefacts, load_terms
 from zarathustra.sdk.reading.watch import POLL_SECONDS, wait_for_project_open
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

@@ -29,14 +29,15 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Project, ProjectStatus, Submission
 from zarathustra.core.types import ZERO_ADDRESS, Cid, Micro, ProjectId, SubmissionIndex, Wei
 from zarathustra.formats.limits import MAX_REPORT_BYTES
+from zarathustra.sdk.auditing.verdicts import check_evidence, collect_evidence
 from zarathustra.sdk.client import Client, Reader, open_client
 from zarathustra.sdk.contributing import contributor as sdk_contributor
 from zarathustra.sdk.contributing.tickets import Ticket
 from zarathustra.sdk.files import read_parameters
 from zarathustra.sdk.operating.operators import claim_fees
-from zarathustra.sdk.owning.initial import build_random_parameters
-from zarathustra.sdk.owning.owner import Terms, publish_project
-from zarathustra.sdk.reading.verdicts import check_evidence, collect_evidence
+from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
 
 SETTLE_SECONDS = 180.0  # far longer than needed; past this the demo fails

@@ -5,10 +5,11 @@ from dataclasses import replace
 from importlib.util import find_spec
 from pathlib import Path
 
-from zarathustra.sdk.owning import folder as sdk_folder
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.creating.folders import SCAFFOLD
+from zarathustra.sdk.project import folder as sdk_folder
+from zarathustra.sdk.project.definition import Artefacts
 
-FOLDER = sdk_folder.SCAFFOLD
+FOLDER = SCAFFOLD
 TRAINING_SCRIPT = FOLDER / ("fit.py" if find_spec("torch") is None else "train.py")
 FEW_SAMPLES = 256
 INITIAL_SEED = 2  # of `initial.safetensors`; a fixed one makes two demos comparable

@@ -32,13 +32,13 @@ from zarathustra.formats.preprocessing import Array, RawPreprocessing, parse_pre
 from zarathustra.kit.measures import format_number
 from zarathustra.kit.table import build_frame
 from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.creating.baselines import find_scale
+from zarathustra.sdk.creating.competition import Encoded, build_competition, encode_rows
+from zarathustra.sdk.creating.drafts import BASELINES, Draft, Options, PseudoValues, score_outputs
+from zarathustra.sdk.creating.start import INPUT, TARGET
 from zarathustra.sdk.importing import import_model
-from zarathustra.sdk.owning.drafts import BASELINES, Draft, Options, PseudoValues, score_outputs
-from zarathustra.sdk.tables.baselines import find_scale
-from zarathustra.sdk.tables.competition import Encoded, build_competition, encode_rows
 from zarathustra.sdk.tables.raw_models import predict_outputs
 from zarathustra.sdk.tables.sources import load_fitted_rows
-from zarathustra.sdk.tables.start import INPUT, TARGET
 from zarathustra.sdk.trying.holdout import score_test_set
 
 # R package, table, target

@@ -14,7 +14,7 @@ from tools.paths import ROOT
 from zarathustra.core.types import Seed
 from zarathustra.formats.architecture import FLOAT32, FLOAT32_LARGE
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.torch import from_adapted, from_torch
 from zarathustra.store.unixfs import compute_cid
 

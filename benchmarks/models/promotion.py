@@ -23,9 +23,10 @@ from zarathustra.core.project import RewardRule
 from zarathustra.core.promotion import LEVEL, ModelRun, compute_gain, mean_score
 from zarathustra.core.types import Micro, Ppm
 from zarathustra.scoring.metrics import join_rounds, score_round
-from zarathustra.sdk.owning.folder import SCAFFOLD, load_terms
-from zarathustra.sdk.owning.offer import Terms
+from zarathustra.sdk.creating.folders import SCAFFOLD
 from zarathustra.sdk.owning.publishing import ANY_LIMITS
+from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.project.folder import load_terms
 from zarathustra.sdk.quotes import compute_reward
 
 ROUNDS, SAMPLES = 32, 1024

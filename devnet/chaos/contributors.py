@@ -21,8 +21,8 @@ from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.entering import enter
 from zarathustra.sdk.contributing.extending import Extender
 from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_project_open
 
 COPY_EVERY: Final = 4

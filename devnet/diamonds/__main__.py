@@ -34,9 +34,9 @@ from devnet.diamonds import (
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import RawPreprocessing, parse_preprocessing
 from zarathustra.kit.table import INPUT, TARGET, build_frame
+from zarathustra.sdk.creating.competition import Options, init_competition
 from zarathustra.sdk.importing import import_model
-from zarathustra.sdk.owning.folder import PREPROCESSING
-from zarathustra.sdk.tables.competition import Options, init_competition
+from zarathustra.sdk.project.folder import PREPROCESSING
 
 
 def prepare(work: Path) -> None:

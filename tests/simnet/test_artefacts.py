@@ -24,7 +24,7 @@ from zarathustra.core.project import ProjectStatus, Submission
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Cid
 from zarathustra.formats.limits import MAX_REPORT_BYTES
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.store.memory import MemoryStore
 
 NOT_FINITE = encode_tensors({**square_tensors(), "y.bias": np.array([np.nan], dtype=np.float32)})

@@ -13,9 +13,9 @@ from tests.kit.simnet.projects import ARTEFACTS, BETTER_PARAMETERS, FIRST, SALT,
 from zarathustra.core.facts.events import HeadWaits
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import Need, SubmissionStatus
+from zarathustra.sdk.auditing.verdicts import CHECKS, check_evidence, collect_evidence
 from zarathustra.sdk.contributing import contributor
 from zarathustra.sdk.owning.gates import name_data
-from zarathustra.sdk.reading.verdicts import CHECKS, check_evidence, collect_evidence
 
 SHOWN = build_squares()
 ROWS = np.linspace(-1.9, 1.9, SQUARE_ROWS, dtype=np.float32)

@@ -13,8 +13,8 @@ from zarathustra.chain.reader import ChainTaskReader
 from zarathustra.chain.sending.transactions import DEFAULT_POLL_S, Intent, Sender
 from zarathustra.chain.sending.wallet import PersonSender
 from zarathustra.core.types import Address
-from zarathustra.sdk.contributing.pinning import PinningService, find_pinning_service
 from zarathustra.sdk.network import Network
+from zarathustra.sdk.pinning import PinningService, find_pinning_service
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher

@@ -47,8 +47,8 @@ from zarathustra.sdk.files import read_file
 from zarathustra.sdk.models import Model, Module, encode_model
 from zarathustra.sdk.network import Network, load_network
 from zarathustra.sdk.owning.competition import release_test_set
-from zarathustra.sdk.owning.folder import fetch_files
 from zarathustra.sdk.profiles import Profile, find_folder, load_profile, read_password
+from zarathustra.sdk.project.download import fetch_files
 from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import Progress, fetch_progress
 from zarathustra.sdk.trying.trials import Trial, try_model

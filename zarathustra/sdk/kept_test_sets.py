@@ -13,12 +13,13 @@ from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.reasons import Reason
 from zarathustra.durable import PRIVATE, replace_file
 from zarathustra.sdk.files import read_file
-from zarathustra.sdk.owning.gates import name_data
+from zarathustra.store.cid import parse_cid
+from zarathustra.store.unixfs import compute_cid
 
 
 def compute_seal(test_set: bytes) -> bytes:
     """Return the hash that binds an owner to a test set without revealing its CID."""
-    return keccak(name_data(test_set))
+    return keccak(parse_cid(compute_cid(test_set)).digest)
 
 
 class KeptTestSets:

@@ -13,7 +13,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether
 from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.sdk.client import Reader
-from zarathustra.sdk.owning.owner import Terms
+from zarathustra.sdk.project.definition import Terms
 
 # Gas of the calls with room for longer texts and colder storage; `contracts/snapshots` has what is measured.
 PUBLISH_GAS: Final = 600_000

@@ -26,9 +26,9 @@ from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.sdk.client import open_reader
+from zarathustra.sdk.contributing.kit import pull_project
 from zarathustra.sdk.kept_test_sets import KeptTestSets, compute_seal
 from zarathustra.sdk.network import PROCESSOR_ENGINES, NetworkFile, save_network
-from zarathustra.sdk.owning.folder import pull_project
 from zarathustra.sdk.trying.trials import ScoredOn, try_model
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 

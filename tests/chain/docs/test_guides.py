@@ -23,8 +23,8 @@ from tests.kit.simnet.projects import TERMS
 from zarathustra.cli.main import main
 from zarathustra.sdk.client import open_client
 from zarathustra.sdk.network import NetworkFile, save_network
-from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_project_open
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore

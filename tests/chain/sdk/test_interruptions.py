@@ -28,9 +28,9 @@ from zarathustra.core.types import ProjectId, Wei
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.entering import enter
 from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project, top_up
 from zarathustra.sdk.payment_folder import PaymentFolder
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

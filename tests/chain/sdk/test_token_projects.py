@@ -16,8 +16,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.contributor import commit, draw_ticket, reveal, withdraw
-from zarathustra.sdk.owning.owner import Terms, publish_project, top_up
+from zarathustra.sdk.owning.owner import publish_project, top_up
 from zarathustra.sdk.payments import prepare_payment
+from zarathustra.sdk.project.definition import Terms
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -28,8 +28,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.sdk.client import open_client
 from zarathustra.sdk.facade import Zarathustra
 from zarathustra.sdk.network import NetworkFile, save_network
-from zarathustra.sdk.owning.initial import build_random_parameters
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_project_open
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

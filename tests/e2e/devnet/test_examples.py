@@ -20,8 +20,8 @@ from devnet.network import Devnet, run_devnet
 from devnet.running.progress import Progress
 from tests.kit.paths import ROOT
 from zarathustra.core.outcomes import Outcome
-from zarathustra.sdk.owning.folder import ARCHITECTURE, load_artefacts, load_terms
 from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.folder import ARCHITECTURE, load_artefacts, load_terms
 from zarathustra.sdk.reading.credits import withdraw_credit
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
 

@@ -26,8 +26,9 @@ from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.competing import Entrant, Position, register
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
 from zarathustra.sdk.owning.competition import release_test_set
-from zarathustra.sdk.owning.owner import Artefacts, Terms, publish_project
+from zarathustra.sdk.owning.owner import publish_project
 from zarathustra.sdk.payments import prepare_payment
+from zarathustra.sdk.project.definition import Artefacts, Terms
 from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey

@@ -9,7 +9,8 @@ from zarathustra.core.project import ProjectStatus, Submission
 from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing import contributor
-from zarathustra.sdk.owning.owner import Artefacts, Terms, publish_project
+from zarathustra.sdk.owning.owner import publish_project
+from zarathustra.sdk.project.definition import Artefacts, Terms
 
 BASELINE = SubmissionIndex(0)
 FIRST = SubmissionIndex(1)

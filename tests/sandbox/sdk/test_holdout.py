@@ -6,7 +6,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.formats.report import compute_scores
 from zarathustra.scoring.evaluation import build_jobs, evaluate
 from zarathustra.scoring.pool import ScorerPool
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.trying.holdout import score_test_set
 
 ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(), b"{}", TRAINING_FILE)

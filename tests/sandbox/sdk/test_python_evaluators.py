@@ -11,7 +11,8 @@ from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.core.types import Micro, Seed
 from zarathustra.formats.versions import EVALUATOR_3
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.owning.folder import create_project, load_artefacts
+from zarathustra.sdk.creating.folders import create_project
+from zarathustra.sdk.project.folder import load_artefacts
 from zarathustra.sdk.trying.preflight import open_jailed, validate_portability
 
 CHAOTIC = b"""

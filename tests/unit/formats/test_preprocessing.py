@@ -18,10 +18,11 @@ from zarathustra.formats.preprocessing import (
     list_features,
     parse_preprocessing,
 )
-from zarathustra.sdk.owning.folder import create_from_data, load_artefacts
+from zarathustra.sdk.creating.folders import create_from_data
+from zarathustra.sdk.creating.start import build_start
+from zarathustra.sdk.project.folder import load_artefacts
 from zarathustra.sdk.tables.features import build_features, fit_features
 from zarathustra.sdk.tables.sources import Table
-from zarathustra.sdk.tables.start import build_start
 from zarathustra.store.unixfs import compute_cid
 
 ROWS = 600

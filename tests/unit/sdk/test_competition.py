@@ -20,10 +20,11 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import list_features, parse_preprocessing
 from zarathustra.scoring.engines import build_graph
-from zarathustra.sdk.owning.folder import UNFINISHED, create_competition, load_artefacts, locate_test_set
+from zarathustra.sdk.creating.competition import Draft, Options, build_competition
+from zarathustra.sdk.creating.folders import create_competition
+from zarathustra.sdk.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.owning.owner import check_artefacts
-from zarathustra.sdk.tables.competition import Draft, Options, build_competition
-from zarathustra.sdk.tables.next_round import FinishedRound, init_next_round
+from zarathustra.sdk.project.folder import UNFINISHED, load_artefacts, locate_test_set
 from zarathustra.sdk.tables.training import Training, embed_linear, fit_linear, run_layers, train_mlp
 from zarathustra.sdk.trying.holdout import score_test_set, validate_test_set
 

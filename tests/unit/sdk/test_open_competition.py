@@ -20,12 +20,12 @@ from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.scoring.engines import build_graph
+from zarathustra.sdk.creating.competition import Draft, Options, build_competition
+from zarathustra.sdk.creating.folders import create_competition, create_project
+from zarathustra.sdk.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.inference.loading import load_predictor
 from zarathustra.sdk.inference.onnx_export import export_network
-from zarathustra.sdk.owning.folder import create_competition, create_project
 from zarathustra.sdk.owning.publishing import load_project
-from zarathustra.sdk.tables.competition import Draft, Options, build_competition
-from zarathustra.sdk.tables.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.sdk.trying.preflight import try_competition
 from zarathustra.sdk.trying.probes import build_probes, build_wrong_probes

@@ -19,8 +19,9 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import Effort, validate_budget
+from zarathustra.sdk.creating.folders import create_project
 from zarathustra.sdk.models import encode_model, fit_parameters
-from zarathustra.sdk.owning.folder import create_project, load_artefacts
+from zarathustra.sdk.project.folder import load_artefacts
 from zarathustra.sdk.torch import from_torch, to_torch
 
 VARIABLE = "PUBLIC_MODELS"

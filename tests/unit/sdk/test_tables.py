@@ -17,8 +17,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import compute_gain, mean_score
 from zarathustra.core.types import Ppm, Seed
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.owning.folder import load_artefacts
 from zarathustra.sdk.owning.owner import check_artefacts
+from zarathustra.sdk.project.folder import load_artefacts
 from zarathustra.sdk.tables.features import Features, build_features
 from zarathustra.sdk.tables.sources import load_table
 from zarathustra.sdk.trying.recall import measure_recall, validate_recall

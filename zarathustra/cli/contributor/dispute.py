@@ -9,9 +9,9 @@ from zarathustra.cli.context import ID, INDEX, Account, signing_options
 from zarathustra.cli.running import act
 from zarathustra.core.texts.amounts import format_ether
 from zarathustra.core.types import ProjectId, SubmissionIndex, TaskId, Wei
+from zarathustra.sdk.auditing.disputes import fetch_disputable
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.network import Network
-from zarathustra.sdk.reading.disputes import fetch_disputable
 
 
 @click.command()

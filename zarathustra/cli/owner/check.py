@@ -32,9 +32,10 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import Network
 from zarathustra.sdk.owning.competition import validate_competition
-from zarathustra.sdk.owning.initial import choose_fee
-from zarathustra.sdk.owning.owner import Terms, validate_engine, warn_of_engine
+from zarathustra.sdk.owning.owner import validate_engine, warn_of_engine
 from zarathustra.sdk.owning.publishing import LocalProject, fit_to_network, load_project
+from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.project.initial import choose_fee
 from zarathustra.sdk.quotes import compute_reward
 from zarathustra.sdk.trying.advice import Advice
 from zarathustra.sdk.trying.preflight import (

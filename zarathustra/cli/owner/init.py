@@ -35,14 +35,15 @@ from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import FORMAT
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
 from zarathustra.kit.measures import Ceilings, format_number
+from zarathustra.sdk.creating.drafts import BASELINES, FEW_ROWS, METRICS, Draft, Options
+from zarathustra.sdk.creating.folders import create_from_data, create_project
 from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, load_network
 from zarathustra.sdk.owning.competition import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
-from zarathustra.sdk.owning.drafts import BASELINES, FEW_ROWS, METRICS, Draft, Options
-from zarathustra.sdk.owning.folder import ARCHITECTURE, create_from_data, create_project, locate_test_set, require_empty
-from zarathustra.sdk.owning.prizes import MAX_REWARD
+from zarathustra.sdk.project.folder import ARCHITECTURE, locate_test_set, require_empty
+from zarathustra.sdk.project.prizes import MAX_REWARD
 
 if TYPE_CHECKING:
-    from zarathustra.sdk.tables.start import Start
+    from zarathustra.sdk.creating.start import Start
 
 COLUMN_OPTIONS: Final = ("target", "has_classes", "dropped", "decimal")
 COMPETITION_OPTIONS: Final = ("deadline", "group", "time", "metric", "baseline", "is_fixed")
@@ -180,10 +181,10 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
 
 def _build_start(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
     """Build a project with public test rows, after a warning. The readers of data are imported only here."""
-    from zarathustra.sdk.owning.texts import build_text_start
+    from zarathustra.sdk.creating.start import build_start, name_project
+    from zarathustra.sdk.creating.texts import build_text_start
     from zarathustra.sdk.tables.features import build_features
     from zarathustra.sdk.tables.sources import load_table
-    from zarathustra.sdk.tables.start import build_start, name_project
     from zarathustra.sdk.tables.tokens import is_text_file
 
     is_text = options["tokenizer"] or (is_text_file(data) and options["target"] is None)
@@ -205,8 +206,8 @@ def _build_start(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "S
 def _init_competition(
     folder: Path, data: Path, given: Mapping[str, Any], *, network: Network | None, as_json: bool
 ) -> None:
-    from zarathustra.sdk.tables.competition import init_competition
-    from zarathustra.sdk.tables.next_round import fetch_finished_round, init_next_round
+    from zarathustra.sdk.creating.competition import init_competition
+    from zarathustra.sdk.creating.next_round import fetch_finished_round, init_next_round
 
     settings = {"holdout": 1.0, **given}
     after = settings.pop("after", None)

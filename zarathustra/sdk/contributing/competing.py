@@ -46,16 +46,16 @@ from zarathustra.sdk.contributing.contributor import (
     list_same,
     read_kept_parameters,
 )
-from zarathustra.sdk.contributing.drop_box import find_upload_service, validate_upload
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
 from zarathustra.sdk.contributing.turns import fetch_turn
 from zarathustra.sdk.kept_test_sets import KeptTestSets
-from zarathustra.sdk.owning.folder import fetch_named
-from zarathustra.sdk.owning.owner import Artefacts
 from zarathustra.sdk.payments import prepare_payment
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.download import fetch_named
 from zarathustra.sdk.reading.competitions import fetch_test_set
 from zarathustra.sdk.reading.watch import POLL_SECONDS
 from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.sdk.upload_service import find_upload_service, validate_upload
 from zarathustra.store.unixfs import compute_cid
 
 TEST_SETS: Final = "test-sets"  # in the folder of the tickets

@@ -32,19 +32,19 @@ from zarathustra.core.types import (
 from zarathustra.formats.limits import MAX_EVALUATOR_BYTES, MAX_PARAMETERS_BYTES
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.contributing.converting import fetch_architecture
-from zarathustra.sdk.contributing.drop_box import find_drop_box, find_upload_service, validate_upload
 from zarathustra.sdk.contributing.retrying import retry
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder, draw_salt
 from zarathustra.sdk.contributing.turns import fetch_turn, wait_for_action
 from zarathustra.sdk.files import read_file
 from zarathustra.sdk.models import fit_submission
-from zarathustra.sdk.owning.folder import fetch_named
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment
+from zarathustra.sdk.project.download import fetch_named
 from zarathustra.sdk.quotes import quote_submission, validate_funds
 from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.credits import withdraw_credit
 from zarathustra.sdk.reading.watch import POLL_SECONDS
+from zarathustra.sdk.upload_service import find_drop_box, find_upload_service, validate_upload
 from zarathustra.store.unixfs import compute_cid
 
 REORGANISED_BLOCKS: Final = 128  # the commit may be in an earlier block than the head at which its ticket was drawn

@@ -20,7 +20,7 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.file_reading import WHOLE_MODELS, describe_content, read_file
 from zarathustra.sdk.importing import import_model
 from zarathustra.sdk.models import encode_model
-from zarathustra.sdk.owning.folder import fetch_named
+from zarathustra.sdk.project.download import fetch_named
 from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
 
 SAMPLE_KEY: Final = bytes(16)  # of the generated samples on which an import checks itself

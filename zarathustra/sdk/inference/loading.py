@@ -15,16 +15,9 @@ from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.files import read_parameters, read_text
 from zarathustra.sdk.inference.predictor import Predictor
-from zarathustra.sdk.owning.documents import read_document
-from zarathustra.sdk.owning.folder import (
-    ARCHITECTURE,
-    BASE,
-    CHAMPION,
-    INITIAL,
-    PREPROCESSING,
-    fetch_named,
-    read_model_file,
-)
+from zarathustra.sdk.project.documents import read_document
+from zarathustra.sdk.project.download import fetch_named
+from zarathustra.sdk.project.folder import ARCHITECTURE, BASE, CHAMPION, INITIAL, PREPROCESSING, read_model_file
 from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
 
 

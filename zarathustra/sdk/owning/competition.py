@@ -14,12 +14,12 @@ from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ZERO_ADDRESS, Address, ProjectId
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, find_holdout
 from zarathustra.sdk.client import Client, Reader
-from zarathustra.sdk.contributing.drop_box import find_upload_service
 from zarathustra.sdk.kept_test_sets import KeptTestSets, compute_seal
 from zarathustra.sdk.owning.gates import name_data
-from zarathustra.sdk.owning.offer import Artefacts, Terms
 from zarathustra.sdk.profiles import find_folder
+from zarathustra.sdk.project.definition import Artefacts, Terms
 from zarathustra.sdk.trying.holdout import score_test_set
+from zarathustra.sdk.upload_service import find_upload_service
 
 DAYS_AFTER_DEADLINE: Final = 45  # time for the release, the claims, and some forty turns
 MAX_BLOCK_SECONDS: Final = 12

@@ -34,10 +34,10 @@ from zarathustra.sdk.owning.competition import (
     validate_competition,
 )
 from zarathustra.sdk.owning.gates import name_gate, validate_gate
-from zarathustra.sdk.owning.levels import validate_level
-from zarathustra.sdk.owning.offer import Artefacts, Terms
 from zarathustra.sdk.payment_folder import Payment
 from zarathustra.sdk.payments import prepare_payment, validate_token
+from zarathustra.sdk.project.definition import Artefacts, Terms
+from zarathustra.sdk.project.levels import validate_level
 from zarathustra.sdk.reading.preprocessing import keep_preprocessing_link
 from zarathustra.sdk.trying.rare_data import validate_integers
 from zarathustra.store.port import ArtefactWriter

@@ -22,12 +22,13 @@ from zarathustra.sdk.owning.competition import (
     validate_competition,
     validate_competition_terms,
 )
-from zarathustra.sdk.owning.folder import load_artefacts, load_terms, locate_test_set
-from zarathustra.sdk.owning.levels import validate_level
-from zarathustra.sdk.owning.owner import Artefacts, Terms, check_artefacts, publish_project, validate_engine
-from zarathustra.sdk.owning.terms import MAX_COUNT, validate_terms
+from zarathustra.sdk.owning.owner import check_artefacts, publish_project, validate_engine
 from zarathustra.sdk.payment_folder import Payment, PaymentFolder
 from zarathustra.sdk.profiles import find_folder
+from zarathustra.sdk.project.definition import Artefacts, Terms
+from zarathustra.sdk.project.folder import load_artefacts, load_terms, locate_test_set
+from zarathustra.sdk.project.levels import validate_level
+from zarathustra.sdk.project.terms import MAX_COUNT, validate_terms
 from zarathustra.sdk.quotes import quote_project, validate_funds
 from zarathustra.sdk.trying.holdout import validate_test_set
 from zarathustra.sdk.trying.preflight import CANNOT_SCORE, OpenScorer, open_jailed, try_competition, try_drawings

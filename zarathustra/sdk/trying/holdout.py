@@ -23,7 +23,7 @@ from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.float32 import digest as float32_digest
 from zarathustra.scoring.holdout import compute_lower_bound, score_blocks, validate_baseline
 from zarathustra.scoring.legacy_exact.digest import name_engine
-from zarathustra.sdk.owning.offer import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 

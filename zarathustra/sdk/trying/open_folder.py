@@ -21,7 +21,7 @@ from zarathustra.scoring.holdout import compute_pseudo_values
 from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.files import write_file
 from zarathustra.sdk.importing import import_model
-from zarathustra.sdk.owning.folder import ARCHITECTURE, DATA, EVALUATOR, PREPROCESSING
+from zarathustra.sdk.project.folder import ARCHITECTURE, DATA, EVALUATOR, PREPROCESSING
 
 SEED: Final = Seed(bytes(32))
 

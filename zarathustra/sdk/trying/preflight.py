@@ -32,8 +32,8 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.scoring.worker_environment import PLAIN
-from zarathustra.sdk.owning.initial import compute_scoring_work
-from zarathustra.sdk.owning.owner import Artefacts, Terms
+from zarathustra.sdk.project.definition import Artefacts, Terms
+from zarathustra.sdk.project.initial import compute_scoring_work
 from zarathustra.sdk.trying.advice import Advice, advise
 from zarathustra.sdk.trying.chances import Pool, Rule, estimate_chance
 from zarathustra.sdk.trying.holdout import score_test_set

@@ -17,7 +17,7 @@ from zarathustra.formats.model_file import GRAPH_KEY, encode_model
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
 from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
 from zarathustra.formats.tensor_file import read_metadata
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.project.initial import build_random_parameters
 
 NEIGHBOUR: Final = "neighbour"  # hardly another model than the first champion
 SHIFT: Final = 0.1  # of its weights

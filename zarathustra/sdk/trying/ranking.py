@@ -20,7 +20,7 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import MICRO, REGRESSION
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 
 FOLDS: Final = 3
 MAX_ROWS: Final = 6_000

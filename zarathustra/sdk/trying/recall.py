@@ -25,7 +25,7 @@ from zarathustra.formats.evaluators.holdout import find_holdout
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION, score_round, to_micro
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 
 FEW_SAMPLES, MANY_SAMPLES = 256, 1024  # in a round; as many as the evaluator draws, if that is between them
 REMEMBERED_SAMPLES: Final = 16 * MANY_SAMPLES

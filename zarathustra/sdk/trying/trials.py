@@ -27,8 +27,9 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.scorer import Scorer
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.models import fit_submission
-from zarathustra.sdk.owning.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING, fetch_files
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.download import fetch_files
+from zarathustra.sdk.project.folder import ARCHITECTURE, BASE, CHAMPION, DATA, EVALUATOR, PREPROCESSING
 from zarathustra.sdk.quotes import compute_reward
 from zarathustra.sdk.reading.competitions import fetch_test_set
 from zarathustra.sdk.trying.chances import Pool, Rule, estimate_chance

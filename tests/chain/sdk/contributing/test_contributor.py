@@ -34,7 +34,7 @@ from zarathustra.sdk.contributing.contributor import commit, draw_ticket, reveal
 from zarathustra.sdk.contributing.signed_reveals import send_reveal, sign_reveal
 from zarathustra.sdk.contributing.tickets import Ticket
 from zarathustra.sdk.contributing.turns import fetch_turn
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid
 

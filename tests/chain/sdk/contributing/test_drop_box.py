@@ -23,7 +23,7 @@ from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.contributor import commit, draw_ticket, prepare_parameters, reveal
 from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.store.memory import MemoryStore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -32,7 +32,7 @@ from zarathustra.sdk.contributing.contributor import commit, draw_ticket, reveal
 from zarathustra.sdk.contributing.entering import enter, go_on
 from zarathustra.sdk.contributing.retrying import Notice
 from zarathustra.sdk.contributing.tickets import TicketFolder
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.trying.trials import try_model
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.store.unixfs import compute_cid

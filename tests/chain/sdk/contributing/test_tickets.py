@@ -21,8 +21,8 @@ from zarathustra.core.types import Cid, ProjectId, SubmissionIndex, Wei
 from zarathustra.runtime.settings import Secret
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.contributor import LAST_BLOCKS, commit, draw_ticket, keep_ticket, reveal
-from zarathustra.sdk.contributing.pinning import PinningService
 from zarathustra.sdk.contributing.tickets import Ticket, TicketFolder
+from zarathustra.sdk.pinning import PinningService
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

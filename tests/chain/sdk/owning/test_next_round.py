@@ -14,10 +14,11 @@ from tests.kit.chain.market import TestMarket
 from tests.kit.simnet.projects import METADATA
 from tests.kit.tables import write_credit_table
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.owning.folder import PREPROCESSING, load_artefacts, locate_test_set, pull_project
+from zarathustra.sdk.contributing.kit import pull_project
+from zarathustra.sdk.creating.competition import Options, build_competition
+from zarathustra.sdk.creating.next_round import fetch_finished_round, init_next_round
 from zarathustra.sdk.owning.owner import change_metadata
-from zarathustra.sdk.tables.competition import Options, build_competition
-from zarathustra.sdk.tables.next_round import fetch_finished_round, init_next_round
+from zarathustra.sdk.project.folder import PREPROCESSING, load_artefacts, locate_test_set
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

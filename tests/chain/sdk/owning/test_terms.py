@@ -10,8 +10,9 @@ from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.sending.transactions import Transaction
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import BlockNumber, Cid, Wei
-from zarathustra.sdk.owning.owner import Terms, build_params
-from zarathustra.sdk.owning.terms import find_problems
+from zarathustra.sdk.owning.owner import build_params
+from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.project.terms import find_problems
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 

@@ -13,8 +13,8 @@ from zarathustra.chain.stored import RewardStatus
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, SubmissionIndex
+from zarathustra.sdk.auditing.disputes import dispute, fetch_disputable
 from zarathustra.sdk.reading.credits import fetch_credit, withdraw_credit
-from zarathustra.sdk.reading.disputes import dispute, fetch_disputable
 from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -18,8 +18,8 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import SubmissionIndex, Wei
 from zarathustra.formats.receipt import encode_document
 from zarathustra.operator.assessment import Assessor
-from zarathustra.sdk.reading.receipts import build_receipt, verify_receipt
-from zarathustra.sdk.reading.verdicts import CHECKS, check_evidence, collect_evidence
+from zarathustra.sdk.auditing.receipts import build_receipt, verify_receipt
+from zarathustra.sdk.auditing.verdicts import CHECKS, check_evidence, collect_evidence
 from zarathustra.sdk.trying.holdout import score_test_set
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

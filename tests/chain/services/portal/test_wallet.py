@@ -26,8 +26,8 @@ from zarathustra.runtime.rate_limits.per_client import RateLimiter
 from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.contributor import commit, draw_ticket, find_submission, reveal
 from zarathustra.sdk.contributing.tickets import TicketFolder, load_ticket
-from zarathustra.sdk.owning.initial import build_random_parameters
-from zarathustra.sdk.owning.owner import Terms
+from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.store.unixfs import compute_cid
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]

@@ -19,7 +19,7 @@ from tests.kit.store.hostile import (
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ProjectId
-from zarathustra.sdk.contributing.drop_box import FREE_BYTES, DropBox
+from zarathustra.sdk.upload_service import FREE_BYTES, DropBox
 from zarathustra.store.unixfs import compute_cid
 
 CONTENT = b"parameters"

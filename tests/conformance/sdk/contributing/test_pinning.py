@@ -13,7 +13,7 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.http import serve_http
 from zarathustra.runtime.settings import Secret
-from zarathustra.sdk.contributing.pinning import TOKEN_VARIABLE, URL_VARIABLE, PinningService, find_pinning_service
+from zarathustra.sdk.pinning import TOKEN_VARIABLE, URL_VARIABLE, PinningService, find_pinning_service
 from zarathustra.store.unixfs import compute_cid
 
 CID = compute_cid(b"parameters")

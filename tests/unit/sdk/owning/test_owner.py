@@ -15,7 +15,8 @@ from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.types import Micro, Wei
 from zarathustra.sdk.network import Network
-from zarathustra.sdk.owning.owner import Artefacts, Terms, check_artefacts, validate_engine, warn_of_engine
+from zarathustra.sdk.owning.owner import check_artefacts, validate_engine, warn_of_engine
+from zarathustra.sdk.project.definition import Artefacts, Terms
 
 DATA = build_squares()
 ADAPTER = replace(ARTEFACTS, architecture=ADAPTED, parameters=build_adapter(0.5), base=BASE)

@@ -8,8 +8,8 @@ import pytest
 
 from tests.kit.chain.deployment import DEPLOYMENT
 from zarathustra.core.types import Address, Wei
-from zarathustra.sdk.owning.owner import Artefacts, Terms
 from zarathustra.sdk.owning.publishing import LocalProject, open_project_payment
+from zarathustra.sdk.project.definition import Artefacts, Terms
 
 ARTEFACTS = Artefacts(b"architecture", b"parameters", b"evaluator", b"metadata", b"data")
 PROJECT = LocalProject(Path("/home/ada/houses"), ARTEFACTS, Terms(Wei(6), Wei(5), Wei(4), Wei(3), Wei(1)))

@@ -8,7 +8,7 @@ from safetensors.numpy import load, save
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.scoring.holdout import HIDDEN_ROWS, TEST_SET, TRAINING_FILE, holdout_evaluator
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.trying.holdout import score_test_set
 
 ARTEFACTS = Artefacts(SQUARE, square_parameters(noise=0.5), holdout_evaluator(), b"{}", TRAINING_FILE)

@@ -8,7 +8,7 @@ from safetensors.numpy import save
 
 from tests.kit.scoring.artefacts import architecture, data_evaluator, node
 from tests.kit.simnet.projects import ARTEFACTS
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.trying.ranking import find_reversal
 
 ROWS = 1500

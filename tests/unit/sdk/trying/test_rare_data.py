@@ -16,7 +16,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import MIN_ROUNDS
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.work import prepare_evaluator
-from zarathustra.sdk.owning.owner import Artefacts, check_artefacts
+from zarathustra.sdk.owning.owner import check_artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.trying.rare_data import validate_drawings
 
 LINEAR = architecture([node("y", "Linear", "x", in_features=1, out_features=1)])

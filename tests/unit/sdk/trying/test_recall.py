@@ -9,7 +9,7 @@ from safetensors.numpy import save
 from tests.kit.scoring.artefacts import architecture, build_squares, data_evaluator, node
 from tests.kit.simnet.projects import ARTEFACTS
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.trying.recall import Recall, measure_recall, validate_recall
 
 FEATURES = 16

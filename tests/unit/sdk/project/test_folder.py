@@ -10,8 +10,9 @@ from tests.kit.scoring.artefacts import data_evaluator
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.metadata import parse_metadata
-from zarathustra.sdk.owning.folder import BASE, DATA, EVALUATOR, INITIAL, METADATA, create_project, load_artefacts
+from zarathustra.sdk.creating.folders import create_project
 from zarathustra.sdk.owning.owner import check_artefacts
+from zarathustra.sdk.project.folder import BASE, DATA, EVALUATOR, INITIAL, METADATA, load_artefacts
 
 DROP_BOX = "https://drop.example.org"
 

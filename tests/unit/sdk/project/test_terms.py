@@ -11,8 +11,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.project import RewardRule
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Wei
-from zarathustra.sdk.owning.folder import load_terms
-from zarathustra.sdk.owning.terms import find_problems, parse_terms, validate_terms
+from zarathustra.sdk.project.folder import load_terms
+from zarathustra.sdk.project.terms import find_problems, parse_terms, validate_terms
 
 LIMITS = MarketLimits(
     max_pending=16,

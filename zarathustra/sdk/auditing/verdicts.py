@@ -40,7 +40,7 @@ from zarathustra.formats.limits import (
 )
 from zarathustra.formats.report import check_report, compute_scores
 from zarathustra.sdk.client import Reader
-from zarathustra.sdk.owning.folder import fetch_named
+from zarathustra.sdk.project.download import fetch_named
 from zarathustra.sdk.quotes import compute_reward
 from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.submissions import fetch_events

@@ -13,8 +13,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid, TaskId
 from zarathustra.formats.receipt import FORMAT, Receipt, ReceiptClaim, encode_document, encode_receipt
 from zarathustra.formats.strict_json import parse_object
+from zarathustra.sdk.auditing.verdicts import Evidence, check_evidence, collect_evidence
 from zarathustra.sdk.client import Reader
-from zarathustra.sdk.reading.verdicts import Evidence, check_evidence, collect_evidence
 from zarathustra.sdk.trying.trials import Evaluate, evaluate_jailed
 from zarathustra.store.unixfs import compute_cid
 

@@ -1,8 +1,8 @@
 """The starter kit that `project pull` adds to a project's files: a training script, a notebook, a brief and a table."""
 
 from collections.abc import Mapping
-from contextlib import suppress
 from dataclasses import replace
+from pathlib import Path
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Competition, Phase
@@ -11,6 +11,7 @@ from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
+from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
@@ -26,7 +27,34 @@ from zarathustra.kit.brief import (
 from zarathustra.kit.measures import Ceilings, Measure, describe_evaluator
 from zarathustra.kit.training import write_training
 from zarathustra.sdk.client import Reader
+from zarathustra.sdk.project.download import fetch_files
+from zarathustra.sdk.project.folder import (
+    ARCHITECTURE,
+    DATA,
+    EVALUATOR,
+    METADATA,
+    PREPROCESSING,
+    PYTHON_EVALUATOR,
+    build_table,
+    require_empty,
+    write_folder,
+)
 from zarathustra.sdk.quotes import fetch_offer
+
+
+async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
+    """Fetch what a contributor needs into a folder that is new or empty; return the files.
+
+    Raises Invalid(FILE_EXISTS) if the folder has files, and Retry(UNAVAILABLE) when no node serves an artefact.
+    """
+    require_empty(folder)
+    contents = dict(await fetch_files(reader, project_id))
+    named = {"architecture": contents[ARCHITECTURE], "evaluator": contents[EVALUATOR], "metadata": contents[METADATA]}
+    optional = {"data": contents.get(DATA, b""), "preprocessing": contents.get(PREPROCESSING, b"")}
+    kit = await build_kit(reader, project_id, **named, **optional)
+    if is_python(contents[EVALUATOR]):
+        contents[PYTHON_EVALUATOR] = contents.pop(EVALUATOR)
+    return write_folder(folder, {**contents, **kit})
 
 
 async def build_kit(
@@ -107,13 +135,3 @@ def _find_obstacle(competition: Competition) -> str:
         return "the competition is over"
     is_open = competition.phase is Phase.REGISTRATION
     return "" if is_open else f"registration closed on {format_date(competition.deadline)}"
-
-
-def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
-    """Return the training rows as a table's file by its name; nothing if the project has no table."""
-    if data and preprocessing:
-        from zarathustra.kit.table import write_table  # pyarrow is slow to import
-
-        with suppress(Invalid):  # images and texts have no table
-            return write_table(data, preprocessing)
-    return {}

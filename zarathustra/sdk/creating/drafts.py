@@ -19,11 +19,11 @@ from zarathustra.formats.preprocessing import Array, Preprocessing, encode_prepr
 from zarathustra.formats.work import count_max_rows
 from zarathustra.kit.measures import Measure, describe_evaluator
 from zarathustra.scoring.holdout import OUT_OF_RANGE, compute_lower_bound, compute_pseudo_values
+from zarathustra.sdk.creating.start import encode_document
 from zarathustra.sdk.network import LEGACY_ENGINES
-from zarathustra.sdk.owning.initial import choose_fee, count_attempt_blocks
-from zarathustra.sdk.owning.owner import Artefacts
-from zarathustra.sdk.owning.prizes import MIN_FULL_GAIN, Prize, choose_prize, write_terms
-from zarathustra.sdk.tables.start import encode_document
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.initial import choose_fee, count_attempt_blocks
+from zarathustra.sdk.project.prizes import MIN_FULL_GAIN, Prize, choose_prize, write_terms
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 

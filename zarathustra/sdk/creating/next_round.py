@@ -41,22 +41,9 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import score_blocks
 from zarathustra.sdk.client import Reader
-from zarathustra.sdk.owning import folder as files
-from zarathustra.sdk.owning.bigrams import validate_counts
-from zarathustra.sdk.owning.drafts import (
-    Draft,
-    Options,
-    Parts,
-    PseudoValues,
-    Validation,
-    build_draft,
-    count_scorable_rows,
-)
-from zarathustra.sdk.owning.owner import Artefacts
-from zarathustra.sdk.owning.texts import encode_text, split_text, warn_of_repeats
-from zarathustra.sdk.reading.competitions import fetch_test_set
-from zarathustra.sdk.tables.baselines import Problem, validate_references
-from zarathustra.sdk.tables.competition import (
+from zarathustra.sdk.creating.baselines import Problem, validate_references
+from zarathustra.sdk.creating.bigrams import validate_counts
+from zarathustra.sdk.creating.competition import (
     PREFACE,
     Encoded,
     check_test_set,
@@ -67,11 +54,26 @@ from zarathustra.sdk.tables.competition import (
     split_rows,
     write_preface,
 )
+from zarathustra.sdk.creating.drafts import (
+    Draft,
+    Options,
+    Parts,
+    PseudoValues,
+    Validation,
+    build_draft,
+    count_scorable_rows,
+)
+from zarathustra.sdk.creating.folders import create_competition, upgrade_engine
+from zarathustra.sdk.creating.start import INPUT, TARGET, encode_document
+from zarathustra.sdk.creating.texts import encode_text, split_text, warn_of_repeats
+from zarathustra.sdk.project import folder as files
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.download import fetch_files
+from zarathustra.sdk.reading.competitions import fetch_test_set
 from zarathustra.sdk.tables.features import HEADER_BYTES, list_categories, take_rows
 from zarathustra.sdk.tables.images import load_images
 from zarathustra.sdk.tables.sources import Kind, is_image_folder, load_fitted_rows, load_rows
 from zarathustra.sdk.tables.splits import MAX_HIDDEN_ROWS
-from zarathustra.sdk.tables.start import INPUT, TARGET, encode_document
 from zarathustra.sdk.tables.tokens import load_tokens
 
 MAX_EXTRA_DUPLICATES: Final = 0.2  # share of hidden rows, beyond the share that the last round had
@@ -99,7 +101,7 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
     if not competition.phase.is_over:
         raise Invalid(Reason.WRONG_PHASE, f"competition {project_id} is not over yet, so its winner is not known")
     test_set = await fetch_test_set(reader, project_id)
-    found = await files.fetch_files(reader, project_id)
+    found = await fetch_files(reader, project_id)
     names = (files.ARCHITECTURE, files.CHAMPION, files.EVALUATOR, files.METADATA, files.DATA, files.BASE)
     artefacts = Artefacts(*(found.get(name, b"") for name in (*names, files.PREPROCESSING)))
     return FinishedRound(artefacts, test_set, competition.phase is Phase.WON)
@@ -117,7 +119,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     files.require_empty(folder)
     if not last.artefacts.preprocessing:
         raise Invalid(Reason.BAD_DATA, "the last round has no preprocessing.json, so new data cannot be encoded for it")
-    architecture = files.upgrade_engine(last.artefacts.architecture, options.engines)
+    architecture = upgrade_engine(last.artefacts.architecture, options.engines)
     last = replace(last, artefacts=replace(last.artefacts, architecture=architecture))
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     options.progress(f"reading {data.name}")
@@ -126,9 +128,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     else:
         parts = _continue_rows(last, fitted, data, options)
     draft = build_draft(parts, options)
-    files.create_competition(
-        folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box
-    )
+    create_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
     return draft
 
 

@@ -22,8 +22,8 @@ from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_p
 from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.kit.measures import ONE
 from zarathustra.sdk.arrays import encode_data_set
-from zarathustra.sdk.owning.initial import build_random_parameters
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.tables.features import Features, format_count
 from zarathustra.sdk.tables.sources import Table
 from zarathustra.sdk.trying.recall import MAX_GAIN, measure_recall

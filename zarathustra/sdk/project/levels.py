@@ -9,7 +9,7 @@ from zarathustra.core.promotion import LEVEL, MIN_LEVEL
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.python_evaluator import is_python
 from zarathustra.formats.versions import DECLARATION, EVALUATOR_1, EVALUATOR_3, find_level
-from zarathustra.sdk.owning.offer import Terms
+from zarathustra.sdk.project.definition import Terms
 
 
 def add_level(evaluator: bytes) -> bytes:

@@ -24,13 +24,13 @@ from zarathustra.formats.evaluators.token_stream import NEXT, TOKENIZER
 from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TITLE, clean_text, link_preprocessing
 from zarathustra.formats.preprocessing import TEXT, Array, TextPreprocessing, apply_preprocessing, encode_preprocessing
-from zarathustra.sdk.owning.bigrams import WIDTH, build_bigram_baseline, fit_frequencies
-from zarathustra.sdk.owning.drafts import DataFile, Options, Parts, count_scorable_rows, describe_scoring
-from zarathustra.sdk.owning.initial import build_random_parameters
-from zarathustra.sdk.owning.owner import Artefacts
+from zarathustra.sdk.creating.bigrams import WIDTH, build_bigram_baseline, fit_frequencies
+from zarathustra.sdk.creating.drafts import DataFile, Options, Parts, count_scorable_rows, describe_scoring
+from zarathustra.sdk.creating.start import Start, encode_document
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.tables.features import HEADER_BYTES
 from zarathustra.sdk.tables.splits import count_hidden_rows
-from zarathustra.sdk.tables.start import Start, encode_document
 from zarathustra.sdk.tables.tokens import Corpus, load_tokenizer, load_tokens
 from zarathustra.store.unixfs import compute_cid
 

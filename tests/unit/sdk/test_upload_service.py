@@ -11,8 +11,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.sdk.client import Reader
-from zarathustra.sdk.contributing.drop_box import BLOCK_SECONDS, BYTES_PER_SECOND, find_drop_box, validate_upload
 from zarathustra.sdk.network import Network
+from zarathustra.sdk.upload_service import BLOCK_SECONDS, BYTES_PER_SECOND, find_drop_box, validate_upload
 
 
 class AwayStore:

@@ -9,7 +9,7 @@ from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
 from zarathustra.core.types import Micro, Wei
 from zarathustra.formats.evaluators.holdout import BLOCKS
 from zarathustra.kit.measures import ONE, Measure
-from zarathustra.sdk.owning.terms import MAX_REVEAL_BLOCKS
+from zarathustra.sdk.project.terms import MAX_REVEAL_BLOCKS
 
 MAX_REWARD: Final = Wei(2 * WEI_PER_ETHER)
 MIN_FULL_GAIN: Final = 1_000  # millionths; a nearly perfect baseline must not make rounding errors worth the prize

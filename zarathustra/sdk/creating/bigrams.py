@@ -7,8 +7,8 @@ import numpy as np
 from safetensors.numpy import load, save
 
 from zarathustra.formats.preprocessing import Array, TextPreprocessing
-from zarathustra.sdk.owning.drafts import CONSTANT, PseudoValues, Validation, score_outputs
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.creating.drafts import CONSTANT, PseudoValues, Validation, score_outputs
+from zarathustra.sdk.project.initial import build_random_parameters
 
 EMBEDDING, WEIGHT, BIAS = "tokens.weight", "logits.weight", "logits.bias"
 WIDTH: Final = 128  # of the transformer

@@ -8,7 +8,7 @@ from zarathustra.chain.port import SeedHeader
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import Scores
 from zarathustra.core.types import Cid, Micro
-from zarathustra.sdk.reading.verdicts import CHECKS, Evidence, check_evidence
+from zarathustra.sdk.auditing.verdicts import CHECKS, Evidence, check_evidence
 
 
 def change_posted(evidence: Evidence, **changes: Any) -> Evidence:

@@ -22,9 +22,10 @@ from zarathustra.formats.open_architecture import is_open_architecture, parse_op
 from zarathustra.formats.preprocessing import Array, RawPreprocessing, Supervised
 from zarathustra.scoring.engines import build_graph
 from zarathustra.scoring.holdout import compute_lower_bound
+from zarathustra.sdk.creating.drafts import CONSTANT, Progress, PseudoValues, Validation, score_outputs
+from zarathustra.sdk.creating.start import INPUT, describe_network
 from zarathustra.sdk.importing import import_model
-from zarathustra.sdk.owning.drafts import CONSTANT, Progress, PseudoValues, Validation, score_outputs
-from zarathustra.sdk.owning.initial import build_random_parameters
+from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.tables.features import Rows
 from zarathustra.sdk.tables.raw_models import (
     SMALL_TREES,
@@ -33,7 +34,6 @@ from zarathustra.sdk.tables.raw_models import (
     fit_linear_pipeline,
     predict_outputs,
 )
-from zarathustra.sdk.tables.start import INPUT, describe_network
 from zarathustra.sdk.tables.training import (
     THREADS,
     Layers,

@@ -19,9 +19,9 @@ from zarathustra.formats.open_architecture import (
 from zarathustra.formats.preprocessing import Preprocessing
 from zarathustra.kit.measures import describe_evaluator
 from zarathustra.sdk.importing import describe_model, import_model
-from zarathustra.sdk.owning.initial import choose_fee, count_attempt_blocks
-from zarathustra.sdk.owning.offer import Terms
-from zarathustra.sdk.owning.terms import set_terms
+from zarathustra.sdk.project.definition import Terms
+from zarathustra.sdk.project.initial import choose_fee, count_attempt_blocks
+from zarathustra.sdk.project.terms import set_terms
 
 MAX_BYTES: Final = 64 * 2**20
 TABLE_WORK: Final = 50_000_000  # per sample

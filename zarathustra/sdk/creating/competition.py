@@ -30,8 +30,9 @@ from zarathustra.kit.measures import describe_evaluator
 from zarathustra.scoring.holdout import OUT_OF_RANGE
 from zarathustra.scoring.metrics import REGRESSION
 from zarathustra.sdk.arrays import encode_data_set
-from zarathustra.sdk.owning.ceilings import describe_open_architecture, import_own_model
-from zarathustra.sdk.owning.drafts import (
+from zarathustra.sdk.creating.baselines import Problem, find_scale, train_baseline, validate_own_model
+from zarathustra.sdk.creating.ceilings import describe_open_architecture, import_own_model
+from zarathustra.sdk.creating.drafts import (
     METRICS,
     DataFile,
     Draft,
@@ -43,9 +44,19 @@ from zarathustra.sdk.owning.drafts import (
     describe_scoring,
     score_outputs,
 )
-from zarathustra.sdk.owning.folder import create_competition, require_empty, upgrade_engine
-from zarathustra.sdk.owning.texts import build_text_parts
-from zarathustra.sdk.tables.baselines import Problem, find_scale, train_baseline, validate_own_model
+from zarathustra.sdk.creating.folders import create_competition, upgrade_engine
+from zarathustra.sdk.creating.start import (
+    INPUT,
+    OUTPUT,
+    TARGET,
+    describe_inputs,
+    describe_network,
+    describe_project,
+    encode_document,
+    name_project,
+)
+from zarathustra.sdk.creating.texts import build_text_parts
+from zarathustra.sdk.project.folder import require_empty
 from zarathustra.sdk.tables.columns import encode_texts
 from zarathustra.sdk.tables.features import (
     Features,
@@ -68,16 +79,6 @@ from zarathustra.sdk.tables.splits import (
     split_at_random,
     split_by_group,
     split_by_time,
-)
-from zarathustra.sdk.tables.start import (
-    INPUT,
-    OUTPUT,
-    TARGET,
-    describe_inputs,
-    describe_network,
-    describe_project,
-    encode_document,
-    name_project,
 )
 from zarathustra.sdk.tables.table import find_column
 from zarathustra.sdk.tables.tokens import is_text_file

@@ -17,8 +17,8 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Cid
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.runtime.settings import Secret
-from zarathustra.sdk.contributing.pinning_hints import connect_to, fetch_origins
 from zarathustra.sdk.files import read_text
+from zarathustra.sdk.pinning_hints import connect_to, fetch_origins
 from zarathustra.store.fetch import read_bounded
 
 URL_VARIABLE: Final = "ZARATHUSTRA_PINNING_URL"

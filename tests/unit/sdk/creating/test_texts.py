@@ -13,8 +13,8 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.token_stream import TOKENIZER
 from zarathustra.scoring.jobs import ScoringJob
+from zarathustra.sdk.creating.texts import build_text_start
 from zarathustra.sdk.owning.owner import check_artefacts
-from zarathustra.sdk.owning.texts import build_text_start
 
 TEXT = "".join(f"{number} is followed by {number + 1}.\n" for number in range(600))
 PLACES = ["[UNK]", "is", "followed", "by", ".", "1", "2", "3", "4", "5", "6", "7", "8", "9", "0"]

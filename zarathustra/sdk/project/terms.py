@@ -23,7 +23,7 @@ from zarathustra.core.texts.amounts import MAX_AMOUNT, parse_amount
 from zarathustra.core.texts.config_files import parse_toml
 from zarathustra.core.types import MAX_SCORE_MICRO, ZERO_ADDRESS, Address, Micro, Wei
 from zarathustra.formats.work import MAX_ROUNDS
-from zarathustra.sdk.owning.owner import Terms
+from zarathustra.sdk.project.definition import Terms
 
 MAX_ALPHA_PPM: Final = 499_999
 MIN_QUORUM_BPS: Final = 6_600

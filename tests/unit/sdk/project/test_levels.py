@@ -15,10 +15,11 @@ from zarathustra.core.types import Address, Micro, Ppm, Seed, Wei
 from zarathustra.formats.versions import EVALUATOR_3, find_level
 from zarathustra.scoring.evaluation import evaluate
 from zarathustra.scoring.jobs import ScoringJob
-from zarathustra.sdk.owning.folder import SCAFFOLD, create_project, load_terms
-from zarathustra.sdk.owning.levels import validate_level
+from zarathustra.sdk.creating.folders import SCAFFOLD, create_project
 from zarathustra.sdk.owning.publishing import ANY_LIMITS, load_project
-from zarathustra.sdk.owning.terms import validate_terms
+from zarathustra.sdk.project.folder import load_terms
+from zarathustra.sdk.project.levels import validate_level
+from zarathustra.sdk.project.terms import validate_terms
 from zarathustra.wire.evaluator import EvaluateRequest
 
 TERMS = load_terms(SCAFFOLD, ANY_LIMITS)

@@ -8,7 +8,7 @@ import pytest
 
 from tests.kit.verdicts import build_evidence
 from zarathustra.core.errors import Invalid
-from zarathustra.sdk.reading.receipts import build_receipt, find_changes, find_report, parse_receipt
+from zarathustra.sdk.auditing.receipts import build_receipt, find_changes, find_report, parse_receipt
 from zarathustra.store.unixfs import compute_cid
 
 EVIDENCE = build_evidence()

@@ -1,0 +1,1 @@
+"""Independent checks of the operators' verdicts: re-evaluation, receipts and disputes."""

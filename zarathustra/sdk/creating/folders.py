@@ -1,0 +1,215 @@
+"""Writes the folder of a new project: the built-in example, a project with public test rows, or a competition."""
+
+import json
+import re
+import secrets
+from collections.abc import Mapping, Sequence
+from pathlib import Path
+from typing import Any, Final
+
+from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.types import Micro
+from zarathustra.durable import PRIVATE, create_file
+from zarathustra.formats.architecture import CPU, ENGINES, EXACT, EXACT_ENGINES, FLOAT32, SUCCESSORS, parse_architecture
+from zarathustra.formats.evaluators.evaluator import parse_evaluator
+from zarathustra.formats.legacy import find_leak
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.formats.metadata import link_preprocessing, parse_metadata
+from zarathustra.formats.open_architecture import is_open_architecture, parse_any_architecture
+from zarathustra.formats.versions import EVALUATOR_3
+from zarathustra.kit.measures import ONE
+from zarathustra.kit.training import SCRIPT, write_owner_script
+from zarathustra.sdk.creating.ceilings import fit_example_terms, import_for_generated_data
+from zarathustra.sdk.network import LEGACY_ENGINES
+from zarathustra.sdk.project.definition import Artefacts
+from zarathustra.sdk.project.documents import read_document, tidy_document
+from zarathustra.sdk.project.folder import (
+    ARCHITECTURE,
+    BASE,
+    DATA,
+    EVALUATOR,
+    INITIAL,
+    METADATA,
+    PREPROCESSING,
+    PYTHON_EVALUATOR,
+    TERMS,
+    build_table,
+    locate_test_set,
+    require_empty,
+    write_folder,
+)
+from zarathustra.sdk.project.initial import build_random_parameters, count_attempt_blocks
+from zarathustra.sdk.project.levels import add_level
+from zarathustra.sdk.project.prizes import MIN_FULL_GAIN, Prize
+from zarathustra.sdk.project.terms import set_terms
+
+EXACT_TOLERANCE: Final = b"tolerance = 0         # operators find the same scores to the last digit\n"
+# A wheel has the scaffold next to this module; a checkout has it in `examples/`.
+_PACKAGED: Final = Path(__file__).parents[1] / "scaffold"
+SCAFFOLD: Final = _PACKAGED if _PACKAGED.is_dir() else Path(__file__).resolve().parents[3] / "examples" / "square"
+
+
+def create_project(
+    folder: Path,
+    architecture: Path | None = None,
+    *,
+    has_code: bool = False,
+    drop_box: str = "",
+    engines: Sequence[str] = LEGACY_ENGINES,
+    formats: Sequence[str] = (),
+    model: Any = None,
+    block_seconds: float = ETHEREUM_BLOCK_SECONDS,
+) -> list[Path]:
+    """Write the files of a small project that can be published as it is; return them.
+
+    With `has_code` its evaluator is a Python file, otherwise a declared one. `drop_box`: the address where contributors
+    put parameters, for the metadata. `engines` and `formats`: those that the network's operators have enabled.
+
+    With an architecture of the owner's, its untrained parameters are drawn; the evaluator must then be fitted to it.
+    With a `model`, as `import_model` takes it, the architecture is open: it has the inputs and outputs of
+    `architecture`, or else of the model. `block_seconds` is the chain's block time.
+
+    Raises Invalid: FILE_EXISTS when the folder has files already, UNREADABLE when it cannot be written, and the reason
+    for which the architecture or the model is refused.
+    """
+    require_empty(folder)
+    files = {path.name: path.read_bytes() for path in sorted(SCAFFOLD.iterdir()) if path.is_file()}
+    if has_code:
+        del files[EVALUATOR]
+        files[PYTHON_EVALUATOR] = (SCAFFOLD / "python" / PYTHON_EVALUATOR).read_bytes()
+    files = _choose_format(_choose_engine(files, engines if model is None else (FLOAT32,)), formats)
+    own = b"" if architecture is None else read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
+    if model is not None:
+        files = _open_example(files, own, model, block_seconds)
+    elif is_open_architecture(own):
+        raise Invalid(Reason.BAD_SETTING, "an open architecture has no weights to initialize: add --model")
+    elif own:
+        files[ARCHITECTURE], files[INITIAL] = own, build_random_parameters(own, seed=secrets.randbits(64))
+    return write_folder(folder, _add_drop_box(files, drop_box))
+
+
+def _open_example(
+    files: Mapping[str, bytes], architecture: bytes, model: Any, block_seconds: float
+) -> dict[str, bytes]:
+    """Return the example with an open architecture and the owner's model, and without the fixed one's scripts."""
+    name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
+    architecture, initial = import_for_generated_data(model, architecture)
+    # Without CALLS, Python code is priced for the most calls that it may make, each at the ceiling.
+    evaluator = files[name].replace(b"\nSAMPLES = ", b"\nCALLS = 1\nSAMPLES = ")
+    terms = fit_example_terms(files[TERMS], architecture, evaluator, block_seconds)
+    opened = {ARCHITECTURE: architecture, INITIAL: initial, name: evaluator, METADATA: files[METADATA], TERMS: terms}
+    return opened | ({SCRIPT: script} if (script := write_owner_script(architecture, evaluator)) else {})
+
+
+def create_from_data(
+    folder: Path,
+    artefacts: Artefacts,
+    rounds: int,
+    *,
+    drop_box: str = "",
+    engines: Sequence[str] = LEGACY_ENGINES,
+    formats: Sequence[str] = (),
+    headroom: Micro = Micro(ONE),
+    block_seconds: float = ETHEREUM_BLOCK_SECONDS,
+) -> list[Path]:
+    """Write the files of a project with public test rows, and return them. Raises as `create_project`.
+
+    A gain of `headroom` earns the largest reward. `block_seconds` is the chain's block time.
+    """
+    require_empty(folder)
+    samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
+    blocks = count_attempt_blocks(artefacts.architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)
+    rate = format_ether(Prize(Micro(max(headroom, MIN_FULL_GAIN))).rate)
+    terms = set_terms((SCAFFOLD / TERMS).read_bytes(), rounds=rounds, attempt_blocks=blocks, reward_rate=rate)
+    files = _choose_engine(_list_files(artefacts, terms), engines)
+    return write_folder(folder, _add_drop_box(_choose_format(files, formats), drop_box))
+
+
+def create_competition(
+    folder: Path, artefacts: Artefacts, *, terms: bytes, test_set: bytes, drop_box: str = ""
+) -> list[Path]:
+    """Write the files of a competition, and return those in the folder. The test set goes to `locate_test_set`.
+
+    Raises as `create_project`, and Invalid(FILE_EXISTS) if a different test set is already there.
+    """
+    require_empty(folder)
+    files = _add_drop_box(_list_files(artefacts, terms), drop_box)
+    _write_test_set(locate_test_set(folder), test_set)
+    return write_folder(folder, files)
+
+
+def _write_test_set(path: Path, content: bytes) -> None:
+    """Create the file for its owner only. An identical one is accepted, so that an interrupted run can be repeated."""
+    try:
+        if not path.exists():
+            path.parent.mkdir(parents=True, exist_ok=True)
+            create_file(path, content, mode=PRIVATE)
+        elif path.is_file() and path.read_bytes() == content:
+            path.chmod(PRIVATE)
+        else:
+            why = "a different test set has this name, and a published project may need it: move it, or rename FOLDER"
+            raise Invalid(Reason.FILE_EXISTS, why, path=path)
+    except OSError as error:
+        raise Invalid(Reason.UNREADABLE, "write the test set", path=path, error=error.strerror) from error
+
+
+def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
+    files = {
+        ARCHITECTURE: artefacts.architecture,
+        BASE: artefacts.base,
+        INITIAL: artefacts.parameters,
+        EVALUATOR: artefacts.evaluator,
+        DATA: artefacts.data,
+        METADATA: link_preprocessing(artefacts.metadata, None),  # `load_artefacts` links the file as it is then
+        PREPROCESSING: artefacts.preprocessing,
+        TERMS: terms,
+        SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator, artefacts.preprocessing),
+    }
+    if is_open_architecture(artefacts.architecture):
+        files |= build_table(artefacts.data, artefacts.preprocessing)
+    return {name: content for name, content in files.items() if content}
+
+
+def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
+    """Return a project's files for a network whose operators have these engines. A causal model keeps its own."""
+    if find_leak(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), b""):
+        return dict(files)
+    engine = next((one for one in (FLOAT32, EXACT) if one in engines), None)
+    engine = engine or next((one for one in engines if one in ENGINES), CPU)
+    terms = files[TERMS] if engine in EXACT_ENGINES else files[TERMS].replace(EXACT_TOLERANCE, b"")
+    return {**files, ARCHITECTURE: _set_engine(files[ARCHITECTURE], engine), TERMS: terms}
+
+
+def _choose_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
+    """Return a project's files with a constant significance level, if the network has enabled that."""
+    name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
+    return {**files, name: add_level(files[name]) if EVALUATOR_3 in formats else files[name]}
+
+
+def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
+    """Return the architecture with the successor of its legacy engine, if that is among a network's `engines`."""
+    successor = SUCCESSORS.get(parse_any_architecture(architecture).engine, "")
+    return _set_engine(architecture, successor) if successor in engines else architecture
+
+
+def _set_engine(architecture: bytes, engine: str) -> bytes:
+    """Change the engine that an architecture names, and keep the layout of the file."""
+    changed = re.sub(rb'("engine"\s*:\s*")[^"]*', rb"\g<1>" + engine.encode(), architecture)
+    return changed if json.loads(changed).get("engine") == engine else _change(architecture, engine=engine)
+
+
+def _add_drop_box(files: Mapping[str, bytes], drop_box: str) -> Mapping[str, bytes]:
+    if not drop_box:
+        return files
+    metadata = _change(files[METADATA], dropBox=drop_box)
+    parse_metadata(metadata)
+    return {**files, METADATA: metadata}
+
+
+def _change(document: bytes, **values: str) -> bytes:
+    """Return a JSON document with other values, as readers take them."""
+    changed = {**json.loads(document), **values}
+    return tidy_document((json.dumps(changed, ensure_ascii=False, indent=1) + "\n").encode(), changed)

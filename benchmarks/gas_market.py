@@ -15,8 +15,8 @@ from zarathustra.chain.deployments.deploy import deploy
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, HttpRpc, Rpc
+from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import SeedHeader
-from zarathustra.chain.sending.operator_sender import ChainTaskSender
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core import digests
 from zarathustra.core.facts.messages import CertificateIssued, EvaluationProposed

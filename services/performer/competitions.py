@@ -13,8 +13,8 @@ from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.holdout import HoldoutReader
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.chain.port import Deployment
-from zarathustra.chain.sending.operator_sender import HoldoutCall, HoldoutSender
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.project import market_of
 from zarathustra.core.types import BlockNumber, ProjectId

@@ -14,7 +14,7 @@ from aiohttp import web
 from services.performer.handlers import Evaluated
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.chain.sending.operator_sender import TASK_DEFINITION_ID, encode_evaluation
+from zarathustra.chain.operator_sender import TASK_DEFINITION_ID, encode_evaluation
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.config_files import parse_json

@@ -20,7 +20,7 @@ from services.portal.settings import Settings
 from zarathustra.chain.deployments.deployment import DeploymentRecord, to_document
 from zarathustra.chain.nodes.headers import fetch_seed_header
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.sending.posted import fetch_posted
+from zarathustra.chain.posted import fetch_posted
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason

@@ -11,7 +11,7 @@ from collections.abc import Awaitable, Callable
 from aiohttp import web
 
 from zarathustra.chain.deployments.addresses import parse_address
-from zarathustra.chain.sending.operator_sender import TASK_DEFINITION_ID, decode_evaluation
+from zarathustra.chain.operator_sender import TASK_DEFINITION_ID, decode_evaluation
 from zarathustra.core.decision import Answer, Decision
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason

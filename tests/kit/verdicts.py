@@ -4,7 +4,7 @@ from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.chain.tasks import build_task
 from tests.kit.signing.operators import make_keys, seal_operators
 from zarathustra.chain.port import SeedHeader
-from zarathustra.chain.sending.posted import PostedCertificate
+from zarathustra.chain.posted import PostedCertificate
 from zarathustra.core.digests import evaluation_hash, input_hash, report_hash, seed, vote_digest
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.promotion import MIN_ROUNDS, Gain

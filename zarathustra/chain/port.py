@@ -7,7 +7,7 @@ from typing import Protocol
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.deployments.releases import NEWEST, Release
+from zarathustra.chain.contract_releases import NEWEST, Release
 from zarathustra.core.digests import seed
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.messages import CertificateIssued, ConflictFound

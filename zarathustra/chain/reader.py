@@ -20,6 +20,7 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.open_tasks import OpenTasks
 from zarathustra.chain.operator_set import parse_operator_set
 from zarathustra.chain.port import Deployment, Posting, Receipt, SeedHeader
+from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, input_root_with_data, terms_hash
 from zarathustra.core.errors import Invalid, Retry
@@ -30,11 +31,9 @@ from zarathustra.core.task import OperatorSet, Task, TaskStatus
 from zarathustra.core.types import (
     ZERO_ADDRESS,
     Address,
-    Attempt,
     BlockNumber,
     Bps,
     Cid,
-    ProjectId,
     SetVersion,
     SubmissionIndex,
     TaskId,
@@ -47,29 +46,6 @@ from zarathustra.core.vote import Vote
 CACHE_DEPTH: Final = 64
 CONCLUDING: Final = frozenset({"TaskSubmitted", "TaskRejected", "TaskUnfinished"})  # each certificate emits one
 MAX_REMEMBERED_INPUTS: Final = 1_000  # an attacker pays for each task; beyond this the oldest are read again
-
-
-@dataclass(frozen=True)
-class StoredTask:
-    """AttestationCenter's struct `Task`, with its field names."""
-
-    status: TaskStatus
-    attempt: Attempt
-    max_attempts: int
-    quorum_bps: Bps
-    attempt_blocks: int
-    attempt_offset: int  # from the seed block to the start of the stored attempt
-    set_version: SetVersion
-    seed_block: BlockNumber
-    project_id: ProjectId
-    submission_index: SubmissionIndex
-    settlement: int
-    input_root: bytes
-
-    @property
-    def deadline(self) -> BlockNumber:
-        """The first block that belongs to no attempt."""
-        return BlockNumber(self.seed_block + self.max_attempts * self.attempt_blocks)
 
 
 @dataclass(frozen=True)

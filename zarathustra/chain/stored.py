@@ -5,8 +5,10 @@ from enum import IntEnum
 
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus, RewardRule, SubmissionStatus
+from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import (
     Address,
+    Attempt,
     BlockNumber,
     Bps,
     Micro,
@@ -106,6 +108,29 @@ class StoredSubmission:
     opening: int
     k: int
     content: bytes
+
+
+@dataclass(frozen=True)
+class StoredTask:
+    """AttestationCenter's struct `Task`, with its field names."""
+
+    status: TaskStatus
+    attempt: Attempt
+    max_attempts: int
+    quorum_bps: Bps
+    attempt_blocks: int
+    attempt_offset: int  # from the seed block to the start of the stored attempt
+    set_version: SetVersion
+    seed_block: BlockNumber
+    project_id: ProjectId
+    submission_index: SubmissionIndex
+    settlement: int
+    input_root: bytes
+
+    @property
+    def deadline(self) -> BlockNumber:
+        """The first block that belongs to no attempt."""
+        return BlockNumber(self.seed_block + self.max_attempts * self.attempt_blocks)
 
 
 @dataclass(frozen=True)

@@ -11,9 +11,9 @@ from zarathustra.bus.lease import Lease
 from zarathustra.chain.deployments.deployment import load_record
 from zarathustra.chain.nodes.gathering import GatheringRpc
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.chain.sending.operator_sender import ChainTaskSender
 from zarathustra.chain.sending.transactions import Intent, Sender
 from zarathustra.core.digests import Domain
 from zarathustra.core.errors import Retry

@@ -12,7 +12,7 @@ from tests.kit.chain.market import make_params
 from zarathustra.chain import abi
 from zarathustra.chain.abi import CONTRACTS, encode_arguments, encode_call, load_abi
 from zarathustra.chain.contracts import Registration
-from zarathustra.chain.sending.operator_sender import Certificate, CertifiedTask, TaskInfo
+from zarathustra.chain.operator_sender import Certificate, CertifiedTask, TaskInfo
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.types import Address, EcdsaSignature, OperatorId, Slot, Wei
 

@@ -24,9 +24,9 @@ from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.releases import FIRST, Release
 from zarathustra.chain.market import MarketReader
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.operator_sender import ChainTaskSender
 from zarathustra.chain.port import Deployment, Receipt
 from zarathustra.chain.reader import ChainTaskReader
-from zarathustra.chain.sending.operator_sender import ChainTaskSender
 from zarathustra.chain.sending.transactions import Intent, Sender
 from zarathustra.core.digests import (
     Domain,

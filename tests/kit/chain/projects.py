@@ -6,8 +6,7 @@ from typing import Any, Final
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.tasks import name_task
 from zarathustra.chain import abi
-from zarathustra.chain.reader import StoredTask
-from zarathustra.chain.stored import StoredProject, StoredSubmission
+from zarathustra.chain.stored import StoredProject, StoredSubmission, StoredTask
 from zarathustra.core.digests import TaskInput, cid_hash, input_root, terms_hash
 from zarathustra.core.facts.events import ProjectCreated, SubmissionRevealed, TaskOpened
 from zarathustra.core.outcomes import Outcome

@@ -6,8 +6,8 @@ from typing import Any, Final
 from tests.kit.chain.fake_rpc import FakeRpc, dump_log
 from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_call, load_abi
+from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.events.logs import Log
-from zarathustra.chain.governing.roles import Role
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.core.types import Address
 

@@ -20,9 +20,9 @@ from zarathustra.chain.contracts import CenterContract, GovernanceContract, Mark
 from zarathustra.chain.deployments.releases import FIRST
 from zarathustra.chain.nodes.answers import build_error
 from zarathustra.chain.nodes.quantities import format_data
+from zarathustra.chain.operator_sender import ChainTaskSender, decode_evaluation, encode_evaluation
 from zarathustra.chain.port import Deployment, Receipt, SeedHeader
-from zarathustra.chain.sending.operator_sender import ChainTaskSender, decode_evaluation, encode_evaluation
-from zarathustra.chain.sending.posted import PostedCertificate, fetch_posted
+from zarathustra.chain.posted import PostedCertificate, fetch_posted
 from zarathustra.chain.tokens import Token
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.events import (

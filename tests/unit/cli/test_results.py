@@ -8,7 +8,7 @@ from click.testing import CliRunner
 from tests.kit.chain.deployment import GUARDIAN, PROPOSER, build_record
 from tests.kit.paths import ROOT
 from zarathustra.chain.deployments.releases import RELEASES
-from zarathustra.chain.governing.roles import ANYONE, Role
+from zarathustra.chain.deployments.roles import ANYONE, Role
 from zarathustra.chain.governing.timelock import Operation, OperationState, ScheduledOperation, TimelockCall
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt

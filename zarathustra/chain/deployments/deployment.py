@@ -46,7 +46,7 @@ from zarathustra.chain.deployments.deploy_parameters import (
     parse_plain_parameters,
 )
 from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, Release, find_release
-from zarathustra.chain.governing.roles import Role, RoleHolders
+from zarathustra.chain.deployments.roles import Role, RoleHolders
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Deployment, LaterMarket
 from zarathustra.core.errors import Invalid

@@ -1,15 +1,9 @@
-"""The releases of the contracts that this version works with.
-
-A deployment is of one release for ever. Its code tells which, so nobody has to write it down. This is the only place
-that knows releases: everything else asks a deployment's release for an ABI or for a rule, and never for a version.
-"""
+"""Identify the release of deployed contracts from their code, so that no file has to record it."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass, replace
-from typing import Final
 
 from zarathustra.chain import abi
-from zarathustra.chain.abi import Abi, load_abi
+from zarathustra.chain.contract_releases import FIRST, MARKET_CONTRACTS, NEWEST, RELEASES, SECOND, Release
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.chain.deployments.immutables import fill_template, list_immutables
 from zarathustra.core.errors import Invalid
@@ -17,51 +11,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address
 
-
-@dataclass(frozen=True)
-class Release:
-    """One release of the contracts: their ABI and bytecode, and the rules that differ from those of other releases."""
-
-    name: str
-    folder: str  # of its ABI and bytecode, below `zarathustra/chain/abi`
-    has_resolver_role: bool  # the timelock can replace who rules on disputes
-    reveals_in_turn: bool  # a model is revealed by the call that opens its task, and not before
-    takes_unfinished: bool  # operators can certify that nobody finished a task
-    has_exact_operators: bool = True  # every operator that can serve it has the engine `exact`
-    has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
-    protects_contributors: bool = False  # overtaken submissions risk one fee; its market has `forfeit` and `extend`
-
-    @property
-    def contracts(self) -> tuple[str, ...]:
-        """The names of its contracts."""
-        return tuple(name for name in abi.CONTRACTS if self.has_holdout or name != abi.HOLDOUT)
-
-    def load_abi(self, contract: str) -> Abi:
-        """Load the ABI of one of its contracts; cached."""
-        return load_abi(contract, self.folder)
-
-
-FIRST: Final = Release(
-    "0.1.0",
-    folder="0.1.0",
-    has_resolver_role=False,
-    reveals_in_turn=False,
-    takes_unfinished=False,
-    has_exact_operators=False,
-)
-SECOND: Final = Release(
-    "0.2.0",
-    folder="0.2.0",
-    has_resolver_role=True,
-    reveals_in_turn=True,
-    takes_unfinished=True,
-)
-# What `deploy` deploys.
-NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST, has_holdout=True, protects_contributors=True)
-
-RELEASES: Final = (FIRST, SECOND, NEWEST)
-# Each market has its own; all else is shared. In the order of deployment.
-MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.MODEL_SUBMISSION)
+__all__ = ["FIRST", "MARKET_CONTRACTS", "NEWEST", "RELEASES", "SECOND", "Release"]
 
 
 def find_release(

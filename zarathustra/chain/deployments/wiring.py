@@ -13,7 +13,7 @@ from zarathustra.chain.calls import ViewCall, fetch_head, fetch_views
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters, TimelockParameters
 from zarathustra.chain.deployments.deployment import DeployedContract, DeploymentRecord
 from zarathustra.chain.deployments.releases import find_desk
-from zarathustra.chain.governing.roles import fetch_role_holders
+from zarathustra.chain.deployments.roles import fetch_role_holders
 from zarathustra.chain.nodes.quantities import format_data, parse_data
 from zarathustra.chain.nodes.rpc import Call, Rpc, validate_chain_id
 from zarathustra.chain.stored import MarketLimits

@@ -28,7 +28,7 @@ from zarathustra.chain.events.receipts import fetch_logs_in_receipts
 from zarathustra.chain.nodes.quantities import format_data, parse_data
 from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.chain.port import Deployment
-from zarathustra.chain.reader import StoredTask
+from zarathustra.chain.stored import StoredTask
 from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.errors import Retry
 from zarathustra.core.facts.canonical import Block, Header, TimedRecord

@@ -8,7 +8,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_call, encode_call
 from zarathustra.chain.calls import LATEST, ViewCall, explain_revert, fetch_head, fetch_views
 from zarathustra.chain.deployments.deployment import DeploymentRecord
-from zarathustra.chain.governing.roles import ANYONE, Role, fetch_has_roles
+from zarathustra.chain.deployments.roles import ANYONE, Role, fetch_has_roles
 from zarathustra.chain.governing.timelock import TimelockCall
 from zarathustra.chain.nodes.quantities import format_data, parse_data
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc

@@ -6,8 +6,8 @@ from typing import Any
 
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.roles import ANYONE
 from zarathustra.chain.governing.administration import AdminCall, describe_call
-from zarathustra.chain.governing.roles import ANYONE
 from zarathustra.chain.governing.timelock import OperationState, ScheduledOperation
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt

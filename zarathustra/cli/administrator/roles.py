@@ -5,8 +5,8 @@ import click
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.fitness import validate_chain
+from zarathustra.chain.deployments.roles import Role, RoleHolders, fetch_role_holders
 from zarathustra.chain.deployments.wiring import Change, fetch_changes, format_value, list_contracts
-from zarathustra.chain.governing.roles import Role, RoleHolders, fetch_role_holders
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.cli.administrator.calls import read_checked
 from zarathustra.cli.administrator.results import format_holders

@@ -18,7 +18,7 @@ from typing import Final
 
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.port import Deployment, SeedHeader
-from zarathustra.chain.sending.posted import PostedCertificate, fetch_posted
+from zarathustra.chain.posted import PostedCertificate, fetch_posted
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.competition import Claim, Competition
 from zarathustra.core.digests import Domain, evaluation_hash, input_hash, report_hash, vote_digest

@@ -9,6 +9,7 @@ from typing import Final
 from zarathustra.chain import abi
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.deployment import DeploymentRecord
+from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.governing.administration import (
     AdminCall,
@@ -19,7 +20,6 @@ from zarathustra.chain.governing.administration import (
     simulate_from,
     validate_holder,
 )
-from zarathustra.chain.governing.roles import Role
 from zarathustra.chain.governing.timelock import (
     Operation,
     OperationState,

@@ -4,7 +4,7 @@ import asyncio
 
 from tests.kit.chain.market import TestMarket, Verdict, make_params
 from zarathustra.chain.port import Posting, Receipt
-from zarathustra.chain.sending.posted import fetch_posted
+from zarathustra.chain.posted import fetch_posted
 from zarathustra.core.digests import evaluation_hash, vote_digest
 from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.messages import CertificateIssued

@@ -14,8 +14,8 @@ from tests.kit.metrics import count
 from tests.kit.waiting import until
 from zarathustra.chain.events.scan import ChainScanner
 from zarathustra.chain.nodes.quantities import format_data
+from zarathustra.chain.operator_sender import HoldoutCall
 from zarathustra.chain.sealing import SealReader
-from zarathustra.chain.sending.operator_sender import HoldoutCall
 from zarathustra.core.competition import Phase
 from zarathustra.core.facts import events
 from zarathustra.core.outcomes import Outcome

@@ -7,7 +7,7 @@ from tests.kit.chain.market import BOND, TestMarket, Verdict, deploy_release, ma
 from zarathustra.chain.deployments.releases import SECOND
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import HttpRpc
-from zarathustra.chain.sending.operator_sender import MAX_KEEPER_GAS, HoldoutCall
+from zarathustra.chain.operator_sender import MAX_KEEPER_GAS, HoldoutCall
 from zarathustra.core.errors import Invalid
 from zarathustra.core.project import market_of
 from zarathustra.core.types import Address, ProjectId

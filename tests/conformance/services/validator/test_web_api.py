@@ -13,7 +13,7 @@ from aiohttp import web
 from services.validator.web_api import Judge, build_routes
 from tests.kit.signing.values import make_evaluation
 from tests.kit.waiting import within
-from zarathustra.chain.sending.operator_sender import encode_evaluation
+from zarathustra.chain.operator_sender import encode_evaluation
 from zarathustra.core.decision import APPROVAL, Answer, Decision
 from zarathustra.core.digests import report_hash
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError

@@ -33,9 +33,9 @@ from zarathustra.chain.deployments.deployment import (
     to_document,
 )
 from zarathustra.chain.deployments.releases import MARKET_CONTRACTS, NEWEST, compute_codes, find_desk
+from zarathustra.chain.deployments.roles import Role
 from zarathustra.chain.deployments.wiring import list_first_values, list_fixed_values
 from zarathustra.chain.events.logs import Log
-from zarathustra.chain.governing.roles import Role
 from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import Mined, Transaction

@@ -9,6 +9,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.abi import encode_call, load_abi
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.releases import FIRST
+from zarathustra.chain.deployments.roles import ANYONE, Role
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.governing.administration import (
     AdminCall,
@@ -30,7 +31,6 @@ from zarathustra.chain.governing.administration import (
     unpause,
     validate_holder,
 )
-from zarathustra.chain.governing.roles import ANYONE, Role
 from zarathustra.chain.governing.timelock import TimelockCall
 from zarathustra.chain.nodes.answers import CallReverted
 from zarathustra.chain.reader import CenterParameters

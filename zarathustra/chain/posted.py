@@ -8,7 +8,7 @@ from zarathustra.chain import abi
 from zarathustra.chain.abi import decode_call, load_abi
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_field, parse_items
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.sending.operator_sender import decode_evaluation
+from zarathustra.chain.operator_sender import decode_evaluation
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, Evaluation, TaskId

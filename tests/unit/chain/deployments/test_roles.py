@@ -6,8 +6,8 @@ from tests.kit.chain.role_node import ADMINISTRATION, HEAD, TIMELOCK, build_role
 from tests.kit.derived import derive_bytes
 from zarathustra.chain import abi
 from zarathustra.chain.abi import load_abi
+from zarathustra.chain.deployments.roles import Role, fetch_role_holders, fold_role_logs
 from zarathustra.chain.events.logs import Log
-from zarathustra.chain.governing.roles import Role, fetch_role_holders, fold_role_logs
 from zarathustra.core.errors import Retry
 from zarathustra.core.types import Address, BlockHash, BlockNumber
 

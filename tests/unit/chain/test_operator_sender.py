@@ -12,8 +12,8 @@ from tests.kit.waiting import within
 from zarathustra.chain.abi import ATTESTATION_CENTER, MODEL_SUBMISSION, decode_call, encode_call, load_abi
 from zarathustra.chain.nodes.answers import build_error
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.chain.sending.operator_sender import ChainTaskSender, encode_evaluation
-from zarathustra.chain.sending.posted import fetch_posted
+from zarathustra.chain.operator_sender import ChainTaskSender, encode_evaluation
+from zarathustra.chain.posted import fetch_posted
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.events import SubmissionReopened
 from zarathustra.core.types import BlockNumber, OperatorId, ProjectId, SubmissionIndex

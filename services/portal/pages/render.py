@@ -8,6 +8,7 @@ from typing import Any, Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from services.portal.pages import formatting
+from services.portal.pages.metric import find_metric
 from services.portal.projection.reads.story import explain_submission
 from zarathustra.core.texts.competitions import OWNER_CAVEAT
 from zarathustra.kit.brief import write_gain
@@ -15,6 +16,7 @@ from zarathustra.kit.brief import write_gain
 HERE: Final = Path(__file__).parent
 STATIC: Final = {
     "portal.css": "text/css",
+    "project.css": "text/css",
     "portal.js": "text/javascript",
     "wallet.js": "text/javascript",
     "icon.svg": "image/svg+xml",
@@ -53,6 +55,7 @@ class Renderer:
         )
         self._templates.globals.update(
             static=address_static,
+            metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
             phases=formatting.PHASES,

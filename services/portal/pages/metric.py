@@ -1,0 +1,68 @@
+"""Shows scores the way people know them: with the metric's usual name and sign, in the target's own unit."""
+
+from dataclasses import dataclass
+from typing import Final
+
+from services.portal.pages.description import parse_description
+from services.portal.schemas import Project
+from zarathustra.kit.measures import ONE, TARGET_POWERS, format_number
+
+SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for a table
+
+
+@dataclass(frozen=True)
+class Metric:
+    """A project's metric. Its value is the on-chain score in whole units times `factor`, negative for a loss."""
+
+    name: str = "score"
+    factor: float = 1.0
+
+    @property
+    def title(self) -> str:
+        """The name at the start of a sentence or as a heading."""
+        return self.name[0].upper() + self.name[1:]
+
+    @property
+    def direction(self) -> str:
+        return "lower is better" if self.factor < 0 else "higher is better"
+
+    def to_value(self, score: int) -> float:
+        """Convert an on-chain score to the metric's value."""
+        return self.factor * score / ONE + 0.0  # adding zero turns -0.0 into 0.0
+
+    def value(self, score: int | None) -> str:
+        """Format a score, such as "548.2"."""
+        return "–" if score is None else show_number(self.to_value(score))
+
+    def gain(self, gain: int | None) -> str:
+        """Format a difference of scores. An improvement is positive, also for a loss."""
+        return "–" if gain is None else show_number(abs(self.factor) * gain / ONE, trim=True)
+
+    def score(self, score: int | None) -> str:
+        """Format a score with the metric's name, such as "RMSE 548.2"."""
+        return f"{self.name} {self.value(score)}"
+
+    def describe(self, score: int | None) -> str:
+        """Format a score with name and direction, such as "RMSE 548.2, lower is better"."""
+        return f"{self.score(score)}, {self.direction}"
+
+
+def find_metric(project: Project) -> Metric:
+    """Return a project's metric; a plain "score" until the portal has read the evaluator."""
+    measure, about = project.measure, project.about
+    if measure is None:
+        return Metric()
+    if about and project.target_scale is None and measure.metric in TARGET_POWERS:
+        if about.preprocessing_cid:  # not fetched yet, or not valid
+            return Metric(f"standardized {measure.name}", measure.factor)
+        if table := parse_description(about.description).table:
+            measure = measure.in_target_unit(table.target.scale)
+    return Metric(measure.name, measure.factor)
+
+
+def show_number(value: float, *, trim: bool = False) -> str:
+    """Format a finite number with at least four significant digits. `trim` drops trailing zeros after the point."""
+    if value and not SCIENTIFIC[0] <= abs(value) < SCIENTIFIC[1]:
+        return f"{value:.3e}".replace("-", "−")
+    text = format_number(value + 0.0).replace("-", "−")
+    return text.rstrip("0").rstrip(".") if trim and "." in text else text

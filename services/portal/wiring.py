@@ -3,6 +3,7 @@
 from collections.abc import Iterable
 from contextlib import nullcontext
 from dataclasses import dataclass
+from functools import partial
 from typing import Final
 
 from aiohttp import web
@@ -15,8 +16,10 @@ from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.artefacts import FileKeeper, build_finders
 from services.portal.downloads import Downloads
 from services.portal.handlers import Pages
+from services.portal.model_usage import fetch_usage
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
+from services.portal.projection.tables import USAGE
 from services.portal.settings import Settings
 from zarathustra.bus.kafka.batches import pass_short_records
 from zarathustra.bus.kafka.member import KafkaConsumer
@@ -91,7 +94,8 @@ def build_portal(
         feed.announce()
 
     follower = Follower(consumer, database, deployment, runtime, announce=announce)
-    keeper = FileKeeper(database, build_finders(artefacts, rpc), runtime, announce=announce)
+    finders = {**build_finders(artefacts, rpc), USAGE: partial(fetch_usage, artefacts)}
+    keeper = FileKeeper(database, finders, runtime, announce=announce)
     agreement = Agreement(database, deployment, rpc, runtime)
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
     downloads = Downloads(database, artefacts, settings, record=record, rpc=rpc)

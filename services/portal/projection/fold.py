@@ -10,11 +10,12 @@ from typing import Any, Final, NamedTuple, get_args
 from uuid import UUID
 
 import msgspec
-from sqlalchemy import RowMapping, Select, and_, case, delete, func, insert, or_, select, tuple_, update
+from sqlalchemy import RowMapping, Select, and_, delete, func, insert, select, tuple_, update
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.fold_claims import read_best_claims, refresh_claims
 from services.portal.projection.history import group_events, read_events, read_rotated_keys
+from services.portal.projection.ranking import Touched, update_ranking
 from services.portal.projection.stages import Kind, Row, advance
 from services.portal.projection.tables import (
     AMOUNT_DIGITS,
@@ -44,7 +45,6 @@ from zarathustra.core.facts import events
 from zarathustra.core.facts.canonical import Header
 from zarathustra.core.facts.events import ChainEvent, Retracted, chain_record_id
 from zarathustra.core.facts.messages import AttestationSigned, Message, task_of
-from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import ZERO32, OperatorId
 from zarathustra.wire.codec import encode
 
@@ -185,6 +185,8 @@ class _Batch:
             "time_ms": time_ms,
             "block_number": event.block_number,
             "log_index": event.log_index,
+            "transaction_hash": event.transaction_hash,
+            "cid": _find_cid(fact),
             "project_id": event.project_id or None,
             "submission_index": self.indices.get(task_id) if index is None else index,
             "task_id": None if task_id == ZERO32 else task_id,
@@ -232,6 +234,21 @@ def _find_index(fact: events.Fact) -> int | None:
             return fact.submission_index
         case _:
             return getattr(fact, "index", None)
+
+
+def _find_cid(fact: events.Fact) -> str | None:
+    """Return the CID by which a search finds an event."""
+    match fact:
+        case events.ProjectCreated():
+            return fact.params.parameters_cid
+        case events.SubmissionRevealed():
+            return fact.parameters_cid
+        case events.TaskSubmitted():
+            return fact.proof_of_task
+        case events.MetadataChanged():
+            return fact.metadata_cid
+        case _:
+            return None
 
 
 def _find_account(fact: events.Fact) -> bytes | None:
@@ -286,7 +303,8 @@ async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Pla
     is_theirs = tuple_(facts.c.project_id, facts.c.submission_index).in_(places)
     seen = await group_events(connection, is_theirs, lambda row: (row["project_id"], row["submission_index"]))
     found = [one for one in map(fold_submission, seen.values()) if one is not None]
-    shown = {(row[0], row[1]) for row in await connection.execute(_select_models().where(_PLACE.in_(places)))}
+    stored = select(*(submissions.c[name] for name in Touched._fields)).where(_PLACE.in_(places))
+    before = {Touched(*row) for row in await connection.execute(stored)}
     await connection.execute(delete(submissions).where(_PLACE.in_(places)))
     reports = {place: _find_failed_report(events) for place, events in seen.items()}
     rows = [
@@ -300,29 +318,17 @@ async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Pla
             "report_cid": reports[one.project_id, one.index],
             "score": one.challenger_score,
             "is_copy": False,
+            "is_overturned": one.reward_status == "RETURNED",
+            "is_best": False,
             "document": msgspec.json.encode(one),
         }
         for one in found
     ]
     if rows:
         await connection.execute(insert(submissions), rows)
-    await _mark_copies(connection, shown | {(one.project_id, one.parameters_cid) for one in found})
-
-
-async def _mark_copies(connection: AsyncConnection, models: Iterable[tuple[int, str | None]]) -> None:
-    """Mark every submission of a model but one: that which won with it, or else the first."""
-    entered = tuple_(submissions.c.project_id, submissions.c.parameters_cid)
-    query = _select_models().where(entered.in_(models)).group_by(submissions.c.project_id, submissions.c.parameters_cid)
-    marked = func.sum(case((submissions.c.is_copy, 1), else_=0))
-    for project_id, cid in (await connection.execute(query.having(or_(func.count() > 1, marked > 0)))).all():
-        is_same = and_(submissions.c.project_id == project_id, submissions.c.parameters_cid == cid)
-        order = (case((submissions.c.status == Outcome.IMPROVED.name, 0), else_=1), submissions.c.index)
-        first = await connection.scalar(select(submissions.c.index).where(is_same).order_by(*order).limit(1))
-        await connection.execute(update(submissions).where(is_same).values(is_copy=submissions.c.index != first))
-
-
-def _select_models() -> Select[int, str | None]:
-    return select(submissions.c.project_id, submissions.c.parameters_cid)
+    await update_ranking(
+        connection, before | {Touched(one.project_id, one.parameters_cid, one.contributor) for one in found}
+    )
 
 
 def _find_failed_report(seen: Iterable[Dated]) -> str | None:
@@ -362,6 +368,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
             "evaluator_cid": one.terms.evaluator_cid,
             "token": one.token,
             "open_until": one.open_until,
+            "has_winner": one.competition.winner is not None if one.competition else bool(one.champion_index),
             "reward": f"{build_offer(one, None).reward:0{AMOUNT_DIGITS}}",
             "paid": f"{int(one.paid):0{AMOUNT_DIGITS}}",
             "document": msgspec.json.encode(one),

@@ -8,11 +8,24 @@ is taken over from there: see `database.py`. A new table or index needs no new v
 from collections.abc import Mapping
 from typing import Final
 
-from sqlalchemy import BigInteger, Boolean, Column, Index, Integer, LargeBinary, MetaData, String, Table
+from sqlalchemy import (
+    BigInteger,
+    Boolean,
+    Column,
+    ColumnElement,
+    Index,
+    Integer,
+    LargeBinary,
+    MetaData,
+    String,
+    Table,
+    and_,
+    select,
+)
 
-VERSION: Final = 5
+VERSION: Final = 6
 PREFIX: Final = f"portal{VERSION}_"
-EARLIER_PREFIXES: Final = ("portal4_", "portal_")  # of releases 0.2.0 and 0.1.0
+EARLIER_PREFIXES: Final = ("portal5_", "portal4_", "portal_")  # of development builds, 0.2.0 and 0.1.0
 
 Place = tuple[int, int]
 """A submission's project and index."""
@@ -52,6 +65,8 @@ facts = Table(
     Column("time_ms", BigInteger, nullable=False),
     Column("block_number", BigInteger),  # null for a message
     Column("log_index", BigInteger),
+    Column("transaction_hash", LargeBinary(32)),
+    Column("cid", String(64)),  # of the model, report or metadata that an event names
     Column("project_id", BigInteger),
     Column("submission_index", BigInteger),
     Column("task_id", LargeBinary(32)),
@@ -66,6 +81,8 @@ facts = Table(
     Index(f"{PREFIX}facts_record", "record_id"),
     Index(f"{PREFIX}facts_submission", "project_id", "submission_index"),
     Index(f"{PREFIX}facts_claim", "project_id", "claim_number"),
+    Index(f"{PREFIX}facts_transaction", "transaction_hash"),
+    Index(f"{PREFIX}facts_cid", "cid"),
     Index(f"{PREFIX}facts_task", "task_id"),
     Index(f"{PREFIX}facts_operator", "operator", "type"),
     Index(f"{PREFIX}facts_type", "type", "sequence"),
@@ -96,6 +113,7 @@ projects = Table(
     Column("evaluator_cid", String(64), nullable=False),
     Column("token", String(42), nullable=False),
     Column("open_until", BigInteger, nullable=False),
+    Column("has_winner", Boolean, nullable=False),
     Column("reward", String(AMOUNT_DIGITS), nullable=False),  # the most that its money can pay the next winner
     Column("paid", String(AMOUNT_DIGITS), nullable=False),  # to contributors so far
     Column("document", LargeBinary, nullable=False),
@@ -113,9 +131,11 @@ submissions = Table(
     Column("report_cid", String(64)),  # of an evaluation without scores: it says why
     Column("score", BigInteger),  # null: not evaluated, or not comparable
     Column("is_copy", Boolean, nullable=False),  # of a model that another submission of the project stands for
+    Column("is_overturned", Boolean, nullable=False),
+    Column("is_best", Boolean, nullable=False),  # of its contributor in the project; see `ranking.py`
     Column("document", LargeBinary, nullable=False),
     Index(f"{PREFIX}submissions_score", "project_id", "score", "index"),
-    Index(f"{PREFIX}submissions_model", "project_id", "is_copy", "score", "index"),
+    Index(f"{PREFIX}submissions_best", "project_id", "is_best", "score", "index"),
     Index(f"{PREFIX}submissions_final", "project_id", "is_final"),
     Index(f"{PREFIX}submissions_status", "status", "index"),
     Index(f"{PREFIX}submissions_outcome", "project_id", "status", "index"),
@@ -158,23 +178,33 @@ OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every
 EVALUATOR: Final = "evaluator"
 PREPROCESSING: Final = "preprocessing"
 REPORT: Final = "report"
+USAGE: Final = "usage"  # a model's size and work, by "<architecture CID>/<model CID>"
 TOKEN: Final = "token"  # noqa: S105  # a coin, not a password
 files = Table(
     f"{PREFIX}files",
     tables,
     Column("kind", String(16), primary_key=True),
-    Column("cid", String(64), primary_key=True),
+    Column("cid", String(129), primary_key=True),
     Column("document", LargeBinary, nullable=False),  # JSON; null for a file that is refused
     Column("preprocessing_cid", String(64)),  # that a metadata file links to
 )
 
-# Where the projection names them.
-NAMES: Final[Mapping[str, Column[str]]] = {
+_open_models = (
+    select((projects.c.architecture_cid + "/" + submissions.c.parameters_cid).label("name"))
+    .join_from(projects, files, and_(files.c.kind == OPEN_TERMS, files.c.cid == projects.c.architecture_cid))
+    .join(submissions, submissions.c.project_id == projects.c.project_id)
+    .where(files.c.document != b"null", submissions.c.score.is_not(None))
+    .subquery()
+)
+
+# For each kind, the column that lists the files to fetch.
+NAMES: Final[Mapping[str, ColumnElement[str]]] = {
     METADATA: projects.c.metadata_cid,
     ARCHITECTURE: projects.c.architecture_cid,
     OPEN_TERMS: projects.c.architecture_cid,
     EVALUATOR: projects.c.evaluator_cid,
     PREPROCESSING: files.c.preprocessing_cid,
     REPORT: submissions.c.report_cid,
+    USAGE: _open_models.c.name,
     TOKEN: projects.c.token,
 }

@@ -150,8 +150,9 @@ def fold_account(before: AccountStage, seen: Iterable[Dated]) -> AccountStage:
                 token = format_address(fact.token)
                 owed[token] = owed.get(token, 0) + fact.amount
             case events.Withdrawn():
-                owed.pop(format_address(fact.token), None)  # the whole of it, always
-    return AccountStage({token: str(amount) for token, amount in owed.items()})
+                token = format_address(fact.token)
+                owed[token] = max(0, owed.get(token, 0) - fact.amount)  # another market may owe the rest
+    return AccountStage({token: str(amount) for token, amount in owed.items() if amount > 0})
 
 
 def fold_operator(before: OperatorStage, seen: Iterable[Dated]) -> OperatorStage:

@@ -57,6 +57,6 @@ async def read_answers(database: Database) -> Mapping[str, Sequence[Any]]:
     """Return every row that pages and API are built from."""
     async with database.read() as connection:
         return {
-            table.name: sorted(tuple(row) for row in await connection.execute(select(table.c.document)))
+            table.name: sorted(map(tuple, await connection.execute(select(table))), key=repr)
             for table in (projects, submissions, operators)
         }

@@ -61,12 +61,13 @@ def enter(
     parameters_cid: str = "bafkparameters",
     report_cid: str = "r",
     reward: Wei = REWARD,
+    contributor: Address = CONTRIBUTOR,
 ) -> list[Facts]:
     """A submission is committed, revealed and settled. The champion scores 0.5 on its data."""
     place = (ProjectId(project), SubmissionIndex(index))
-    won: Facts = [events.ModelImproved(*place, Micro(1)), events.RewardPaid(*place, CONTRIBUTOR, reward)]
+    won: Facts = [events.ModelImproved(*place, Micro(1)), events.RewardPaid(*place, contributor, reward)]
     return [
-        [events.SubmissionCommitted(*place, CONTRIBUTOR, ZERO32)],
+        [events.SubmissionCommitted(*place, contributor, ZERO32)],
         [events.SubmissionRevealed(*place, parameters_cid), open_task(project, index)],
         [*settle(project, index, outcome, score, report_cid=report_cid), *(won if outcome is Outcome.IMPROVED else [])],
     ]

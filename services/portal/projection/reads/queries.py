@@ -163,10 +163,10 @@ async def list_leaders(
 ) -> Page[LeaderboardRow]:
     """Return the scored submissions of a project, the best first. The baseline is among them, except in a competition.
 
-    Without copies each model has one row: the copies of a champion would take the places behind it.
+    Without `has_copies`, each contributor has only its best submission, and a resubmitted model does not count.
     """
     place = part.parse(2)
-    is_counted: ColumnElement[bool] = true() if has_copies else ~submissions.c.is_copy
+    is_counted: ColumnElement[bool] = true() if has_copies else submissions.c.is_best == true()
     is_chosen = is_counted
     rank = 1
     if place:

@@ -399,7 +399,7 @@ async def test_open__address_of_a_provider__leaves_no_named_statement(postgresql
             assert not (await connection.exec_driver_sql("SELECT name FROM pg_prepared_statements")).all()
 
 
-@pytest.mark.parametrize("prefixes", [["portal_"], ["portal4_"], ["portal_", "portal4_"]])
+@pytest.mark.parametrize("prefixes", [["portal_"], ["portal4_"], ["portal5_"], ["portal_", "portal4_"]])
 async def test_open__portals_of_earlier_versions_use_the_database__takes_over_their_votes_once(
     url: str, database: Database, chain: MarketChain, prefixes: list[str]
 ) -> None:

@@ -1,16 +1,15 @@
-"""The keeper, the performer's second job: calls functions that any account may call, so that no project waits.
+"""The keeper, the performer's second job: it sends the permissionless calls on which projects and operators wait.
 
-`advance` opens the next revealed submission and finalises those whose time ran out; `expireTask` ends a task at its
-deadline; `release` credits a reward that can no longer be disputed; `closeProject` and `withdrawEscrow` end a project
-whose owner is gone; `sealOperatorSet` lets operators join, change and leave, after `readBacking` where votes follow
-stake that is held elsewhere; `competitions` finds the calls on Holdout. Every operator may run a keeper. They take
-turns, so that only one of them sends a transaction: the operator whose turn it is acts at once, the next one some
-blocks later, and so on. A simulation shows first whether anything is left to do. Transactions of several projects are
-in flight together. A project's gate or token can pass the simulation and then waste the gas, so the sender caps it,
-and the keeper backs off from a call that achieved nothing.
+`advance` opens the next revealed submission and finalizes those that timed out. `expireTask` ends a task at its
+deadline. `release` credits a reward that can no longer be disputed. `closeProject` and `withdrawEscrow` end an
+abandoned project. `sealOperatorSet` lets operators join, change and leave. The module `restaking` finds the calls on
+the stake source, and `competitions` those on Holdout.
 
-It asks its own node alone what happened, and not the bus: the bus splits the projects between an operator's replicas,
-and one of them keeps all projects.
+Every operator may run a keeper. They take turns, so that only one sends a transaction: the operator whose turn it is
+acts at once, the next one some blocks later, and so on. Each call is simulated first. A gate, token or stake source can
+pass the simulation and then waste the gas, so gas is capped, and the keeper backs off from a call that had no effect.
+
+The keeper reads its own node and not the bus, because the bus splits the projects between an operator's replicas.
 """
 
 import asyncio
@@ -21,6 +20,7 @@ from typing import NamedTuple, Protocol, TypeVar
 
 from services.performer.backoff import Backoff
 from services.performer.competitions import CompetitionWatcher
+from services.performer.restaking import RestakingWatcher, SourceCall
 from zarathustra.chain.market import BASELINE_INDEX
 from zarathustra.chain.port import Receipt, TaskReader, TaskSender
 from zarathustra.chain.stored import StoredProject, WithheldPlace
@@ -56,8 +56,6 @@ class Sets(Protocol):
 
     async def fetch_next_operators(self) -> tuple[Operator, ...] | None: ...
 
-    async def find_unread_backings(self, operators: Sequence[Operator]) -> Sequence[OperatorId]: ...
-
 
 class Market(Protocol):
     """The part of the market that the keeper reads. `chain.market.MarketReader` implements it."""
@@ -85,6 +83,7 @@ class KeeperPorts:
     operator_id: OperatorId
     artefacts: ArtefactSource
     competitions: CompetitionWatcher | None = None
+    restaking: RestakingWatcher | None = None
 
 
 @dataclass(frozen=True)
@@ -137,6 +136,8 @@ class Keeper:
                     last_look = head
                 await self._attempt(self._watch_competitions(head))
                 await self._attempt(self._keep_due(head))
+        if self._ports.restaking is not None:
+            self._ports.restaking.stand_by()
 
     async def _attempt(self, work: Awaitable[None]) -> bool:
         """Do one piece of work; return False if it failed. A failure is counted, and a later block tries again."""
@@ -220,28 +221,51 @@ class Keeper:
         self._due_calls.setdefault((name, *subject.values()), call)
 
     async def _renew_set(self) -> None:
-        """Read the backings that changed; then seal the set, if that still changes it and enough would be in it."""
-        await self._attempt_all(self._read_backing, await self._find_unread())
+        """Read the backings that changed, then seal if that changes the set. A failed reading never stops the seal."""
+        for _ in range(2):  # a large loss allows an early seal, before which the small changes are read too
+            await self._attempt(self._read_backings())
         if await self._needs_seal() and await self._ports.sender.seal_operator_set() is not None:
             self._sent.labels(call="sealOperatorSet").inc()
             self._log.info("Operator set sealed")
 
-    async def _read_backing(self, operator: OperatorId) -> None:
-        if await self._ports.sender.read_backing(operator) is not None:
-            self._sent.labels(call="readBacking").inc()
-            self._log.info("Backing read", operator=operator)
+    async def _read_backings(self) -> None:
+        restaking = self._ports.restaking
+        if restaking is None:
+            return
 
-    async def _find_unread(self) -> Sequence[OperatorId]:
-        return await self._ports.sets.find_unread_backings(await self._fetch_sealed())
+        async def read(call: SourceCall) -> None:
+            if await self._call_source(restaking, call) is not None:
+                self._sent.labels(call="readBacking").inc()
+                self._log.info("Backing read", operator=call.view.arguments[0])
+
+        await restaking.refresh()
+        await self._attempt_all(read, await self._find_readings())
+
+    async def _find_readings(self) -> Sequence[SourceCall]:
+        restaking = self._ports.restaking
+        if restaking is None or not restaking.backings.operators:
+            return []
+        coming = await self._ports.sets.fetch_next_operators()
+        is_sealing = coming is not None and len(coming) >= await self._ports.reader.fetch_min_operators()
+        return restaking.list_readings(is_sealing=is_sealing)
+
+    async def _plan_slashes(self, restaking: RestakingWatcher) -> None:
+        for call in await restaking.find_slash_calls():
+            self._plan_call(call.view.function, partial(self._call_source, restaking, call), args=call.view.arguments)
+
+    async def _call_source(self, restaking: RestakingWatcher, call: SourceCall) -> Receipt | None:
+        return await self._send_or_wait(call.view.function, call.view.arguments, partial(restaking.send, call))
 
     async def _sweep(self) -> None:
-        """Look at the tasks and projects where something is due: strangers decide how many there are."""
+        """Check the tasks and projects where something is due. Untrusted users decide how many there are."""
         head = self._ports.clock.head
         open_tasks = await self._ports.reader.fetch_open_tasks()
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
         self._baselines_left = MAX_BASELINES
         overdue = [task_id for task_id, deadline in self._deadlines.items() if head >= deadline]
         await self._attempt_all(lambda task_id: self._expire_if_overdue(task_id, head), overdue)
+        if self._ports.restaking is not None:
+            await self._attempt(self._plan_slashes(self._ports.restaking))
         await self._attempt(self._note_outdated_set(head))
         projects = await self._ports.market.fetch_project_ids()
         if self._ports.competitions is not None:
@@ -253,16 +277,18 @@ class Keeper:
             self._release_if_due(place, head)
 
     async def _note_outdated_set(self, head: BlockNumber) -> None:
-        self._outdated_since = head if await self._needs_seal() or await self._find_unread() else None
+        self._outdated_since = head if await self._needs_seal() or await self._find_readings() else None
 
     async def _needs_seal(self) -> bool:
         """Return whether another seal would change who votes, or with what stake.
 
-        A set that would be too small is never sealed by itself: no task would open. That waits until somebody joins.
+        A set below the minimum size opens no tasks, so it is sealed only to end votes whose restaked stake is gone.
         """
         coming = await self._ports.sets.fetch_next_operators()
-        if coming is None or coming == await self._fetch_sealed():
+        if coming is None or coming == (sealed := await self._fetch_sealed()):
             return False
+        if self._ports.restaking is not None and self._ports.restaking.has_unbacked_votes(sealed):
+            return True
         return len(coming) >= await self._ports.reader.fetch_min_operators()
 
     def _release_if_due(self, place: WithheldPlace, head: BlockNumber) -> None:

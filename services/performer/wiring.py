@@ -9,6 +9,7 @@ from services.performer.formats import require_enabled
 from services.performer.handlers import Performer, Ports
 from services.performer.keeper import Keeper, KeeperPorts
 from services.performer.pins import release_pins
+from services.performer.restaking import RestakingWatcher
 from services.performer.settings import Settings
 from services.performer.web_api import build_routes
 from zarathustra.chain.market import MarketReader
@@ -108,6 +109,7 @@ def build_keeper(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecd
         operator_id=signer.operator_id,
         artefacts=parts.artefacts,
         competitions=CompetitionWatcher(chain.rpc, chain.deployment, sender.holdout),
+        restaking=RestakingWatcher(chain.rpc, chain.deployment, sender.send_capped, runtime.metrics),
     )
     return Keeper(ports, runtime.metrics)
 

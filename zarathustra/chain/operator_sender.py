@@ -189,13 +189,13 @@ class ChainTaskSender:
                 raise
             return None
 
-    async def read_backing(self, operator: OperatorId) -> Receipt | None:
-        """See `port.TaskSender`."""
-        return await _send_unless(self._governance, "OperatorNotActive", "readBacking", operator)
-
     async def seal_operator_set(self) -> Receipt | None:
         """See `port.TaskSender`."""
         return await _send_unless(self._governance, "SealedTooRecently", "sealOperatorSet")
+
+    async def send_capped(self, contract: abi.Contract, function: str, args: Sequence[object], gas: int) -> Receipt:
+        """Send a call that runs third-party code, with a gas limit. Raises Invalid: GAS_CAP, NO_EFFECT."""
+        return (await _send_capped(self._sender, contract, function, *args, gas=gas)).receipt
 
     def _market_of(self, project_id: ProjectId) -> SendingContract:
         return SendingContract(self._sender, self._deployment.get_market(project_id))
@@ -226,15 +226,17 @@ class ChainTaskSender:
         )
 
 
-async def _send_capped(sender: Sender, contract: abi.Contract, function: str, *arguments: object) -> Mined:
+async def _send_capped(
+    sender: Sender, contract: abi.Contract, function: str, *arguments: object, gas: int = MAX_KEEPER_GAS
+) -> Mined:
     """Send a call that worked in a simulation. Untrusted code can tell one from a transaction, and behave differently.
 
-    It gets all of MAX_KEEPER_GAS, in case it needs more than its estimate. Raises Invalid(GAS_CAP) if the estimate is
+    It gets all of `gas`, in case it needs more than its estimate. Raises Invalid(GAS_CAP) if the estimate is
     higher, and Invalid(NO_EFFECT) if it reverts.
     """
     data = abi.encode_call(contract.abi, function, *arguments)
     try:
-        return await sender.send(Transaction(contract.address, data, least_gas=MAX_KEEPER_GAS, max_gas=MAX_KEEPER_GAS))
+        return await sender.send(Transaction(contract.address, data, least_gas=gas, max_gas=gas))
     except Invalid as error:
         if error.reason is not Reason.REVERTED:
             raise

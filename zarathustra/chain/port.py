@@ -229,10 +229,6 @@ class TaskSender(Protocol):
         """
         ...
 
-    async def read_backing(self, operator: OperatorId) -> Receipt | None:
-        """Call `readBacking`; return None when the operator has left. `operator`: its first signing address."""
-        ...
-
     async def seal_operator_set(self) -> Receipt | None:
         """Call `sealOperatorSet`; return None when the last seal is too recent."""
         ...

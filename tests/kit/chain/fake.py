@@ -66,7 +66,6 @@ class FakeChain:
         self.projects: dict[ProjectId, StoredProject] = {}  # every other project takes commits, whatever the block
         self.withheld: set[WithheldPlace] = set()
         self.coming: tuple[Operator, ...] | None = operators.operators  # what a seal would give; None: it is too early
-        self.unread: dict[OperatorId, Wei] = {}  # the votes of operators once their backing is read
         self.moves: set[tuple[int, ProjectId]] = (
             set()
         )  # block and project of each submission that was revealed or ended
@@ -246,10 +245,6 @@ class FakeChain:
         self._check_reachable()
         return self.coming
 
-    async def find_unread_backings(self, operators: Sequence[Operator]) -> Sequence[OperatorId]:
-        self._check_reachable()
-        return [operator.operator_id for operator in operators if operator.operator_id in self.unread]
-
     # For clocks
 
     def announce(self) -> None:
@@ -333,7 +328,7 @@ class FakeSender:
     ended: list[tuple[str, ProjectId]] = field(default_factory=list)  # releases, closings and withdrawals
     proven: list[ConflictFound] = field(default_factory=list)
     seals: int = 0
-    readings: int = 0
+
     is_reachable: bool = True
     refusal: Invalid | None = None  # what `submit_certificate` and `prove_conflict` raise
     mined: Callable[[], Awaitable[object]] = _at_once  # `advance` takes effect after it
@@ -425,17 +420,6 @@ class FakeSender:
             return None
         self.chain.projects[project_id] = replace(project, pool_free=Wei(0), budget_free=Wei(0))
         self.ended.append(("withdrawEscrow", project_id))
-        return NO_TRANSACTION
-
-    async def read_backing(self, operator: OperatorId) -> Receipt | None:
-        self._check_reachable()
-        if operator not in self.chain.unread:
-            return None
-        votes = self.chain.unread.pop(operator)
-        self.chain.coming = tuple(
-            replace(one, stake=votes) if one.operator_id == operator else one for one in self.chain.coming or ()
-        )
-        self.readings += 1
         return NO_TRANSACTION
 
     async def seal_operator_set(self) -> Receipt | None:

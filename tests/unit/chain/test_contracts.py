@@ -265,7 +265,6 @@ KEEPING: dict[str, tuple[str, str, Callable[[ChainTaskSender], Awaitable[Receipt
     "release": (abi.MODEL_SUBMISSION, "NothingWithheld", lambda sender: sender.release(PROJECT, SubmissionIndex(1))),
     "closeProject": (abi.MODEL_SUBMISSION, "ProjectNotOpen", lambda sender: sender.close_project(PROJECT)),
     "withdrawEscrow": (abi.MODEL_SUBMISSION, "NothingToWithdraw", lambda sender: sender.withdraw_escrow(PROJECT)),
-    "readBacking": (abi.GOVERNANCE, "OperatorNotActive", lambda sender: sender.read_backing(OPERATOR)),
     "sealOperatorSet": (abi.GOVERNANCE, "SealedTooRecently", lambda sender: sender.seal_operator_set()),
 }
 

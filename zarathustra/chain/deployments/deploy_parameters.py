@@ -1,9 +1,9 @@
 """What is decided at deployment, and its form in TOML and JSON."""
 
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
 from pathlib import Path
-from typing import Any, Final, get_type_hints
+from typing import Any, Final, TypeVar, get_type_hints
 
 from zarathustra.chain.deployments.addresses import format_address, parse_address
 from zarathustra.core.errors import Invalid
@@ -15,6 +15,9 @@ from zarathustra.core.types import MAX_OPERATORS, ZERO_ADDRESS, Address, Bps, We
 DAY_S: Final = 24 * 3_600
 MAX_SLASH_BPS: Final = Bps(2_000)  # for a conflict or a ruling; both caps are those of `Settings.sol`
 MAX_REJECTION_BPS: Final = Bps(500)
+EIGENLAYER_TABLE: Final = "eigenlayer"  # see `restaking.deploy`; the deployment file does not record it
+
+T = TypeVar("T")
 
 
 @dataclass(frozen=True)
@@ -87,8 +90,13 @@ def parse_plain_parameters(document: Mapping[str, Any]) -> dict[str, Any]:
 
 def load_parameters(path: Path) -> DeploymentParameters:
     """Load the parameters of a new deployment from a TOML file. Raises Invalid(BAD_SETTING)."""
+    return load_toml(path, parse_parameters)
+
+
+def load_toml(path: Path, parse: Callable[[Mapping[str, Any]], T]) -> T:
+    """Read a parameters file with `parse`, which raises ValueError. Raises Invalid(BAD_SETTING)."""
     try:
-        return parse_parameters(parse_toml(decode_text(path.read_bytes())))
+        return parse(parse_toml(decode_text(path.read_bytes())))
     except (OSError, ValueError) as error:
         raise Invalid(Reason.BAD_SETTING, "read parameters of a deployment", path=path, cause=error) from error
 
@@ -98,7 +106,7 @@ def parse_parameters(document: Mapping[str, Any]) -> DeploymentParameters:
 
     Raises ValueError for an unknown or missing name, a value of another type, and a value that a contract would refuse.
     """
-    rest = dict(document)
+    rest = {name: value for name, value in document.items() if name != EIGENLAYER_TABLE}
     missing = [name for name in ACCOUNTS if name not in rest]
     if missing:
         raise ValueError(f"missing accounts: {', '.join(missing)}")

@@ -436,19 +436,6 @@ async def test_renew_set__set_changed_since_the_sweep__sealed_only_if_enough_sta
     assert site.sender.seals == (0 if is_jailed else 1)
 
 
-@pytest.mark.parametrize("votes", [SECOND.stake, Wei(SECOND.stake // 2)], ids=["as before", "fewer"])
-async def test_sweep__stake_elsewhere_changed__one_keeper_reads_it_and_seals_if_votes_change(
-    scene: Scene, votes: Wei
-) -> None:
-    scene.chain.unread[SECOND.operator_id] = votes
-    sites = [await scene.start(keys) for keys in reversed(scene.list_by_rank())]
-    await scene.driver.mine(len(KEYS) + 1)
-    assert [site.sender.readings for site in sites] == [0, 0, 1]
-    assert [site.sender.seals for site in sites] == [0, 0, int(votes != SECOND.stake)]
-    assert scene.chain.operators.operators[1].stake == votes
-    assert count(sites[-1].metrics, "keeper_transactions_total", call="readBacking") == 1
-
-
 async def test_sweep__set_is_as_sealed__no_seal(scene: Scene) -> None:
     site = await scene.start(scene.get_in_turn(), sweep_blocks=1)
     await scene.driver.mine(3)

@@ -1,0 +1,105 @@
+"""The keeper's calls for restaked stake: readings, pending slashes, and the transfer of slashed tokens."""
+
+from collections.abc import Awaitable, Callable, Sequence
+from typing import Final, NamedTuple
+
+from zarathustra.chain import abi
+from zarathustra.chain.abi import Contract
+from zarathustra.chain.calls import ViewCall
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment, Receipt
+from zarathustra.chain.restaking.backings import READ_GAS, SLASH_GAS, Backings, BackingTracker, find_error
+from zarathustra.chain.restaking.eigenlayer import fetch_adapter, fetch_pending_redistributions
+from zarathustra.core.errors import Invalid
+from zarathustra.core.task import Operator
+from zarathustra.core.types import ZERO_ADDRESS, BlockNumber, Wei
+from zarathustra.telemetry.log import get_logger
+from zarathustra.telemetry.metrics import Metrics
+
+MAX_REDISTRIBUTIONS: Final = 32  # simulated in one sweep; the next sweep does the rest
+
+SendCapped = Callable[[Contract, str, Sequence[object], int], Awaitable[Receipt]]
+
+
+class SourceCall(NamedTuple):
+    """A call that runs the stake source's code, and its gas limit."""
+
+    view: ViewCall
+    gas: int
+
+
+class RestakingWatcher:
+    """Finds and sends the calls. Only a call whose simulation succeeds is sent, so a paused source costs no gas."""
+
+    def __init__(self, rpc: Rpc, deployment: Deployment, send: SendCapped, metrics: Metrics) -> None:
+        self._rpc = rpc
+        self._governance = deployment.get_contract(abi.GOVERNANCE)
+        self._tracker = BackingTracker(rpc, deployment)
+        self._send = send
+        self._log = get_logger(component="keeper")
+        self._pending = metrics.gauge(
+            "keeper_pending_slashes",
+            "Slashes of restaked stake that wait for `slashBacking` or `redistribute`",
+            ["call"],
+        )
+        self.backings = Backings(BlockNumber(0))
+
+    async def refresh(self) -> None:
+        """Update `backings`."""
+        self.backings = await self._tracker.fetch()
+
+    def list_readings(self, *, is_sealing: bool) -> list[SourceCall]:
+        """Return the readings that were due at the last `refresh`."""
+        stale = self.backings.list_stale(is_sealing=is_sealing)
+        return [SourceCall(ViewCall(self._governance, "readBacking", (operator,)), READ_GAS) for operator in stale]
+
+    def has_unbacked_votes(self, sealed: Sequence[Operator]) -> bool:
+        """Return whether an operator of the sealed set has lost more than half of the stake behind its votes.
+
+        No single slash takes that much, so the stake is leaving, and may soon be beyond the reach of a slash.
+        """
+        votes = {one.slot: one.stake for one in sealed}
+        return any(
+            one.stake is not None and 2 * (one.record.stake + one.stake) < votes.get(one.record.slot, Wei(0))
+            for one in self.backings.operators
+        )
+
+    async def find_slash_calls(self) -> list[SourceCall]:
+        """Refresh, and return the calls that would execute a slash or transfer slashed tokens."""
+        await self.refresh()
+        slashes, transfers = self.backings.slashes, await self._find_redistributions()
+        self._pending.labels(call="slashBacking").set(len(slashes))
+        self._pending.labels(call="redistribute").set(len(transfers))
+        views = [ViewCall(self._governance, "slashBacking", (one.operator, one.case_id)) for one in slashes]
+        return [SourceCall(view, SLASH_GAS) for view in [*views, *transfers[:MAX_REDISTRIBUTIONS]]]
+
+    async def _find_redistributions(self) -> list[ViewCall]:
+        source = self.backings.source
+        adapter = None if source == ZERO_ADDRESS else await fetch_adapter(self._rpc, source)
+        if adapter is None:
+            return []
+        try:
+            slash_ids = await fetch_pending_redistributions(self._rpc, adapter)
+        except Invalid as error:  # slashes may still work
+            self._log.warning("Stake source call fails", call="pendingRedistributions", error=str(error))
+            return []
+        return [ViewCall(adapter.contract, "redistribute", (slash_id,)) for slash_id in slash_ids]
+
+    async def send(self, call: SourceCall) -> Receipt | None:
+        """Send the call; return None if another keeper has made it, or if it would fail.
+
+        Raises Invalid(NO_EFFECT) or Invalid(GAS_CAP) if it fails although its simulation succeeded.
+        """
+        view = call.view
+        if view.function == "redistribute" and view not in await self._find_redistributions():
+            return None  # a second call would succeed, and do nothing
+        error = await find_error(self._rpc, view, gas=call.gas)
+        if error is None:
+            return await self._send(view.contract, view.function, view.arguments, call.gas)
+        if error not in ("NothingToCollect", "OperatorNotActive"):
+            self._log.warning("Stake source call fails", call=view.function, error=error)
+        return None
+
+    def stand_by(self) -> None:
+        """Stop reporting pending slashes: another replica is the keeper now."""
+        self._pending.clear()

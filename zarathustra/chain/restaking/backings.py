@@ -1,0 +1,211 @@
+"""Backings: stake that a stake source such as EigenLayer holds, and that gives operators votes.
+
+AvsGovernance never asks the source by itself. Somebody must call `readBacking` when the stake has changed, and
+`slashBacking` after a slash. This module finds out which of those calls are due.
+"""
+
+import asyncio
+from collections.abc import Mapping
+from dataclasses import dataclass, replace
+from typing import Final
+
+from zarathustra.chain import abi
+from zarathustra.chain.abi import Contract, decode_event, load_abi
+from zarathustra.chain.calls import LATEST, ViewCall, explain_revert, fetch_head, fetch_views
+from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
+from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.nodes.quantities import format_quantity, parse_data
+from zarathustra.chain.nodes.rpc import CallReverted, Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.chain.stored import OperatorRecord, OperatorStatus
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash, BlockNumber, Bps, OperatorId, Wei
+
+ADAPTER: Final = "EigenLayerAdapter"
+# Gas limits of calls that run the source's code, so that a source that burns gas cannot drain a keeper.
+READ_GAS: Final = 400_000
+SLASH_GAS: Final = 1_500_000
+PAUSED: Final = "0x840a48d5"  # the selector of EigenLayer's error `CurrentlyPaused()`
+REORG_BLOCKS: Final = 128  # four epochs; Ethereum finalizes after two
+# Any staker can change a backing by one wei in every block. Smaller changes than this part of an operator's votes wait
+# for the next regular seal, or keepers would pay for a reading and an early seal each time.
+URGENT_DIVISOR: Final = 100
+
+
+@dataclass(frozen=True)
+class Backing:
+    """AvsGovernance's struct `Backing`: the result of the last `readBacking`."""
+
+    account: Address
+    votes: Wei
+    rising: Wei  # becomes `votes` if a reading from `counts_from` on still finds it; 0 if no increase is waiting
+    counts_from: BlockNumber
+
+
+@dataclass(frozen=True)
+class PendingSlash:
+    """A slash that the stake source has not executed yet. `error`: why `slashBacking` would fail now, if it would."""
+
+    operator: OperatorId
+    account: Address
+    case_id: bytes
+    bps: Bps
+    block: BlockNumber
+    error: str | None = None
+
+
+@dataclass(frozen=True)
+class BackedOperator:
+    """An operator with a backing. `stake`: what the source reports now; None if the source fails."""
+
+    operator: OperatorId
+    record: OperatorRecord
+    backing: Backing
+    stake: Wei | None
+    has_pending_slash: bool = False
+
+    def compute_drift(self, block: BlockNumber) -> int:
+        """Return how much a reading in `block` would change the votes, or the increase that waits for them."""
+        votes, rising = self.backing.votes, self.backing.rising
+        if self.stake is None or self.record.status is not OperatorStatus.ACTIVE:
+            return 0
+        if self.stake > votes and (self.has_pending_slash or (rising and block < self.backing.counts_from)):
+            return 0
+        return self.stake - votes
+
+    def is_urgent(self, block: BlockNumber) -> bool:
+        """Return whether the drift is too large to wait for the next regular seal."""
+        return URGENT_DIVISOR * abs(self.compute_drift(block)) >= max(1, self.record.stake + self.backing.votes)
+
+
+@dataclass(frozen=True)
+class Backings:
+    """All backings and pending slashes. `source` is the zero address if the network has no stake source."""
+
+    block: BlockNumber
+    source: Address = ZERO_ADDRESS
+    operators: tuple[BackedOperator, ...] = ()
+    slashes: tuple[PendingSlash, ...] = ()
+
+    def find(self, operator: OperatorId) -> BackedOperator | None:
+        return next((one for one in self.operators if one.operator == operator), None)
+
+    def list_slashes(self, operator: OperatorId) -> tuple[PendingSlash, ...]:
+        return tuple(slash for slash in self.slashes if slash.operator == operator)
+
+    def list_stale(self, *, is_sealing: bool) -> list[OperatorId]:
+        """Return the operators that need a reading: after any change before a seal, else after a large one."""
+        block = BlockNumber(self.block + 1)
+        is_stale = BackedOperator.compute_drift if is_sealing else BackedOperator.is_urgent
+        return [one.operator for one in self.operators if is_stale(one, block)]
+
+
+class BackingTracker:
+    """Follows AvsGovernance's logs from the deployment on: no view lists the pending slashes."""
+
+    def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
+        self._rpc = rpc
+        self._governance = deployment.get_contract(abi.GOVERNANCE)
+        self._next_block = deployment.deployed_at
+        self._pace = Pace()
+        self._backed: set[OperatorId] = set()
+        self._slashes: dict[PendingSlash, BlockNumber] = {}  # each with the last block in which it was seen pending
+
+    async def fetch(self) -> Backings:
+        """Return the state at the head. Raises Retry when no node responds, but not when the source fails."""
+        head = await fetch_head(self._rpc)
+        source, by_slot = await fetch_backings(self._rpc, self._governance, head.block_hash)
+        if source == ZERO_ADDRESS and not any(backing.votes for backing in by_slot.values()):
+            return Backings(head.number)
+        await self._scan(head.number)
+        slashes = await self._check_slashes(head.number) if source != ZERO_ADDRESS else ()
+        debtors = {slash.account for slash in slashes}
+
+        async def describe(operator: OperatorId, record: OperatorRecord) -> BackedOperator:
+            backing = by_slot[record.slot]
+            stake = await self._fetch_stake(source, backing.account)
+            return BackedOperator(operator, record, backing, stake, backing.account in debtors)
+
+        records = await self._fetch_records(head.block_hash)
+        backed = [describe(operator, record) for operator, record in records.items() if record.slot in by_slot]
+        return Backings(head.number, source, tuple(await asyncio.gather(*backed)), slashes)
+
+    async def _scan(self, head: BlockNumber) -> None:
+        """Read the new logs. The last REORG_BLOCKS are read again each time."""
+        events = tuple(self._governance.abi.get_event(name).hash for name in ("OperatorBacked", "BackingSlashed"))
+        log_filter = LogFilter((self._governance.address,), events)
+        async for span in scan_spans(self._rpc, log_filter, self._next_block, head, pace=self._pace):
+            for log in span.logs:
+                self._note(log)
+            self._next_block = BlockNumber(max(self._next_block, min(span.last + 1, head - REORG_BLOCKS)))
+
+    def _note(self, log: Log) -> None:
+        event = decode_event(self._governance.abi.events[log.topics[0]], log.topics, log.data)
+        operator, account = OperatorId(log.topics[1][-20:]), Address(log.topics[2][-20:])
+        self._backed.add(operator)
+        if "caseId" in event:
+            slash = PendingSlash(operator, account, event["caseId"], event["bps"], log.block_number)
+            self._slashes.setdefault(slash, log.block_number)
+
+    async def _check_slashes(self, head: BlockNumber) -> tuple[PendingSlash, ...]:
+        """Return the slashes that are still pending. Forget the others once no reorganization can bring them back."""
+        pending = {}  # by case: after a reorganization, one slash has logs in two blocks
+        for slash, seen_at in list(self._slashes.items()):
+            call = ViewCall(self._governance, "slashBacking", (slash.operator, slash.case_id))
+            error = await find_error(self._rpc, call, gas=SLASH_GAS)
+            if error != "NothingToCollect":
+                self._slashes[slash] = head
+                pending[slash.operator, slash.case_id] = replace(slash, error=error)
+            elif head - seen_at > REORG_BLOCKS:
+                del self._slashes[slash]
+        return tuple(pending.values())
+
+    async def _fetch_records(self, block: BlockHash) -> dict[OperatorId, OperatorRecord]:
+        """Return the records of the backed operators that still hold a slot."""
+        views = {one: ViewCall(self._governance, "getOperator", (one,)) for one in sorted(self._backed)}
+        responses = dict(zip(views, await fetch_views(self._rpc, block, list(views.values())), strict=True))
+        records = {one: view.parse_struct(responses[one], OperatorRecord) for one, view in views.items()}
+        gone = (OperatorStatus.NONE, OperatorStatus.EXITED)
+        return {one: record for one, record in records.items() if record.status not in gone}
+
+    async def _fetch_stake(self, source: Address, account: Address) -> Wei | None:
+        if source == ZERO_ADDRESS:
+            return Wei(0)
+        view = ViewCall(Contract(load_abi(ADAPTER), source), "stakeOf", (account,))  # every source has this function
+        try:
+            response = await call_source(self._rpc, view, gas=READ_GAS)
+        except Invalid:
+            return None
+        return Wei(int.from_bytes(response[:32])) if len(response) >= 32 else None
+
+
+async def fetch_backings(rpc: Rpc, governance: Contract, block: BlockHash) -> tuple[Address, Mapping[int, Backing]]:
+    """Return the stake source, and the backings by slot. The contracts of 0.1.0 have neither."""
+    if "stakeSource" not in governance.abi.functions:
+        return ZERO_ADDRESS, {}
+    views = [ViewCall(governance, name) for name in ("stakeSource", "backings")]
+    source, listed = await fetch_views(rpc, block, views)
+    by_slot = enumerate(views[1].parse_structs(listed, Backing))
+    return views[0].parse(source)[0], {slot: one for slot, one in by_slot if one.account != ZERO_ADDRESS}
+
+
+async def find_error(rpc: Rpc, view: ViewCall, *, gas: int) -> str | None:
+    """Return why a call would fail, or None if it would succeed."""
+    try:
+        await call_source(rpc, view, gas=gas)
+    except Invalid as error:
+        return "EigenLayer is paused" if error.details.get("arguments") == PAUSED else str(error.details["error"])
+    return None
+
+
+async def call_source(rpc: Rpc, view: ViewCall, *, gas: int) -> bytes:
+    """Simulate a call that runs the stake source's code. Raises Invalid(REVERTED), also if it runs out of gas."""
+    request = {**view.to_call().params[0], "gas": format_quantity(gas)}
+    try:
+        response: bytes = await rpc.call("eth_call", request, LATEST, parse=parse_data)
+    except CallReverted as error:
+        raise explain_revert(error, f"call {view.function}") from error
+    except Refused as error:
+        raise Invalid(Reason.REVERTED, f"call {view.function}", error=error.message) from error
+    return response

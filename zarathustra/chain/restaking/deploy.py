@@ -1,0 +1,109 @@
+"""Deploy EigenLayerAdapter: its table in the parameters file, the checks before gas is spent, and the transaction."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any, Final
+
+from zarathustra.chain.deployments.addresses import compute_contract_address, format_address
+from zarathustra.chain.deployments.deploy import build_creation_code
+from zarathustra.chain.deployments.deploy_parameters import (
+    EIGENLAYER_TABLE,
+    DeploymentParameters,
+    load_toml,
+    parse_account,
+)
+from zarathustra.chain.nodes.answers import Refused
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.restaking import eigenlayer
+from zarathustra.chain.restaking.backings import ADAPTER
+from zarathustra.chain.sending.transactions import Sender, Transaction
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address
+
+ADDRESS_KEYS: Final = ("allocation_manager", "strategy", "recipient")
+BURN_ADDRESS: Final = Address(bytes.fromhex("0e16e4".zfill(40)))  # EigenLayer refuses it as a recipient
+ETHER_DECIMALS: Final = 18
+
+
+@dataclass(frozen=True)
+class AdapterParameters:
+    """The table `[eigenlayer]`. None of it can change after the deployment."""
+
+    allocation_manager: Address
+    strategy: Address
+    recipient: Address  # of slashed tokens
+    metadata_uri: str
+
+    def matches(self, adapter: eigenlayer.Adapter, governance: Address) -> bool:
+        """Return whether the adapter was deployed for `governance` with these addresses."""
+        wanted = (governance, self.allocation_manager, self.strategy, self.recipient)
+        return adapter == eigenlayer.Adapter(adapter.address, *wanted)
+
+
+def load_adapter_parameters(path: Path) -> AdapterParameters | None:
+    """Load the table `[eigenlayer]` of a parameters file, if it has one. Raises Invalid(BAD_SETTING)."""
+    return load_toml(path, _parse_table)
+
+
+def _parse_table(document: Mapping[str, Any]) -> AdapterParameters | None:
+    table = document.get(EIGENLAYER_TABLE)
+    if table is None:
+        return None
+    if not isinstance(table, Mapping) or table.keys() != {*ADDRESS_KEYS, "metadata_uri"}:
+        raise ValueError(f"[{EIGENLAYER_TABLE}] must have exactly {', '.join(ADDRESS_KEYS)} and metadata_uri")
+    if not isinstance(table["metadata_uri"], str):
+        raise ValueError("metadata_uri must be a string")
+    manager, strategy, recipient = (parse_account(key, table[key]) for key in ADDRESS_KEYS)
+    if recipient == BURN_ADDRESS:
+        raise ValueError("recipient must not be EigenLayer's burn address")
+    return AdapterParameters(manager, strategy, recipient, table["metadata_uri"])
+
+
+async def validate_eigenlayer(rpc: Rpc, chosen: AdapterParameters, network: DeploymentParameters) -> None:
+    """Raise Invalid(BAD_SETTING) if the adapter's constructor would revert, or if nobody could restake."""
+    manager, strategy = chosen.allocation_manager, chosen.strategy
+    not_manager = f"allocation_manager {format_address(manager)} is not EigenLayer's AllocationManager on this chain"
+    delegation = await _probe(rpc, not_manager, manager, "delegation")
+    delay = min(
+        await _probe(rpc, not_manager, manager, "DEALLOCATION_DELAY"),
+        await _probe(rpc, not_manager, delegation, "minWithdrawalDelayBlocks"),
+    )
+    if delay < (needed := network.unbonding_blocks + network.epoch_blocks):
+        why = f"unbonding_blocks + epoch_blocks is {needed}, so it could leave before it is slashed"
+        raise _refuse(f"stake can leave this EigenLayer after {delay} blocks, but {why}")
+
+    not_strategy = f"strategy {format_address(strategy)} is not an ERC-20 strategy that accepts deposits in EigenLayer"
+    token = await _probe(rpc, not_strategy, strategy, "underlyingToken")
+    strategies = await _probe(rpc, not_manager, delegation, "strategyManager")
+    if not await _probe(rpc, not_manager, strategies, "strategyIsWhitelistedForDeposit", strategy):
+        raise _refuse(not_strategy)
+    wrong_unit = f"restaked and own stake are added up, so the strategy's token {format_address(token)} must"
+    if network.stake_token == ZERO_ADDRESS:
+        wrong_unit += f" have {ETHER_DECIMALS} decimals, like ETH"
+        if await _probe(rpc, wrong_unit, token, "decimals") != ETHER_DECIMALS:
+            raise _refuse(wrong_unit)
+    elif token != network.stake_token:
+        raise _refuse(f"{wrong_unit} be the stake_token")
+
+
+async def _probe(rpc: Rpc, problem: str, contract: Address, function: str, *arguments: object) -> Any:
+    """Call a view; raise `problem` if the contract does not have it."""
+    try:
+        return await eigenlayer.read(rpc, contract, function, *arguments)
+    except (Invalid, Retry) as error:
+        if isinstance(error, Refused) or error.reason not in (Reason.REVERTED, Reason.RPC_ERROR):
+            raise
+        raise _refuse(problem) from error
+
+
+def _refuse(problem: str) -> Invalid:
+    return Invalid(Reason.BAD_SETTING, f"[{EIGENLAYER_TABLE}]: {problem}")
+
+
+async def deploy_adapter(sender: Sender, governance: Address, chosen: AdapterParameters) -> Address:
+    """Deploy the adapter. It does nothing until it is made the stake source. The key must send nothing meanwhile."""
+    arguments = (governance, chosen.allocation_manager, chosen.strategy, chosen.recipient, chosen.metadata_uri)
+    await sender.send(Transaction(None, build_creation_code(ADAPTER, arguments)))
+    return compute_contract_address(sender.address, await sender.fetch_next_nonce() - 1)

@@ -1,0 +1,151 @@
+"""EigenLayer, as seen through our EigenLayerAdapter: an account's allocation, and the calls that join the AVS.
+
+EigenLayer counts allocations in *magnitudes*. An operator starts with 10¹⁸ for each strategy, which stands for all the
+stake that is delegated to it. It allocates parts of that to operator sets, and slashes reduce it.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any, Final
+
+from zarathustra.chain.abi import WORD_LENGTH, Abi, Contract, load_abi, parse_abi
+from zarathustra.chain.calls import LATEST, ViewCall, fetch_view
+from zarathustra.chain.contracts import SendingContract
+from zarathustra.chain.deployments.immutables import fill_template
+from zarathustra.chain.nodes.quantities import format_data, parse_data
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.restaking.backings import ADAPTER, SLASH_GAS, call_source
+from zarathustra.chain.sending.transactions import Sender
+from zarathustra.core.types import Address, BlockNumber, Wei
+
+OPERATOR_SET_ID: Final = 0
+PAUSED_ALLOCATIONS, PAUSED_REGISTRATIONS = 0, 2  # AllocationManager's pause flags
+
+_SET: Final = "(address,uint32)"
+# Parameter and result types of the functions that we call, on all of EigenLayer's contracts and the strategy's token.
+_FUNCTIONS: Final = {
+    "DEALLOCATION_DELAY": ("", "uint32"),
+    "delegation": ("", "address"),
+    "paused": ("uint8", "bool"),
+    "getAllocationDelay": ("address", "bool uint32"),
+    "getAllocation": (f"address {_SET} address", "uint64 int128 uint32"),
+    "getMaxMagnitude": ("address address", "uint64"),
+    "getAllocatableMagnitude": ("address address", "uint64"),
+    "isMemberOfOperatorSet": (f"address {_SET}", "bool"),
+    "isOperatorSlashable": (f"address {_SET}", "bool"),
+    "modifyAllocations": (f"address ({_SET},address[],uint64[])[]", ""),
+    "registerForOperatorSets": ("address (address,uint32[],bytes)", ""),
+    "isOperator": ("address", "bool"),
+    "operatorShares": ("address address", "uint256"),
+    "minWithdrawalDelayBlocks": ("", "uint32"),
+    "strategyManager": ("", "address"),
+    "strategyIsWhitelistedForDeposit": ("address", "bool"),
+    "underlyingToken": ("", "address"),
+    "sharesToUnderlyingView": ("uint256", "uint256"),
+    "decimals": ("", "uint8"),
+}
+
+
+def _list_parameters(types: str) -> list[dict[str, str]]:
+    return [{"name": "", "type": one} for one in types.split()]
+
+
+_ENTRIES: Final = [
+    {"type": "function", "name": name, "inputs": _list_parameters(inputs), "outputs": _list_parameters(outputs)}
+    for name, (inputs, outputs) in _FUNCTIONS.items()
+]
+ABI: Final[Abi] = parse_abi("EigenLayer", {"abi": _ENTRIES})
+
+
+@dataclass(frozen=True)
+class Adapter:
+    """A deployed EigenLayerAdapter. Its address is also that of the AVS in EigenLayer."""
+
+    address: Address
+    governance: Address
+    allocation_manager: Address
+    strategy: Address
+    recipient: Address
+
+    @property
+    def contract(self) -> Contract:
+        return Contract(load_abi(ADAPTER), self.address)
+
+
+@dataclass(frozen=True)
+class Allocation:
+    """An account's position in the adapter's operator set and strategy."""
+
+    is_operator: bool
+    is_member: bool
+    is_slashable: bool  # stays true for the deallocation delay after it deregisters
+    delegated: Wei  # in the strategy's token
+    delay: int | None  # blocks until an allocation takes effect; None if the operator has not set one
+    max_magnitude: int
+    free_magnitude: int
+    magnitude: int
+    pending_change: int  # of `magnitude`, at `effect_block`; negative for a deallocation
+    effect_block: BlockNumber
+
+
+async def read(rpc: Rpc, contract: Address, function: str, *arguments: object) -> Any:
+    """Call one of EigenLayer's views; several results are a tuple. Raises Invalid(REVERTED) and Retry."""
+    view = ViewCall(Contract(ABI, contract), function, arguments)
+    results = view.parse(await fetch_view(rpc, view))
+    return results[0] if len(results) == 1 else results
+
+
+async def fetch_adapter(rpc: Rpc, address: Address) -> Adapter | None:
+    """Return the adapter at `address`, or None if the code there is not exactly this release's EigenLayerAdapter."""
+    code: bytes = await rpc.call("eth_getCode", format_data(address), LATEST, parse=parse_data)
+    if not code:
+        return None
+    template = load_abi(ADAPTER).template
+    values = {name: code[places[0] : places[0] + WORD_LENGTH] for name, places in template.immutables.items()}
+    if code != fill_template(template, values):
+        return None
+    names = ("governance", "allocationManager", "strategy", "recipient")
+    return Adapter(address, *(Address(values[name][-20:]) for name in names))
+
+
+async def fetch_allocation(rpc: Rpc, adapter: Adapter, account: Address) -> Allocation:
+    """Read an account's position. Raises Invalid(REVERTED) if EigenLayer reverts."""
+    manager, strategy, operator_set = adapter.allocation_manager, adapter.strategy, (adapter.address, OPERATOR_SET_ID)
+    delegation = await read(rpc, manager, "delegation")
+    shares = await read(rpc, delegation, "operatorShares", account, strategy)
+    has_delay, delay = await read(rpc, manager, "getAllocationDelay", account)
+    magnitude, change, effect_block = await read(rpc, manager, "getAllocation", account, operator_set, strategy)
+    return Allocation(
+        is_operator=await read(rpc, delegation, "isOperator", account),
+        is_member=await read(rpc, manager, "isMemberOfOperatorSet", account, operator_set),
+        is_slashable=await read(rpc, manager, "isOperatorSlashable", account, operator_set),
+        delegated=await read(rpc, strategy, "sharesToUnderlyingView", shares),
+        delay=delay if has_delay else None,
+        max_magnitude=await read(rpc, manager, "getMaxMagnitude", account, strategy),
+        free_magnitude=await read(rpc, manager, "getAllocatableMagnitude", account, strategy),
+        magnitude=magnitude,
+        pending_change=change,
+        effect_block=effect_block,
+    )
+
+
+async def fetch_pending_redistributions(rpc: Rpc, adapter: Adapter) -> Sequence[int]:
+    """Return the ids of the slashes whose tokens have not reached the recipient. Raises Invalid(REVERTED)."""
+    view = ViewCall(adapter.contract, "pendingRedistributions")
+    return list(view.parse(format_data(await call_source(rpc, view, gas=SLASH_GAS)))[0])
+
+
+async def allocate(sender: Sender, adapter: Adapter, magnitude: int) -> None:
+    """Set the sender's allocation to the adapter's operator set."""
+    change = ((adapter.address, OPERATOR_SET_ID), [adapter.strategy], [magnitude])
+    await _open_manager(sender, adapter).send("modifyAllocations", sender.address, [change])
+
+
+async def join_operator_set(sender: Sender, adapter: Adapter) -> None:
+    """Register the sender for the adapter's operator set. From then on, its allocation can be slashed."""
+    registration = (adapter.address, [OPERATOR_SET_ID], b"")
+    await _open_manager(sender, adapter).send("registerForOperatorSets", sender.address, registration)
+
+
+def _open_manager(sender: Sender, adapter: Adapter) -> SendingContract:
+    return SendingContract(sender, Contract(ABI, adapter.allocation_manager))

@@ -2,6 +2,7 @@
 
 import click
 
+from zarathustra.cli.administrator.adapter import deploy_adapter
 from zarathustra.cli.administrator.calls import (
     admit,
     close_registration,
@@ -42,6 +43,7 @@ for command in (
     eject,
     open_registration,
     close_registration,
+    deploy_adapter,
     set_stake_source,
     deploy_market,
     admit_market,

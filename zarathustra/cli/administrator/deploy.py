@@ -14,9 +14,11 @@ from zarathustra.chain.deployments.deploy import Step
 from zarathustra.chain.deployments.deploy_parameters import load_parameters
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, to_document
 from zarathustra.chain.port import Receipt
+from zarathustra.chain.restaking.deploy import load_adapter_parameters
+from zarathustra.cli.administrator.adapter import install_adapter
 from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import FILE, NEW_FILE, Account, WholeRange, account_options, echo_answer, json_option
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.architecture import ENGINES
 from zarathustra.formats.versions import OPT_IN_FORMATS
@@ -96,8 +98,10 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     """Deploy all contracts with PARAMETERS (TOML), and write the deployment file.
 
     `contracts/deployments/example.toml` has all parameters. Your account pays for six or seven transactions and gets
-    no role. Send nothing else with it meanwhile. If the command fails, no file is written, and what was deployed until
-    then is without use: run it again. A chain whose randomness or block numbers do not fit is refused first.
+    no role. Send nothing else with it meanwhile. If the command fails before it writes the file, run it again from
+    the start. It first checks that the chain's randomness and block numbers suit the protocol.
+
+    With a table [eigenlayer] in PARAMETERS, it then continues as `zarathustra admin deploy-adapter`.
     """
     outputs = Outputs(
         deployment=options["out"],
@@ -108,7 +112,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
         upload_url=options["upload_url"],
         engines=options["engines"],
     )
-    chosen = load_parameters(parameters)
+    chosen, eigenlayer = load_parameters(parameters), load_adapter_parameters(parameters)
     key = account.unlock()
 
     def show(step: Step, receipt: Receipt) -> None:
@@ -119,11 +123,19 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
 
     with ExitStack() as stack:
         write = outputs.reserve(stack, is_overwriting=force)
-        record = asyncio.run(deploy_contracts(outputs.rpc_urls, key, chosen, chain_id=chain_id, on_step=show))
+        work = deploy_contracts(outputs.rpc_urls, key, chosen, chain_id=chain_id, on_step=show, eigenlayer=eigenlayer)
+        record = asyncio.run(work)
         _keep(record, write)
 
-    rows = describe_deployment(record) | {"written to": outputs.deployment}
-    echo_answer(to_document(record), rows, as_json=as_json)
+    document, rows = to_document(record), describe_deployment(record) | {"written to": outputs.deployment}
+    if eigenlayer is not None:
+        try:
+            installed, more_rows = install_adapter(NetworkFile(outputs.rpc_urls, "", record), key, eigenlayer)
+        except ZarathustraError:
+            click.echo(f"{outputs.deployment} is written. Continue with `zarathustra admin deploy-adapter`.", err=True)
+            raise
+        document, rows = document | {"eigenlayer": installed}, rows | more_rows
+    echo_answer(document, rows, as_json=as_json)
 
 
 def describe_deployment(record: DeploymentRecord) -> dict[str, object]:

@@ -2,16 +2,22 @@
 
 import click
 
+from zarathustra.chain import abi
+from zarathustra.chain.calls import fetch_head
 from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.fitness import validate_chain
 from zarathustra.chain.deployments.roles import Role, RoleHolders, fetch_role_holders
 from zarathustra.chain.deployments.wiring import Change, fetch_changes, format_value, list_contracts
 from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.restaking.backings import fetch_backings
+from zarathustra.chain.restaking.eigenlayer import Adapter, fetch_adapter
 from zarathustra.cli.administrator.calls import read_checked
 from zarathustra.cli.administrator.results import format_holders
 from zarathustra.cli.context import echo_answer, json_option, network_file_option
-from zarathustra.core.types import Address
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import ZERO_ADDRESS, Address
 from zarathustra.sdk.network import NetworkFile
 
 
@@ -32,20 +38,40 @@ def check(network: NetworkFile, as_json: bool) -> None:
     """Compare the deployment in the network file with the chain: code, wiring, and all that never changes.
 
     Fails with `wrong_deployment` at the first difference, and with `unfit_chain` if the chain's randomness or block
-    numbers do not fit the protocol. Also shows what administrators changed since the deployment.
+    numbers do not fit the protocol. Also shows the stake source, and what administrators changed since then.
     """
     record = network.record
 
-    async def examine(rpc: Rpc) -> list[Change]:
+    async def examine(rpc: Rpc) -> tuple[list[Change], Address, Adapter | None]:
         await validate_chain(rpc)
-        return await fetch_changes(rpc, record)
+        governance = record.get_contract(abi.GOVERNANCE)
+        source, _ = await fetch_backings(rpc, governance, (await fetch_head(rpc)).block_hash)
+        adapter = await fetch_adapter(rpc, source)
+        if adapter is not None and adapter.governance != governance.address:
+            raise Invalid(Reason.WRONG_DEPLOYMENT, "the stake source is another network's adapter, so slashes fail")
+        return await fetch_changes(rpc, record), source, adapter
 
-    changes = read_checked(network, examine)
+    changes, source, adapter = read_checked(network, examine)
     addresses = {name: contract.address for name, contract in list_contracts(record)}
     rows = {name: f"{format_address(address)}  as in the file" for name, address in addresses.items()}
     rows |= {f"{change.contract}.{change.getter}": _describe_change(change) for change in changes}
-    document = {"contracts": addresses, "changes": [_change_to_document(change) for change in changes]}
-    echo_answer(document, rows, as_json=as_json)
+    document: dict[str, object] = {
+        "contracts": addresses,
+        "changes": [_change_to_document(change) for change in changes],
+    }
+    document |= {"stake_source": source, "adapter": adapter}
+    echo_answer(document, rows | _describe_source(source, adapter), as_json=as_json)
+
+
+def _describe_source(source: Address, adapter: Adapter | None) -> dict[str, str]:
+    if adapter is None:
+        return {} if source == ZERO_ADDRESS else {"stake source": f"{format_address(source)}  unknown code"}
+    return {
+        "stake source": f"{format_address(source)}  EigenLayerAdapter, as in this release",
+        "AllocationManager": format_address(adapter.allocation_manager),
+        "strategy": format_address(adapter.strategy),
+        "slashed tokens go to": format_address(adapter.recipient),
+    }
 
 
 def describe_roles(record: DeploymentRecord, now: RoleHolders) -> dict[str, object]:

@@ -1,4 +1,4 @@
-"""`zarathustra operator back`, `read-backing` and `slash-backing`: votes from stake that is held elsewhere."""
+"""`zarathustra operator back`, `read-backing` and `slash-backing`: the single steps of restaking."""
 
 from typing import Any
 
@@ -17,9 +17,9 @@ from zarathustra.sdk.client import Client
 @operator_argument
 @owner_options
 def back(operator: Address, **options: Any) -> None:
-    """Let what you have at the network's stake source give OPERATOR votes. It answers for the operator until that left.
+    """Let your stake at the network's stake source vote for OPERATOR, and be slashed for it, until it has exited.
 
-    The operator still needs the minimum stake here. Then run `zarathustra operator read-backing`.
+    The operator still needs the minimum stake here. For EigenLayer, `operator register --restake` does all the steps.
     """
     send_call("backed", operator, lambda client, one: client.governance.back_operator(one), **options)
 
@@ -49,7 +49,7 @@ def read(operator: Address, as_json: bool, **options: Any) -> None:
 @click.argument("case", type=HASH)
 @owner_options
 def slash(operator: Address, case: bytes, **options: Any) -> None:
-    """Have the stake source take what OPERATOR was slashed in CASE, as the event BackingSlashed names it."""
+    """Execute the pending slash of OPERATOR in CASE, which `operator status` shows. Keepers do this by themselves."""
     send_call(
         "slashed the backing of", operator, lambda client, one: client.governance.slash_backing(one, case), **options
     )

@@ -16,6 +16,7 @@ from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.chain.standing import Standing, fetch_standing
 from zarathustra.chain.stored import OperatorStatus
+from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.amounts import format_ether, format_payment
@@ -26,6 +27,7 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.network import NetworkFile
 from zarathustra.sdk.operating.key_folder import KeyFolder
 from zarathustra.sdk.operating.operators import fetch_seat
+from zarathustra.sdk.operating.restaking import fetch_restaking
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 
@@ -99,6 +101,14 @@ async def check_stake(setup: Setup) -> str:
     if stake < parameters.min_stake:
         raise Invalid(Reason.LOW_BALANCE, "the stake is below the minimum", stake=stake, minimum=parameters.min_stake)
     return format_payment(parameters.stake_token, stake)
+
+
+async def check_restaking(setup: Setup) -> str:
+    restaking = await fetch_restaking(setup.reader, (await setup.fetch_standing()).operator)
+    if restaking and (problems := restaking.list_problems()):
+        raise Invalid(Reason.NOT_ACTIVE, ". ".join(problems))
+    rows = describe_restaking(restaking, setup.network.record.parameters)
+    return f"{rows['restaked']}; votes: {rows['restaked votes']}" if rows else "not used"
 
 
 async def check_seat(setup: Setup) -> str:
@@ -197,6 +207,7 @@ CHECKS: Final = (
     Check("clock", check_clock, "Let a time service such as chrony set the clock."),
     Check("registration", check_registration, "Run `zarathustra operator register`; a jailed one needs `unjail`."),
     Check("stake", check_stake, "Run `zarathustra operator top-up`."),
+    Check("restaking", check_restaking, "See docs/guides/restaking.md."),
     Check(
         "sealed set", check_seat, "Run `zarathustra operator seal` when the activation delay and the epoch are over."
     ),

@@ -20,6 +20,7 @@ from zarathustra.chain.standing import fetch_standing
 from zarathustra.cli import start
 from zarathustra.cli.context import AMOUNT, FILE, FOLDER, PASSWORD_FILE, Account, Steps, json_option
 from zarathustra.cli.extras import require_package
+from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.operator.stake import run_with_account
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.reader.config import find_or_create_profile
@@ -35,10 +36,11 @@ from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.files import write_file
 from zarathustra.sdk.network import NetworkFile, load_network_file
 from zarathustra.sdk.operating.compose import ENV_FILE, Compose
-from zarathustra.sdk.operating.joining import Costs, fetch_costs, fetch_obstacles, register_keys
+from zarathustra.sdk.operating.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
 from zarathustra.sdk.operating.key_folder import KeyFolder, create_keys
 from zarathustra.sdk.operating.kubernetes import VALUES_FILE, Kubernetes
 from zarathustra.sdk.operating.operators import fetch_seat
+from zarathustra.sdk.operating.restaking import Restaking, fetch_restaking, restake
 from zarathustra.sdk.operating.service_settings import ServiceSettings, build_settings
 
 POLL_SECONDS: Final = 3.0
@@ -64,6 +66,7 @@ def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str
 @click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, help="The network file.")
 @click.option("--kafka", help="The network's brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS.")
 @click.option("--stake", type=AMOUNT, help="What you stake, such as '32 ETH'. Default: the network's minimum.")
+@restake_option
 @click.option(
     "--gas", type=AMOUNT, default="0.1 ETH", show_default=True, help="For the signing key and the keeper each."
 )
@@ -117,6 +120,7 @@ class Setup:
     settings: ServiceSettings
     stake: Wei
     gas: Wei
+    percent: int | None  # to restake
 
     @property
     def keys(self) -> KeyFolder:
@@ -150,6 +154,8 @@ class Setup:
 
     async def _fetch_costs(self, reader: Reader, owner: Address) -> tuple[Costs, dict[str, str]]:
         costs = await fetch_costs(reader, self.network.record, self.keys, stake=self.stake, gas=self.gas)
+        if self.percent is not None:
+            costs = await add_restaking(reader, costs, self.keys, owner=owner, percent=self.percent)
         return costs, await fetch_obstacles(reader, self.network.record, owner, costs)
 
     def _check_single(self, *, is_uploaded: bool) -> dict[str, str]:
@@ -177,6 +183,9 @@ class Setup:
         if costs.stake:
             stake = format_payment(self.network.record.parameters.stake_token, costs.stake)
             self.steps.add("stake", f"{stake} on chain {self.network.record.chain_id}", stake=costs.stake)
+        if (plan := costs.restaking) and plan.is_due:
+            restaked = format_payment(self.network.record.parameters.stake_token, plan.amount)
+            self.steps.add("restake", f"{restaked}; slashed tokens go to {format_address(plan.adapter.recipient)}")
         for account, amount in costs.transfers.items():
             self.steps.add("gas", f"{format_ether(amount)} to {format_address(account)}")
         if costs.is_due:
@@ -212,6 +221,8 @@ class Setup:
                 await client.sender.send_once(transfer, payment)
             if costs.stake:  # it needs no journal: the contract refuses a second registration
                 await register_keys(client, self.keys, stake=costs.stake, stake_token=record.parameters.stake_token)
+            if costs.restaking:
+                await restake(client, self.keys.operator_id, costs.restaking)
 
         with paying_once(*payments, as_json=self.steps.as_json):
             run_with_account(work, network=self.network, account=self.account)
@@ -227,10 +238,22 @@ class Setup:
         stake, votes = read(self.network.network, describe)
         self.steps.add("registered", f"with {stake}")
         self.steps.add("votes", votes)
+        if self.percent is not None:
+            self._show_restaking()
         run, check = self.platform.list_commands(start.FOLDER / "deploy")
         self.steps.add("start it with", shlex.join(run), start=run)
         self.steps.add("check it with", shlex.join(check), check=check)
         self.steps.finish()
+
+    def _show_restaking(self) -> None:
+        async def fetch(reader: Reader) -> Restaking | None:
+            standing = await fetch_standing(reader.rpc, reader.deployment, self.keys.operator_id)
+            return await fetch_restaking(reader, standing.operator)
+
+        restaking, parameters = read(self.network.network, fetch), self.network.record.parameters
+        self.steps.note(restaking=build_document(restaking, parameters))
+        for name, text in describe_restaking(restaking, parameters).items():
+            self.steps.add(name, text)
 
 
 def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup:
@@ -256,6 +279,7 @@ def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup
         settings=build_settings(network, bus if isinstance(bus, BusAccess) else None, options["overrides"]),
         stake=network.record.parameters.min_stake if options["stake"] is None else options["stake"],
         gas=options["gas"],
+        percent=options["percent"],
     )
 
 

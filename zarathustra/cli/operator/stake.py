@@ -7,6 +7,7 @@ from typing import Any, TypeVar
 import click
 
 from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.wiring import validate_deployment
 from zarathustra.chain.events.search import EventSearch
 from zarathustra.chain.port import Receipt
@@ -24,17 +25,21 @@ from zarathustra.cli.context import (
     network_file_option,
     owner_options,
 )
+from zarathustra.cli.operator.restaking import build_document, describe_restaking, restake_option
 from zarathustra.cli.paying import open_payment, paying_once
 from zarathustra.cli.running import act, read
+from zarathustra.core.errors import Invalid
 from zarathustra.core.facts.events import Credited
+from zarathustra.core.reasons import Reason
 from zarathustra.core.task import Operator
 from zarathustra.core.texts.amounts import format_payment
-from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Slot, Wei
+from zarathustra.core.types import Address, BlockNumber, OperatorId, SetVersion, Wei
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.network import NetworkFile
 from zarathustra.sdk.operating import operators
-from zarathustra.sdk.operating.joining import register_keys
+from zarathustra.sdk.operating.joining import Costs, add_restaking, fetch_costs, fetch_obstacles, register_keys
 from zarathustra.sdk.operating.key_folder import KeyFolder
+from zarathustra.sdk.operating.restaking import Restaking, fetch_restaking, read_stale_backings, restake
 
 T = TypeVar("T")
 
@@ -54,22 +59,53 @@ def run_with_account(work: Callable[[Client], Awaitable[T]], *, network: Network
 
 @click.command()
 @click.argument("folder", type=FOLDER)
-@click.option("--stake", type=AMOUNT, required=True, help="What you stake, such as '32 ETH'.")
+@click.option("--stake", type=AMOUNT, help="Your deposit, such as '32 ETH'. With --restake, the minimum by default.")
+@restake_option
 @click.option("--rewards-receiver", type=ADDRESS, help="The account that fees are credited to. Default: yours.")
 @owner_options
-def register(folder: Path, stake: Wei, rewards_receiver: Address | None, as_json: bool, **options: Any) -> None:
-    """Register the operator whose keys are in FOLDER. Your account pays the stake, and alone can take it back.
+def register(
+    folder: Path, stake: Wei | None, percent: int | None, rewards_receiver: Address | None, **options: Any
+) -> None:
+    """Register the operator whose keys are in FOLDER. Your account pays the stake, and only it can withdraw it.
 
-    The operator takes part from the next sealed set on: see `zarathustra operator seal`.
+    The operator takes part from the next sealed set on: see `zarathustra operator seal`. With --restake, your account
+    must be an operator in EigenLayer. Finished steps are then skipped, so a registered operator can run it too.
     """
-    keys, token = KeyFolder(folder), options["network"].record.parameters.stake_token
+    if stake is None and percent is None:
+        raise click.UsageError("Missing option '--stake'.")
+    keys, record, as_json = KeyFolder(folder), options["network"].record, options.pop("as_json")
+    deposit, token = record.parameters.min_stake if stake is None else stake, record.parameters.stake_token
 
-    async def work(client: Client) -> Slot:
-        return await register_keys(client, keys, stake=stake, stake_token=token, rewards_receiver=rewards_receiver)
+    async def work(client: Client) -> tuple[Standing, Restaking | None]:
+        reader = client.reader
+        costs = None if percent is None else await _plan(client, record, keys, stake=deposit, percent=percent)
+        if costs is None or costs.stake:
+            await register_keys(client, keys, stake=deposit, stake_token=token, rewards_receiver=rewards_receiver)
+        if costs and costs.restaking:
+            await restake(client, keys.operator_id, costs.restaking)
+        standing = await fetch_standing(reader.rpc, reader.deployment, keys.operator_id)
+        return standing, await fetch_restaking(reader, standing.operator) if costs else None
 
-    slot = run_with_account(work, **options)
+    standing, restaking = run_with_account(work, **options)
+    slot = standing.record.slot
     rows = {"registered": format_address(Address(keys.operator_id)), "slot": slot}
-    echo_answer({"registered": keys.operator_id, "slot": slot, "stake": stake}, rows, as_json=as_json)
+    document = {"registered": keys.operator_id, "slot": slot, "stake": standing.record.stake}
+    if restaking is not None:
+        rows |= {"stake": format_payment(token, standing.record.stake)} | describe_restaking(
+            restaking, record.parameters
+        )
+        document |= {"restaking": build_document(restaking, record.parameters)}
+    echo_answer(document, rows, as_json=as_json)
+
+
+async def _plan(client: Client, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, percent: int) -> Costs:
+    """Return what is left to do to register and restake. Raises Invalid with all obstacles."""
+    costs = await fetch_costs(client.reader, record, keys, stake=stake, gas=Wei(0))
+    costs = await add_restaking(client.reader, costs, keys, owner=client.address, percent=percent)
+    if obstacles := await fetch_obstacles(client.reader, record, client.address, costs):
+        advice = ". ".join(f"{name}: {text}" for name, text in obstacles.items())
+        raise Invalid(Reason.BAD_SETTING, f"nothing was sent. {advice}")
+    return costs
 
 
 @click.command()
@@ -77,18 +113,21 @@ def register(folder: Path, stake: Wei, rewards_receiver: Address | None, as_json
 @json_option
 @network_file_option
 def status(network: NetworkFile, operator: Address, as_json: bool) -> None:
-    """Show an operator: its state, its stake, and whether the newest sealed set has it.
+    """Show an operator: its state, its own and restaked stake, and whether it is in the newest sealed set.
 
     OPERATOR is its signing address, or the folder of its keys.
     """
 
-    async def fetch(reader: Reader) -> tuple[Standing, Operator | None]:
+    async def fetch(reader: Reader) -> tuple[Standing, Operator | None, Restaking | None]:
         standing = await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))
-        return standing, await operators.fetch_seat(reader, standing)
+        return standing, await operators.fetch_seat(reader, standing), await fetch_restaking(reader, standing.operator)
 
-    standing, seat = read(network.network, fetch)
+    (standing, seat, restaking), parameters = read(network.network, fetch), network.record.parameters
     document = {**vars(standing), "unclaimed": standing.unclaimed, "sealed_stake": seat and seat.stake}
-    echo_answer(document, _describe(standing, seat, network.record.parameters.stake_token), as_json=as_json)
+    rows = {**_describe(standing, seat, parameters.stake_token), **describe_restaking(restaking, parameters)}
+    if restaking and (problems := restaking.list_problems()):
+        rows["warning"] = ". ".join(problems)
+    echo_answer(document | {"restaking": build_document(restaking, parameters)}, rows, as_json=as_json)
 
 
 def _describe(standing: Standing, seat: Operator | None, stake_token: Address) -> Mapping[str, object]:
@@ -196,8 +235,16 @@ def release_slot(operator: Address, **options: Any) -> None:
 @click.command()
 @owner_options
 def seal(as_json: bool, **options: Any) -> None:
-    """Seal the operators as the next set. Any account may, once an epoch, and at once after an operator left."""
-    version: SetVersion = run_with_account(operators.seal_operator_set, **options)
+    """Seal the operators as the next set. Any account may, once an epoch, and at once after an operator left.
+
+    Restaked stake that has changed is read first.
+    """
+
+    async def work(client: Client) -> SetVersion:
+        await read_stale_backings(client)
+        return await operators.seal_operator_set(client)
+
+    version = run_with_account(work, **options)
     echo_answer({"set_version": version}, {"sealed set": version}, as_json=as_json)
 
 

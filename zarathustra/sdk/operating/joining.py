@@ -1,7 +1,7 @@
 """Funding and registering a new operator. What is left to do is read from the chain, so repeating it is safe."""
 
 from collections.abc import Mapping
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from typing import Final
 
 from zarathustra.chain import abi
@@ -22,6 +22,7 @@ from zarathustra.core.types import Address, Slot, Wei
 from zarathustra.sdk.client import Client, Reader
 from zarathustra.sdk.operating.key_folder import KeyFolder
 from zarathustra.sdk.operating.operators import consent_to_owner, register_operator
+from zarathustra.sdk.operating.restaking import RESTAKE_GAS, RestakePlan, plan_restaking
 from zarathustra.signing.backends import FAST, load_backend
 
 REGISTER_GAS: Final = 600_000  # with a token's approval; `contracts/snapshots` has what is measured
@@ -36,10 +37,11 @@ class Costs:
     stake: Wei
     transfers: Mapping[Address, Wei]
     max_fees: Wei
+    restaking: RestakePlan | None = None
 
     @property
     def is_due(self) -> bool:
-        return bool(self.stake or self.transfers)
+        return bool(self.stake or self.transfers or (self.restaking and self.restaking.is_due))
 
 
 async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, gas: Wei) -> Costs:
@@ -64,9 +66,17 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
     return Costs(stake if is_new else Wei(0), transfers, Wei(max_fees))
 
 
+async def add_restaking(reader: Reader, costs: Costs, keys: KeyFolder, *, owner: Address, percent: int) -> Costs:
+    """Return the costs with a plan to restake, and its fees. Raises as `plan_restaking`."""
+    plan = await plan_restaking(reader, keys.operator_id, owner, percent=percent)
+    fees = await AccountView(reader.rpc, owner).fetch_fees()
+    return replace(costs, max_fees=Wei(costs.max_fees + fees.max_fee * RESTAKE_GAS * plan.is_due), restaking=plan)
+
+
 async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Address, costs: Costs) -> dict[str, str]:
-    """Return what keeps `owner` from paying now, as advice by name: `pause`, `admission`, `tokens` and `funds`."""
+    """Return what keeps `owner` from paying now, as advice by name, such as `admission` or `funds`."""
     obstacles = await _fetch_closures(reader, record, owner) if costs.stake else {}
+    obstacles |= costs.restaking.obstacles if costs.restaking else {}
     token, address = record.parameters.stake_token, format_address(owner)
     if token != COIN and (short := costs.stake - await fetch_token_balance(reader.rpc, token, owner)) > 0:
         obstacles["tokens"] = f"send {short} units of the token {format_address(token)} to {address}"

@@ -1,0 +1,66 @@
+"""`zarathustra admin deploy-adapter`: let a network use stake that is restaked in EigenLayer."""
+
+from pathlib import Path
+
+import click
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.governing.administration import set_stake_source
+from zarathustra.chain.port import Receipt
+from zarathustra.chain.restaking.deploy import AdapterParameters, load_adapter_parameters
+from zarathustra.cli.administrator.results import Result, format_ready, operation_to_document
+from zarathustra.cli.context import FILE, Account, echo_answer, owner_options
+from zarathustra.cli.running import run_with
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
+from zarathustra.core.types import Address
+from zarathustra.sdk.network import NetworkFile
+from zarathustra.sdk.operating.administrator import Administrator, open_administrator, perform
+from zarathustra.sdk.operating.deployer import provide_adapter
+from zarathustra.signing.keys import EcdsaSecretKey
+
+
+@click.command("deploy-adapter")
+@click.argument("parameters", type=FILE)
+@owner_options
+def deploy_adapter(parameters: Path, network: NetworkFile, account: Account, as_json: bool) -> None:
+    """Deploy an EigenLayer adapter from the table [eigenlayer] in PARAMETERS (TOML), and make it the stake source.
+
+    If your account may only propose to the timelock, that call is scheduled. If it has no role, the command prints
+    what an administrator must run. It is safe to run again: an adapter that is in use or scheduled is kept.
+    """
+    chosen = load_adapter_parameters(parameters)
+    if chosen is None:
+        raise Invalid(Reason.BAD_SETTING, "the file has no table [eigenlayer]", path=parameters)
+    document, rows = install_adapter(network, account.unlock(), chosen)
+    echo_answer(document, rows, as_json=as_json)
+
+
+def install_adapter(
+    network: NetworkFile, key: EcdsaSecretKey, chosen: AdapterParameters
+) -> tuple[dict[str, object], dict[str, object]]:
+    """Deploy the adapter, and make it the stake source as far as the key may. Returns a JSON document, and rows."""
+
+    async def install(administrator: Administrator) -> tuple[Address, bool, Result | None]:
+        adapter, is_active = await provide_adapter(administrator, chosen)
+        if is_active:
+            return adapter, True, None
+        try:
+            result = await perform(administrator, set_stake_source(adapter))
+        except Invalid as error:
+            if error.reason is not Reason.MISSING_ROLE:
+                raise
+            return adapter, False, None
+        return adapter, isinstance(result, Receipt), result
+
+    adapter, is_active, result = run_with(open_administrator(network, key), install)
+    document: dict[str, object] = {"adapter": adapter, "is_stake_source": is_active}
+    rows: dict[str, object] = {"adapter": format_address(adapter)}
+    if result is not None and not isinstance(result, Receipt):
+        command = f"zarathustra admin execute 0x{result.operation_id.hex()}"
+        rows |= {"stake source": f"scheduled, possible {format_ready(result)}", "then run": command}
+        return document | operation_to_document(result), rows
+    if is_active:
+        return document, rows | {"stake source": "the adapter"}
+    command = f"zarathustra admin set-stake-source {format_address(adapter)}"
+    return document, rows | {"stake source": "not set: your account has no role", "as admin, run": command}

@@ -1,0 +1,44 @@
+"""The option --restake, and how commands print an operator's restaked stake."""
+
+import click
+
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
+from zarathustra.cli.context import WholeRange
+from zarathustra.core.texts.amounts import format_payment
+from zarathustra.sdk.operating.restaking import Restaking
+
+restake_option = click.option(
+    "--restake",
+    "percent",
+    metavar="PERCENT",
+    type=WholeRange(1, 100),
+    help="Also vote with this part of the stake that is delegated to your account in EigenLayer. It becomes slashable.",
+)
+
+
+def describe_restaking(restaking: Restaking | None, parameters: DeploymentParameters) -> dict[str, str]:
+    """Return rows with the restaked stake and its votes."""
+    if restaking is None or restaking.backed is None:
+        return {}
+    backed, allocation, token = restaking.backed, restaking.allocation, parameters.stake_token
+    stake = "unknown" if backed.stake is None else format_payment(token, backed.stake)
+    if allocation is not None and allocation.pending_change > 0:
+        stake += f", more from block {allocation.effect_block}"
+    votes = format_payment(token, backed.backing.votes)
+    if (block := restaking.find_votes_block(parameters.activation_delay)) is not None:
+        votes += f"; the rest from the first operator set sealed after block {block}"
+    return {"restaked": f"{stake}, by {format_address(backed.backing.account)}", "restaked votes": votes}
+
+
+def build_document(restaking: Restaking | None, parameters: DeploymentParameters) -> dict[str, object] | None:
+    """Return the same as JSON values."""
+    if restaking is None:
+        return None
+    backed = restaking.backed
+    return {
+        **({} if backed is None else {**vars(backed.backing), "stake": backed.stake}),
+        "more_votes_from": restaking.find_votes_block(parameters.activation_delay),
+        "pending_slashes": restaking.pending_slashes,
+        "problems": restaking.list_problems(),
+    }

@@ -21,8 +21,8 @@ from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.ops import compute_rotation_tables
 from zarathustra.scoring.model import build_with
-from zarathustra.sdk.inference.onnx_graph import GraphBuilder
-from zarathustra.sdk.inference.onnx_ops import EXPORTERS, Exporter, Layer, add_network
+from zarathustra.scoring.onnx_export.graph import GraphBuilder
+from zarathustra.scoring.onnx_export.ops import EXPORTERS, Exporter, Layer, add_network
 
 PEER_BATCH: Final = 2048  # rows; both peers are slower if a small model's batch leaves the cache
 FUSED_OPSET: Final = 23

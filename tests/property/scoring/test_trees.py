@@ -12,9 +12,9 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.scoring.float32.native import NativeKernels, find_libraries, load_kernels
 from zarathustra.scoring.float32.reference import Kernels
+from zarathustra.scoring.onnx_export.graph import GraphBuilder
+from zarathustra.scoring.onnx_export.trees import add_forest
 from zarathustra.sdk.importing.forests import Tree, below, encode_forest
-from zarathustra.sdk.inference.onnx_graph import GraphBuilder
-from zarathustra.sdk.inference.onnx_trees import add_forest
 
 
 def stump(threshold: float = 0.0, categories: dict | None = None) -> Tree:

@@ -112,7 +112,7 @@ class Predictor:
 
     def to_onnx(self) -> bytes:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`."""
-        from zarathustra.sdk.inference.onnx_export import export_network, export_pipeline
+        from zarathustra.scoring.onnx_export.export import export_network, export_pipeline
 
         if isinstance(self.preprocessing, Supervised):
             return export_pipeline(self.architecture, self.tensors, self.preprocessing)

@@ -12,8 +12,8 @@ from zarathustra.formats.ops.open_ops import NEW_OPERATIONS
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.open_ops import OPEN_BUILDERS
 from zarathustra.scoring.float32.ops import Layer
-from zarathustra.sdk.inference import onnx_ops
-from zarathustra.sdk.inference.onnx_graph import GraphBuilder
+from zarathustra.scoring.onnx_export import ops as onnx_ops
+from zarathustra.scoring.onnx_export.graph import GraphBuilder
 
 SPECIAL = [np.nan, np.inf, -np.inf, 0, 0.5, 1.5, 2.5, -2.5, 1, 3, 88, 89, -40, 1e-9, 1e30, -1e30]
 X = np.array([*SPECIAL, *np.linspace(-6, 6, 224)], np.float32).reshape(40, 2, 1, 3)

@@ -13,8 +13,8 @@ from tests.kit.scoring.artefacts import architecture, node
 from zarathustra.formats.architecture import Architecture, parse_architecture
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.scoring.legacy_exact.graph import Graph
-from zarathustra.sdk.inference.onnx_export import export_network
-from zarathustra.sdk.inference.onnx_ops import EXPORTERS
+from zarathustra.scoring.onnx_export.export import export_network
+from zarathustra.scoring.onnx_export.ops import EXPORTERS
 
 TRANSPOSED = {"in_channels": 2, "out_channels": 4, "kernel_size": 3}
 CORNERS = [

@@ -1,4 +1,4 @@
-"""Builder for ONNX graphs with a dynamic batch dimension. Needs the extra `data`."""
+"""Builder for ONNX graphs with a dynamic batch dimension."""
 
 from collections.abc import Mapping, Sequence
 from hashlib import sha256

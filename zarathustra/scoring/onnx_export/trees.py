@@ -6,7 +6,7 @@ import numpy as np
 from numpy.typing import NDArray
 
 from zarathustra.formats.ops.trees import Forest
-from zarathustra.sdk.inference.onnx_graph import ML_DOMAIN, GraphBuilder
+from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
 
 MODES: Final = np.array(["LEAF", "BRANCH_GT", "BRANCH_EQ"], object)
 LEAF, GREATER, EQUAL = range(3)

@@ -1,4 +1,4 @@
-"""Export of a model to ONNX, with or without its preprocessing. Needs the extra `data`.
+"""Export of a model to ONNX, with or without its preprocessing.
 
 The preprocessing nodes mirror `formats.preprocessing`; tests compare the two in ONNX Runtime.
 """
@@ -27,8 +27,8 @@ from zarathustra.formats.preprocessing import (
     fold_text,
     list_labels,
 )
-from zarathustra.sdk.inference.onnx_graph import GraphBuilder
-from zarathustra.sdk.inference.onnx_ops import SAME, add_network
+from zarathustra.scoring.onnx_export.graph import GraphBuilder
+from zarathustra.scoring.onnx_export.ops import SAME, add_network
 
 DAY_SECONDS: Final = np.array(86_400.0)
 ORIGIN_SECONDS: Final = np.array(np.datetime64(DATE_ORIGIN, "s"), np.float64)

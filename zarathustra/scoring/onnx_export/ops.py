@@ -14,8 +14,8 @@ from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.ops.trees import read_forest
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.legacy_exact.ops import compute_turns
-from zarathustra.sdk.inference.onnx_graph import ML_DOMAIN, GraphBuilder
-from zarathustra.sdk.inference.onnx_trees import add_forest
+from zarathustra.scoring.onnx_export.graph import ML_DOMAIN, GraphBuilder
+from zarathustra.scoring.onnx_export.trees import add_forest
 
 SAME: Final = 0  # in the target shape of a Reshape: keep the size of this dimension
 

@@ -48,6 +48,7 @@ PRODUCT = Export(
         "AttestationCenter",
         "AvsGovernance",
         "AvsLogic",
+        "EigenLayerAdapter",
         "Holdout",
         "ModelSubmission",
         "ProjectDesk",
@@ -57,7 +58,7 @@ PRODUCT = Export(
 DEVELOPMENT = Export(
     "devtokens",
     CONTRACTS.parent / "devnet" / "abi",
-    ("DevelopmentGate", "DevelopmentToken", "ResetFirstToken"),
+    ("DevelopmentGate", "DevelopmentToken", "EigenLayerStandIn", "ResetFirstToken"),
 )
 MAX_DEPLOYED_BYTES = 24_576  # EIP-170; the chain refuses more
 SEAL = CONTRACTS / "abi.sha256"

@@ -10,7 +10,8 @@ from tools.paths import ROOT
 from zarathustra.chain.abi import CONTRACTS, TIMELOCK, load_abi
 
 ABI: Final = ROOT / "zarathustra" / "chain" / "abi"
-PAGES: Final = tuple(contract for contract in CONTRACTS if contract != TIMELOCK)  # OpenZeppelin's, as it is
+# The timelock is OpenZeppelin's, unchanged, and has no page of signatures.
+PAGES: Final = (*(contract for contract in CONTRACTS if contract != TIMELOCK), "EigenLayerAdapter")
 START: Final = "<!-- signatures: generated -->"
 END: Final = "<!-- end of signatures -->"
 NO_BREAK: Final = "\N{NO-BREAK SPACE}"  # in a parameter, until lines are folded

@@ -166,6 +166,9 @@ interface IAvsGovernance {
 
     function unbondingBlocks() external view returns (uint64);
 
+    /// @notice Return the minimum number of blocks between two routine seals of the operator set.
+    function epochBlocks() external view returns (uint64);
+
     /// @notice Return what an informer gets: a hundredth of the least stake, whatever the slash is.
     /// @dev A part of the slash would pay liars for a dispute of their own, and a lying resolver's friends for any.
     function informerReward() external view returns (uint96);

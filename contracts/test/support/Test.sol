@@ -54,6 +54,8 @@ interface Vm {
     function readFile(string calldata path) external view returns (string memory);
     function writeLine(string calldata path, string calldata line) external;
     function envOr(string calldata name, string calldata fallback_) external view returns (string memory);
+    function envAddress(string calldata name) external view returns (address);
+    function createSelectFork(string calldata url) external returns (uint256 id);
     function keyExistsJson(string calldata json, string calldata key) external view returns (bool);
     function parseJsonBool(string calldata json, string calldata key) external pure returns (bool);
     function parseJsonString(string calldata json, string calldata key) external pure returns (string memory);

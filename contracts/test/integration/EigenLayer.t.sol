@@ -1,0 +1,315 @@
+// SPDX-License-Identifier: Apache-2.0
+pragma solidity ^0.8.30;
+
+import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
+
+import {DevelopmentToken} from "../../devtokens/DevelopmentToken.sol";
+import {EigenLayerStandIn as Core} from "../../devtokens/EigenLayerStandIn.sol";
+import {EigenLayerAdapter} from "../../src/EigenLayerAdapter.sol";
+import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
+import {EigenSet, IAllocationManager, IStrategy} from "../../src/interfaces/IEigenLayer.sol";
+import {GovernanceTest} from "../support/GovernanceTest.sol";
+
+/// @dev The conformance suite of EigenLayerAdapter. It runs on the stand-in, or on a fork of a real deployment if the
+///      variables in `docs/contracts/EigenLayerAdapter.md` are set. Operator 0's owner has restaked 100 tokens.
+contract EigenLayerTest is GovernanceTest {
+    uint96 private constant RESTAKED = 100 ether;
+    uint64 private constant ALL = 1e18;
+    uint32 private constant ALLOCATION_DELAY = 5;
+    uint256 private constant ROUNDING = 10_000; // wei; the real strategies compute with virtual shares
+
+    Core private allocations; // the real managers answer the same calls as the stand-in
+    Core private delegation;
+    IStrategy private strategy;
+    IERC20 private token;
+    address private holder;
+    address private pauser;
+    address private restaker;
+    uint256 private shares;
+    EigenLayerAdapter private adapter;
+
+    function setUp() public override {
+        string memory url = vm.envOr("EIGENLAYER_RPC_URL", "");
+        if (bytes(url).length == 0) useStandIn();
+        else useFork(url);
+        delegation = Core(allocations.delegation());
+        token = IERC20(strategy.underlyingToken());
+        adapter = deployAdapter(governance, treasury);
+        vm.prank(timelock);
+        governance.setStakeSource(adapter);
+        register(0, MIN_STAKE);
+        register(1, MIN_STAKE);
+        restaker = ownerAt(0);
+        restake();
+    }
+
+    // ---- deployment
+
+    function test_constructor__stake_in_another_token__reverts() public {
+        IAvsGovernance other = replaceGovernance(address(new DevelopmentToken(holder, 1)));
+        vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.WrongStrategyToken.selector, token));
+        this.deployAdapter(other, treasury);
+        assertEq(deployAdapter(replaceGovernance(address(token)), treasury).recipient(), treasury);
+    }
+
+    function test_constructor__eth_and_a_token_of_six_decimals__reverts() public {
+        vm.mockCall(address(token), abi.encodeWithSignature("decimals()"), abi.encode(6));
+        vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.WrongStrategyToken.selector, token));
+        this.deployAdapter(governance, treasury);
+    }
+
+    function test_constructor__stake_leaves_faster_than_unbonding__reverts() public {
+        uint256 needed = UNBONDING_BLOCKS + EPOCH_BLOCKS;
+        bytes memory tooShort = abi.encodeWithSelector(EigenLayerAdapter.ExitDelayTooShort.selector, needed - 1, needed);
+        vm.mockCall(address(delegation), abi.encodeCall(Core.minWithdrawalDelayBlocks, ()), abi.encode(needed - 1));
+        vm.expectRevert(tooShort);
+        this.deployAdapter(governance, treasury);
+        vm.clearMockedCalls();
+        vm.mockCall(address(allocations), abi.encodeWithSignature("DEALLOCATION_DELAY()"), abi.encode(needed - 1));
+        vm.expectRevert(tooShort);
+        this.deployAdapter(governance, treasury);
+    }
+
+    function test_supportsAVS__itself_only() public view {
+        assertTrue(adapter.supportsAVS(address(adapter)), "itself");
+        assertFalse(adapter.supportsAVS(address(governance)), "another");
+    }
+
+    // ---- votes
+
+    function test_stakeOf__counts_once_allocated_and_registered() public {
+        allocate(adapter, ALL);
+        enroll(adapter);
+        assertEq(adapter.stakeOf(restaker), 0); // the allocation is not in effect yet
+        skip(ALLOCATION_DELAY);
+        checkNear(adapter.stakeOf(restaker), RESTAKED);
+        assertEq(adapter.stakeOf(ownerAt(1)), 0);
+    }
+
+    function test_stakeOf__allocated_but_not_registered__is_zero() public {
+        allocate(adapter, ALL);
+        skip(ALLOCATION_DELAY);
+        assertEq(adapter.stakeOf(restaker), 0);
+    }
+
+    function test_stakeOf__counts_tokens_not_shares() public {
+        join(ALL);
+        uint256 yield = token.balanceOf(address(strategy)) / 1_000;
+        vm.prank(holder);
+        assertTrue(token.transfer(address(strategy), yield), "transfer");
+        checkNear(adapter.stakeOf(restaker), RESTAKED + RESTAKED / 1_000);
+    }
+
+    function test_stakeOf__more_than_96_bits__is_capped() public {
+        join(ALL);
+        vm.mockCall(address(strategy), abi.encodePacked(IStrategy.sharesToUnderlyingView.selector), abi.encode(2 ** 96));
+        assertEq(adapter.stakeOf(restaker), type(uint96).max);
+    }
+
+    function test_votes__deallocation_queued__fall_at_once_and_stay_slashable() public {
+        join(ALL);
+        checkRestakedVotes(RESTAKED);
+        allocate(adapter, ALL / 4);
+        checkRestakedVotes(RESTAKED / 4);
+        skip(UNBONDING_BLOCKS);
+        checkNear(slashAndRedistribute(1_000), RESTAKED / 10);
+        checkRestakedVotes(RESTAKED / 4 * 9 / 10);
+    }
+
+    function test_votes__deregistered__end_at_once_and_stay_slashable() public {
+        join(ALL);
+        leaveTheSet();
+        checkRestakedVotes(0);
+        skip(UNBONDING_BLOCKS);
+        checkNear(slashAndRedistribute(1_000), RESTAKED / 10);
+    }
+
+    function test_votes__withdrawal_queued__fall_at_once() public {
+        join(ALL);
+        Core.Withdrawal[] memory withdrawals = new Core.Withdrawal[](1);
+        withdrawals[0] = Core.Withdrawal(oneAddress(address(strategy)), new uint256[](1), restaker);
+        withdrawals[0].shares[0] = shares / 2;
+        vm.prank(restaker);
+        delegation.queueWithdrawals(withdrawals);
+        checkRestakedVotes(RESTAKED / 2);
+    }
+
+    /// @dev Another AVS can slash only the stake allocated to it, and that stake never had votes here.
+    function test_votes__stake_shared_with_another_avs__count_once_before_and_after_its_slash() public {
+        EigenLayerAdapter other = deployAdapter(governance, holder);
+        allocate(other, ALL * 6 / 10);
+        enroll(other);
+        vm.expectRevert(Core.InsufficientMagnitude.selector);
+        this.allocate(adapter, ALL / 2);
+        join(ALL * 4 / 10);
+        checkRestakedVotes(RESTAKED * 4 / 10);
+
+        vm.prank(address(governance));
+        other.slash(restaker, 10_000, CASE);
+        uint256 left = delegation.operatorShares(restaker, address(strategy));
+        checkNear(strategy.sharesToUnderlyingView(left), RESTAKED * 4 / 10);
+        checkRestakedVotes(RESTAKED * 4 / 10);
+        assertEq(other.stakeOf(restaker), 0);
+    }
+
+    // ---- slashing
+
+    function test_slash__takes_its_share_of_the_allocation__and_pays_the_recipient() public {
+        join(ALL / 2);
+        checkNear(slashAndRedistribute(2_000), RESTAKED / 10);
+        checkRestakedVotes(RESTAKED * 4 / 10);
+    }
+
+    function test_slash__others__reverts() public {
+        join(ALL);
+        vm.expectRevert(abi.encodeWithSelector(EigenLayerAdapter.NotGovernance.selector, address(this)));
+        adapter.slash(restaker, 1, CASE);
+    }
+
+    function test_slash__no_longer_slashable__ends_with_nothing_taken() public {
+        join(ALL);
+        slash(0, 1_000, CASE);
+        leaveTheSet();
+        skip(allocations.DEALLOCATION_DELAY() + 1);
+        vm.expectEmit(address(adapter));
+        emit EigenLayerAdapter.RestakeSlashed(restaker, CASE, 0, 0);
+        governance.slashBacking(operatorOf(0), CASE);
+    }
+
+    function test_slash__zero_share__takes_nothing() public {
+        join(ALL);
+        assertEq(slashAndRedistribute(0), 0);
+    }
+
+    // ---- EigenLayer fails
+
+    function test_paused__seal_and_exit_work__and_the_slash_waits() public {
+        join(ALL);
+        vm.prank(pauser);
+        allocations.pause(type(uint256).max);
+        slash(0, 1_000, CASE);
+        vm.expectRevert(Core.CurrentlyPaused.selector);
+        governance.slashBacking(operatorOf(0), CASE);
+        exitOperator();
+
+        vm.prank(pauser);
+        allocations.unpause(0);
+        governance.slashBacking(operatorOf(0), CASE);
+        checkNear(adapter.stakeOf(restaker), RESTAKED * 9 / 10);
+    }
+
+    function test_reverting__seal_slash_and_exit_work() public {
+        join(ALL);
+        vm.etch(address(allocations), hex"5f5ffd");
+        vm.expectRevert();
+        governance.readBacking(operatorOf(0));
+        checkNear(sealRestakedVotes(), RESTAKED); // the last reading stays
+        slash(0, 1_000, CASE);
+        exitOperator();
+    }
+
+    // ---- steps
+
+    function deployAdapter(IAvsGovernance of_, address recipient) public returns (EigenLayerAdapter) {
+        return new EigenLayerAdapter(of_, IAllocationManager(address(allocations)), strategy, recipient, "");
+    }
+
+    function allocate(EigenLayerAdapter avs, uint64 magnitude) public {
+        Core.AllocationChange[] memory changes = new Core.AllocationChange[](1);
+        changes[0] = Core.AllocationChange(EigenSet(address(avs), 0), oneAddress(address(strategy)), new uint64[](1));
+        changes[0].magnitudes[0] = magnitude;
+        vm.prank(restaker);
+        allocations.modifyAllocations(restaker, changes);
+    }
+
+    function useStandIn() private {
+        deploy();
+        holder = makeAddress("holder");
+        allocations = new Core(new DevelopmentToken(holder, 2 * RESTAKED));
+        strategy = IStrategy(address(allocations));
+    }
+
+    function useFork(string memory url) private {
+        vm.createSelectFork(url);
+        uint256 head = vm.getBlockNumber();
+        deploy();
+        vm.roll(head + FIRST_BLOCK); // `deploy` went back to FIRST_BLOCK
+        allocations = Core(vm.envAddress("EIGENLAYER_ALLOCATION_MANAGER"));
+        strategy = IStrategy(vm.envAddress("EIGENLAYER_STRATEGY"));
+        holder = vm.envAddress("EIGENLAYER_TOKEN_HOLDER");
+        pauser = vm.envAddress("EIGENLAYER_PAUSER");
+    }
+
+    function restake() private {
+        vm.prank(holder);
+        assertTrue(token.transfer(restaker, RESTAKED), "transfer");
+        Core deposits = Core(delegation.strategyManager());
+        vm.startPrank(restaker);
+        delegation.registerAsOperator(address(0), ALLOCATION_DELAY, "");
+        token.approve(address(deposits), RESTAKED);
+        shares = deposits.depositIntoStrategy(address(strategy), address(token), RESTAKED);
+        vm.stopPrank();
+    }
+
+    function enroll(EigenLayerAdapter avs) private {
+        vm.prank(restaker);
+        allocations.registerForOperatorSets(restaker, Core.Joining(address(avs), new uint32[](1), ""));
+    }
+
+    function join(uint64 magnitude) private {
+        allocate(adapter, magnitude);
+        enroll(adapter);
+        vm.prank(restaker);
+        governance.backOperator(operatorOf(0));
+        skip(ALLOCATION_DELAY);
+        governance.readBacking(operatorOf(0));
+        activate();
+        governance.readBacking(operatorOf(0));
+        governance.sealOperatorSet();
+    }
+
+    function leaveTheSet() private {
+        vm.prank(restaker);
+        allocations.deregisterFromOperatorSets(Core.Leaving(restaker, address(adapter), new uint32[](1)));
+    }
+
+    function exitOperator() private {
+        deregister(0);
+        sealAfterAnEpoch();
+        skip(UNBONDING_BLOCKS);
+        complete(0);
+        assertEq(destination().balance, MIN_STAKE * 9 / 10);
+    }
+
+    /// @dev Return what the recipient got. The operator is topped up first, so that the slash does not jail it.
+    function slashAndRedistribute(uint16 bps) private returns (uint256) {
+        topUp(0, MIN_STAKE);
+        slash(0, bps, CASE);
+        governance.slashBacking(operatorOf(0), CASE);
+        uint256[] memory pending = adapter.pendingRedistributions();
+        for (uint256 i = 0; i < pending.length; ++i) {
+            adapter.redistribute(pending[i]);
+        }
+        assertEq(adapter.pendingRedistributions().length, 0);
+        return token.balanceOf(treasury);
+    }
+
+    function sealAfterAnEpoch() private returns (uint32) {
+        skip(EPOCH_BLOCKS);
+        return governance.sealOperatorSet();
+    }
+
+    function sealRestakedVotes() private returns (uint256) {
+        return governance.sealedSet(sealAfterAnEpoch()).totalStake - recordOf(0).stake - recordOf(1).stake;
+    }
+
+    function checkRestakedVotes(uint256 expected) private {
+        governance.readBacking(operatorOf(0));
+        checkNear(sealRestakedVotes(), expected);
+    }
+
+    function checkNear(uint256 actual, uint256 expected) private pure {
+        assertLe(actual, expected + ROUNDING);
+        assertLe(expected, actual + ROUNDING);
+    }
+}

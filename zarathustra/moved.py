@@ -100,7 +100,10 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.chain.quantities": "zarathustra.chain.nodes.quantities",
     "zarathustra.chain.receipts": "zarathustra.chain.events.receipts",
     "zarathustra.chain.releases": "zarathustra.chain.deployments.releases",
-    "zarathustra.chain.rlp_list": "zarathustra.chain.nodes.rlp_list",
+    "zarathustra.chain.rlp_list": "zarathustra.replaced",
+    "zarathustra.chain.nodes.rlp_list": "zarathustra.replaced",
+    "zarathustra.chain.sending.local_account": "zarathustra.replaced",
+    "zarathustra.signing.keystore_crypto": "zarathustra.replaced",
     "zarathustra.chain.roles": "zarathustra.chain.deployments.roles",
     "zarathustra.chain.governing.roles": "zarathustra.chain.deployments.roles",
     "zarathustra.chain.rpc": "zarathustra.chain.nodes.rpc",
@@ -205,12 +208,15 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.runtime.web.shares": "zarathustra.runtime.rate_limits.per_client",
     "zarathustra.runtime.web_api": "zarathustra.runtime.web.web_api",
     "zarathustra.sandbox.jail": "zarathustra.sandbox.isolation",
+    "zarathustra.scoring.cuda_worker": "zarathustra.scoring.legacy_torch.cuda_worker",
     "zarathustra.scoring.desk": "zarathustra.scoring.dispatcher",
     "zarathustra.scoring.digest": "zarathustra.scoring.legacy_exact.digest",
+    "zarathustra.scoring.engine": "zarathustra.scoring.legacy_torch.engine",
     "zarathustra.scoring.exact": "zarathustra.scoring.legacy_exact",
     "zarathustra.scoring.exact.digest": "zarathustra.scoring.legacy_exact.digest",
     "zarathustra.scoring.exact.graph": "zarathustra.scoring.legacy_exact.graph",
     "zarathustra.scoring.exact.ops": "zarathustra.scoring.legacy_exact.ops",
+    "zarathustra.scoring.fault": "zarathustra.scoring.evaluation",
     "zarathustra.scoring.graph": "zarathustra.scoring.legacy_exact.graph",
     "zarathustra.scoring.ops": "zarathustra.scoring.legacy_exact.ops",
     "zarathustra.scoring.pinned": "zarathustra.scoring.legacy_torch",
@@ -220,6 +226,7 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.scoring.pinned.warmup": "zarathustra.scoring.legacy_torch.warmup",
     "zarathustra.scoring.pinned.worker": "zarathustra.scoring.legacy_torch.worker",
     "zarathustra.scoring.pins": "zarathustra.scoring.worker_environment",
+    "zarathustra.scoring.warmup": "zarathustra.scoring.legacy_torch.warmup",
     "zarathustra.sdk.administrator": "zarathustra.sdk.operating.administrator",
     "zarathustra.sdk.advice": "zarathustra.sdk.trying.advice",
     "zarathustra.sdk.chances": "zarathustra.sdk.trying.chances",
@@ -266,11 +273,13 @@ MOVED: Final[dict[str, str]] = {
     "zarathustra.sdk.verdicts": "zarathustra.sdk.auditing.verdicts",
     "zarathustra.sdk.vote_file": "zarathustra.sdk.operating.vote_file",
     "zarathustra.sdk.watch": "zarathustra.sdk.reading.watch",
+    "zarathustra.store.durable": "zarathustra.durable",
 }
 
 # A function, class or constant that was renamed or left its module: "module.old_name" -> "module.new_name".
 # If the module itself moved too, use its current path on the left.
 RENAMED: Final[dict[str, str]] = {
+    "zarathustra.scoring.worker.Desk": "zarathustra.scoring.dispatcher.Dispatcher",
     "zarathustra.sdk.project.folder.create_project": "zarathustra.sdk.creating.folders.create_project",
     "zarathustra.sdk.project.folder.create_from_data": "zarathustra.sdk.creating.folders.create_from_data",
     "zarathustra.sdk.project.folder.SCAFFOLD": "zarathustra.sdk.creating.folders.SCAFFOLD",
@@ -317,7 +326,6 @@ RENAMED: Final[dict[str, str]] = {
     ),
     "zarathustra.runtime.rate_limits.per_client.Shares": "zarathustra.runtime.rate_limits.per_client.RateLimiter",
     "zarathustra.scoring.dispatcher.Desk": "zarathustra.scoring.dispatcher.Dispatcher",
-    "zarathustra.scoring.next_token.iter_sequence_losses": "zarathustra.scoring.engines.iter_sequence_losses",
 }
 
 _MODULES_WITH_OLD_NAMES: Final = frozenset(old.rpartition(".")[0] for old in RENAMED)

@@ -1,15 +1,20 @@
 """View calls: several in one round trip and all at one block, so that their answers are consistent."""
 
-from collections.abc import Sequence
-from typing import Any, Final, NamedTuple, TypeVar
+from collections.abc import Iterator, Sequence
+from contextlib import contextmanager
+from typing import TYPE_CHECKING, Any, Final, NamedTuple, TypeVar, cast
 
 from zarathustra.chain.abi import Contract, decode_result, decode_struct, decode_structs, describe_revert, encode_call
+from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_field, parse_quantity
 from zarathustra.chain.nodes.rpc import Call, CallReverted, Rpc
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.canonical import Header
 from zarathustra.core.reasons import Reason
-from zarathustra.core.types import BlockHash, BlockNumber
+from zarathustra.core.types import Address, BlockHash, BlockNumber
+
+if TYPE_CHECKING:
+    from web3.types import BlockIdentifier, TxParams
 
 LATEST: Final = "latest"
 FINALIZED: Final = "finalized"
@@ -24,11 +29,15 @@ class ViewCall(NamedTuple):
     function: str
     arguments: tuple[object, ...] = ()
 
+    def to_transaction(self) -> "TxParams":
+        """Build the argument of `w3.eth.call`."""
+        return build_request(self.contract.address, encode_call(self.contract.abi, self.function, *self.arguments))
+
     def to_call(self, block: BlockHash | None = None) -> Call:
-        """Build the JSON-RPC call at that block (EIP-1898), or at the head."""
+        """Build the raw JSON-RPC call, to batch it with other methods in `Rpc.call_many`."""
         data = encode_call(self.contract.abi, self.function, *self.arguments)
         request = {"to": format_data(self.contract.address), "data": format_data(data)}
-        return Call("eth_call", (request, LATEST if block is None else {"blockHash": format_data(block)}), self.check)
+        return Call("eth_call", (request, LATEST if block is None else pin_block(block)), self.check)
 
     def check(self, answer: Any) -> Any:
         """Return the answer as it is. Raises Retry(RPC_ERROR) when it is not the function's outputs."""
@@ -49,23 +58,35 @@ class ViewCall(NamedTuple):
 
 
 async def fetch_view(rpc: Rpc, view: ViewCall) -> Any:
-    """Return the raw answer of one view at the head, for `ViewCall.parse`. Raises as `fetch_views`."""
-    call = view.to_call()
-    try:
-        return await rpc.call(call.method, *call.params, parse=call.parse)
-    except CallReverted as error:
-        raise explain_revert(error, "read contract") from error
+    """Call a view function at the latest block; return its result for `ViewCall.parse`. Raises as `fetch_views`."""
+    with explain_reverts("read contract"), validate_results(view.check):
+        return format_data(await rpc.w3.eth.call(view.to_transaction(), LATEST))
 
 
 async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall]) -> list[Any]:
-    """Return the raw answers in order, for `ViewCall.parse`. All have been checked: a node that errs is left.
+    """Call view functions at one block, in one round trip; return their results in order, for `ViewCall.parse`.
 
-    Raises Invalid(REVERTED) when one reverts; its fact `error` is the name of the contract's error.
+    If a node's result cannot be decoded, the next node is tried. Raises Invalid(REVERTED) if a call reverts; its detail
+    `error` is the name of the contract's error.
     """
-    try:
-        return await rpc.call_many([view.to_call(block) for view in views])
-    except CallReverted as error:
-        raise explain_revert(error, "read contract") from error
+    transactions = [view.to_transaction() for view in views]
+    with explain_reverts("read contract"), validate_results(*(view.check for view in views)):
+        async with rpc.w3.batch_requests() as batch:
+            for transaction in transactions:
+                batch.add(rpc.w3.eth.call(transaction, pin_block(block)))
+            results: list[Any] = await batch.async_execute()
+    return [format_data(result) for result in results]
+
+
+def build_request(to: Address | None, data: bytes, *, sender: Address | None = None) -> "TxParams":
+    """Build web3.py's transaction parameters. Without `to`, `data` is the creation code of a contract."""
+    request = {"from": sender, "to": to, "data": data}
+    return cast("TxParams", {name: value for name, value in request.items() if value is not None})
+
+
+def pin_block(block: BlockHash) -> "BlockIdentifier":
+    """Identify a block by its hash (EIP-1898), so that a reorg cannot swap it. web3.py passes this on unchanged."""
+    return cast("BlockIdentifier", {"blockHash": format_data(block)})
 
 
 async def fetch_header(rpc: Rpc, number: BlockNumber | str) -> Header | None:
@@ -101,6 +122,15 @@ def parse_header(answer: Any) -> Header:
         parent_hash=BlockHash(parse_data(parse_field(answer, "parentHash"), length=32)),
         timestamp_s=parse_quantity(parse_field(answer, "timestamp"), bits=64),
     )
+
+
+@contextmanager
+def explain_reverts(action: str) -> Iterator[None]:
+    """Re-raise a CallReverted as the error that `explain_revert` builds."""
+    try:
+        yield
+    except CallReverted as error:
+        raise explain_revert(error, action) from error
 
 
 def explain_revert(error: CallReverted, action: str) -> Invalid:

@@ -2,6 +2,7 @@
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.recursion_limit import preserve_recursion_limit
 from zarathustra.signing.bls import BlsBackend
 
 FAST = "fast"
@@ -12,14 +13,15 @@ BACKENDS = (FAST, REFERENCE)
 def load_backend(name: str) -> BlsBackend:
     """Load the backend of that name: `fast` for production, `py_ecc` as the slow reference.
 
-    Imports only that backend: py_ecc takes a second to import, and raises the interpreter's recursion limit.
+    Imports only that backend: py_ecc takes a second to import.
     """
     if name == FAST:
         from zarathustra.signing.bls_fast import FastBls
 
         return FastBls()
     if name == REFERENCE:
-        from zarathustra.signing.bls_py_ecc import PyEccBls
+        with preserve_recursion_limit():
+            from zarathustra.signing.bls_py_ecc import PyEccBls
 
         return PyEccBls()
     raise Invalid(Reason.BAD_SETTING, "unknown BLS backend", name=name, known=", ".join(BACKENDS))

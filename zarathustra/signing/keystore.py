@@ -9,7 +9,6 @@ eth_keyfile only writes them: it takes a second to import.
 import json
 import os
 import unicodedata
-from contextlib import suppress
 from enum import Enum
 from pathlib import Path
 from typing import Any
@@ -19,6 +18,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.texts.config_files import FileSecret, decode_text, parse_json
 from zarathustra.core.types import Address, BlsPublicKey, validate_length
 from zarathustra.durable import PRIVATE, create_file
+from zarathustra.recursion_limit import preserve_recursion_limit
 from zarathustra.signing.bls import BlsBackend
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
@@ -117,42 +117,55 @@ def _find_named(path: Path, field: str, *, length: int) -> bytes | None:
 
 
 def _encrypt(secret: bytes, password: bytes, version: int, cost: KeystoreCost) -> str:
-    from eth_keyfile.keyfile import create_keyfile_json
+    with preserve_recursion_limit():
+        from eth_keyfile.keyfile import create_keyfile_json
 
     content = create_keyfile_json(secret, password, version=version, kdf="scrypt", iterations=cost.value)
     return json.dumps(content, indent=1)
 
 
 def _decrypt(path: Path, content: dict[str, Any], version: int, *passwords: bytes) -> bytes:
-    """Return the secret that one of the spellings of the password opens."""
-    from zarathustra.signing.keystore_crypto import read_eip2335, read_web3
-
-    if str(content.get("version")) != str(version):  # some tools write it as text
+    """Decrypt the key with the first of `passwords` that matches the checksum."""
+    if str(content.get("version")) != str(version):  # some tools write it as a string
         raise Invalid(Reason.BAD_SETTING, "keystore has another version", path=path, expected=version)
     try:
-        _validate_cost(content["crypto"])
-        sealed = (read_web3 if version == V3 else read_eip2335)(content["crypto"])
+        crypto = content["crypto"]
+        _validate_cost(crypto["kdfparams"] if version == V3 else crypto["kdf"]["params"])
+        if version == EIP2335:  # eth_keyfile compares this checksum as a string
+            crypto["checksum"]["message"] = crypto["checksum"]["message"].lower().removeprefix("0x")
         for password in passwords:
-            with suppress(ValueError):
-                return sealed.open(password)
-    except (KeyError, TypeError, AttributeError, ValueError, OverflowError) as error:
+            if (secret := _try_password({"version": version, "crypto": crypto}, password)) is not None:
+                return secret
+    except (AssertionError, AttributeError, KeyError, OverflowError, TypeError, ValueError) as error:
         raise Invalid(Reason.BAD_SETTING, "keystore is malformed", path=path) from error
     raise Invalid(Reason.BAD_SETTING, "decrypt the keystore: is the password right?", path=path)
 
 
-def _validate_cost(crypto: dict[str, Any]) -> None:
-    """Raise OverflowError for a key derivation that would not end, and TypeError for what is no whole number."""
-    costs = crypto["kdfparams"] if "kdfparams" in crypto else crypto["kdf"]["params"]
-    numbers = {name: costs[name] for name in ("dklen", "n", "r", "p", "c") if name in costs}
-    if not all(type(number) is int for number in numbers.values()):
-        raise TypeError("the key derivation's parameters are no whole numbers")
+def _try_password(keystore: dict[str, Any], password: bytes) -> bytes | None:
+    """Return the decrypted key, or None if the password is wrong."""
+    with preserve_recursion_limit():
+        from eth_keyfile.keyfile import decode_keyfile_json
+
+    try:
+        return decode_keyfile_json(keystore, password)
+    except ValueError as error:
+        if "mismatch" in str(error):  # a malformed file raises the same class
+            return None
+        raise
+
+
+def _validate_cost(kdf_params: dict[str, Any]) -> None:
+    """Raise ValueError if the key derivation would take too much time or memory, or has invalid parameters."""
+    numbers = {name: kdf_params[name] for name in ("dklen", "n", "r", "p", "c") if name in kdf_params}
+    if not all(type(number) is int and number > 0 for number in numbers.values()):
+        raise ValueError("the key derivation's parameters must be positive integers")
     scrypt_cost = numbers.get("n", 1) * numbers.get("r", 1) * numbers.get("p", 1)
     if (
         numbers["dklen"] > MAX_DERIVED_LENGTH
         or scrypt_cost > MAX_SCRYPT_COST
         or numbers.get("c", 1) > MAX_PBKDF2_ROUNDS
     ):
-        raise OverflowError("the key derivation would not end")
+        raise ValueError("the key derivation is too expensive")
 
 
 def _validate_named(path: Path, named: object, derived: bytes) -> None:

@@ -7,12 +7,11 @@ from enum import IntEnum
 import pytest
 
 from tests.kit.paths import ROOT
-from zarathustra.chain import abi, reader, stored
+from zarathustra.chain import abi, operator_sender, reader, stored
 from zarathustra.chain.abi import CONTRACTS, FACT_CLASSES, Entry, Parameter, load_abi, to_snake_case
 from zarathustra.chain.contracts import Registration
 from zarathustra.chain.deployments.releases import RELEASES
 from zarathustra.chain.operator_sender import EVALUATION_TYPE
-from zarathustra.chain.sending import operator_sender
 from zarathustra.core.competition import Claim, ClaimStatus, Competition, Phase
 from zarathustra.core.outcomes import Code, Outcome
 from zarathustra.core.project import ProjectParams, ProjectStatus, RewardRule, SubmissionStatus

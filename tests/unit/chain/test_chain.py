@@ -53,10 +53,10 @@ FILTER = LogFilter((CONTRACT,), (TOPIC,))
 # ---- imports
 
 
-def test_import__readers_and_indexer__load_no_transaction_library() -> None:
-    """Loading it takes a second, also at the start of a service that signs nothing."""
-    modules = "zarathustra.chain.reader, zarathustra.chain.market, services.indexer.wiring"
-    program = f"import sys, {modules}; sys.exit({{'web3', 'eth_account'}} & sys.modules.keys() != set())"
+def test_import__sdk_evaluator_and_worker__do_not_load_web3() -> None:
+    """It takes a second to import, so it is loaded only when a connection to a node is opened."""
+    modules = "zarathustra.sdk.client, zarathustra.scoring.worker, services.evaluator.wiring"
+    program = f"import sys, {modules}; sys.exit({{'web3', 'eth_utils'}} & sys.modules.keys() != set())"
     ended = subprocess.run([sys.executable, "-c", program], check=False, cwd=ROOT)  # noqa: S603  our own interpreter
     assert ended.returncode == 0
 

@@ -1,9 +1,6 @@
 """Keystores: files of other tools are read; files that other users can read are refused."""
 
 import json
-import subprocess
-import sys
-import unicodedata
 from collections.abc import Callable
 from inspect import signature
 from pathlib import Path
@@ -12,7 +9,6 @@ from typing import Any, Literal
 import pytest
 from eth_keyfile.keyfile import create_keyfile_json
 
-from tests.kit.paths import ROOT
 from tests.kit.signing.values import KEYS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -27,7 +23,6 @@ from zarathustra.signing.keystore import (
     save_bls_keystore,
     save_ecdsa_keystore,
 )
-from zarathustra.signing.keystore_crypto import read_eip2335, read_web3
 
 FAST = load_backend("fast")
 CHEAP = KeystoreCost.DEVELOPMENT
@@ -90,20 +85,26 @@ def test_ecdsa_keystore__vector_of_the_standard__decrypts(tmp_path: Path) -> Non
 
 @pytest.mark.parametrize("version", [3, 4])
 @pytest.mark.parametrize("kdf", ["scrypt", "pbkdf2"])
-def test_load__files_of_another_implementation__open(version: int, kdf: Literal["scrypt", "pbkdf2"]) -> None:
-    secret, password = KEYS.bls.reveal(), "clé".encode()
-    crypto = create_keyfile_json(secret, password, version=version, kdf=kdf, iterations=16)["crypto"]
-    sealed = (read_web3 if version == 3 else read_eip2335)(crypto)
-    assert sealed.open(unicodedata.normalize("NFKD", "clé").encode() if version == 4 else password) == secret
+def test_load__either_key_derivation__opens(ecdsa_path: Path, version: int, kdf: Literal["scrypt", "pbkdf2"]) -> None:
+    key, load = (KEYS.ecdsa, load_ecdsa) if version == 3 else (KEYS.bls, load_bls)
+    content = create_keyfile_json(key.reveal(), "clé".encode(), version=version, kdf=kdf, iterations=16)
+    ecdsa_path.write_text(json.dumps(content))
+    assert load(ecdsa_path, "clé") == key
 
 
-def test_load__new_process__imports_no_reference_implementation(ecdsa_path: Path) -> None:
-    program = f"""if True:
-        import pathlib, sys
-        from zarathustra.signing.keystore import load_ecdsa_keystore
-        load_ecdsa_keystore(pathlib.Path({str(ecdsa_path)!r}), {PASSWORD!r})
-        sys.exit("py_ecc" in sys.modules)"""
-    assert subprocess.run([sys.executable, "-c", program], check=False, cwd=ROOT).returncode == 0  # noqa: S603
+def test_load__checksum_in_upper_case__opens(bls_path: Path) -> None:
+    checksum = json.loads(bls_path.read_text())["crypto"]["checksum"]["message"]
+    bls_path.write_text(bls_path.read_text().replace(checksum, "0x" + checksum.upper()))
+    assert load_bls(bls_path) == KEYS.bls
+
+
+@pytest.mark.parametrize("damage", [{"ciphertext": "xyz"}, {"kdf": "argon2"}])
+def test_load__damaged_file__does_not_blame_the_password(ecdsa_path: Path, damage: dict[str, str]) -> None:
+    with pytest.raises(Invalid, match="is the password right"):
+        load_ecdsa(ecdsa_path, "wrong")
+    rewrite(ecdsa_path, lambda content: content["crypto"].update(damage))
+    with pytest.raises(Invalid, match="malformed"):
+        load_ecdsa(ecdsa_path)
 
 
 def test_address__without_the_password__is_the_one_that_the_file_names(ecdsa_path: Path, bls_path: Path) -> None:
@@ -178,6 +179,7 @@ def test_load__key_derivation_would_not_end__is_refused_at_once(
     bls_path: Path, ecdsa_path: Path, costs: dict[str, Any]
 ) -> None:
     rewrite(bls_path, lambda content: content["crypto"]["kdf"]["params"].update(costs))
+    rewrite(bls_path, lambda content: content["crypto"].update(kdfparams={"dklen": 32}))  # a decoy of the other format
     rewrite(ecdsa_path, lambda content: content["crypto"]["kdfparams"].update(costs))
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path))
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(ecdsa_path))

@@ -7,7 +7,6 @@ import re
 from typing import Any, Final
 
 from zarathustra.chain.nodes.quantities import format_data
-from zarathustra.chain.nodes.rlp_list import encode_list
 from zarathustra.core.keccak import keccak
 from zarathustra.core.types import Address, validate_length
 
@@ -31,8 +30,10 @@ def parse_address(text: Any) -> Address:
 
 def compute_contract_address(creator: Address, nonce: int) -> Address:
     """Return the address that CREATE gives a contract: the last 20 bytes of keccak(rlp([creator, nonce]))."""
+    import rlp
+
     validate_length("creator", creator, 20)
-    return Address(keccak(encode_list([creator, nonce]))[12:])
+    return Address(keccak(rlp.encode([creator, nonce]))[12:])
 
 
 def format_checksum(address: Address) -> str:

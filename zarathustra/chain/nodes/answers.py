@@ -6,7 +6,9 @@ wrong guess does no harm: what is neither a revert nor a rate limit is a refusal
 
 import json
 import re
-from collections.abc import Callable, Mapping, Sequence
+from collections.abc import Callable, Iterator, Mapping, Sequence
+from contextlib import contextmanager
+from contextvars import ContextVar
 from email.utils import parsedate_to_datetime
 from typing import Any, Final, NamedTuple
 
@@ -43,6 +45,30 @@ Parse = Callable[[Any], Any]
 def keep(answer: Any) -> Any:
     """Accept every result as it is, also null."""
     return answer
+
+
+_validators: ContextVar[Sequence[Parse]] = ContextVar("validators", default=())
+
+
+@contextmanager
+def validate_results(*validators: Parse) -> Iterator[None]:
+    """Validate the raw results of the next `Rpc.w3` request, or batch, with these functions: one for each call.
+
+    They run inside the provider, so the next endpoint is tried if one raises Retry. web3.py has no argument that could
+    carry them there, so they travel in a context variable.
+    """
+    token = _validators.set(validators)
+    try:
+        yield
+    finally:
+        _validators.reset(token)
+
+
+def take_validators() -> Sequence[Parse]:
+    """Return and clear the validators that `validate_results` set."""
+    validators = _validators.get()
+    _validators.set(())
+    return validators
 
 
 class Call(NamedTuple):

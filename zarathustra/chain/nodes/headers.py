@@ -8,7 +8,6 @@ from collections.abc import Mapping
 from typing import Any, Final
 
 from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_field, parse_quantity
-from zarathustra.chain.nodes.rlp_list import encode_list
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import SeedHeader
 from zarathustra.core.errors import Invalid, Retry
@@ -86,8 +85,10 @@ def _parse_seed_header(answer: Any, number: BlockNumber) -> SeedHeader:
 
 def encode_header(answer: Mapping[str, Any]) -> bytes:
     """Return the RLP of a header in a node's answer. Raises Retry(RPC_ERROR) when a field is malformed or missing."""
+    import rlp
+
     present = [name for name in FIELDS[FRONTIER_FIELDS:] if answer.get(name) is not None]
-    return encode_list([_encode_field(answer, name) for name in (*FIELDS[:FRONTIER_FIELDS], *present)])
+    return bytes(rlp.encode([_encode_field(answer, name) for name in (*FIELDS[:FRONTIER_FIELDS], *present)]))
 
 
 def _encode_field(answer: Mapping[str, Any], name: str) -> bytes | int:

@@ -13,8 +13,9 @@ import asyncio
 import contextlib
 import time
 from collections.abc import Callable, Sequence
+from functools import cached_property
 from types import TracebackType
-from typing import Any, Final, Protocol, Self
+from typing import TYPE_CHECKING, Any, Final, Protocol, Self
 
 import aiohttp
 from yarl import URL
@@ -36,6 +37,9 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
 
+if TYPE_CHECKING:
+    from web3 import AsyncWeb3
+
 __all__ = ["MAX_BATCH", "Call", "CallReverted", "HttpRpc", "Rpc", "keep", "validate_chain_id"]
 
 DEFAULT_TIMEOUT_S: Final = 10.0
@@ -53,6 +57,16 @@ ObserveRequest = Callable[[str, str, float, bool], None]
 
 class Rpc(Protocol):
     """What the chain library needs from a node. Each kind inherits what it does as all others do."""
+
+    @cached_property
+    def w3(self) -> "AsyncWeb3[Any]":
+        """The web3.py client for contract calls and transactions. Its requests raise the same errors as `call`.
+
+        web3 takes about a second to import, so it is loaded here and offline commands never pay for it.
+        """
+        from zarathustra.chain.nodes.web3_provider import build_web3
+
+        return build_web3(self)
 
     async def call(self, method: str, *params: Any, parse: Parse = keep) -> Any:
         """Return the parsed result of one call.
@@ -110,6 +124,7 @@ class HttpRpc(Rpc):
         self._required, self._required_until = BlockNumber(0), 0.0
 
     async def __aenter__(self) -> Self:
+        _ = self.w3  # the import blocks the event loop, so do it before a request can time out
         self._session = aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=self._timeout_s))
         if len(self._endpoints.all) > 1:
             self._watch = asyncio.create_task(self._watch_heads())

@@ -1,35 +1,73 @@
-"""Our nodes for a user's own web3.py, with their failover. Needs the extra `web3`.
+"""The web3.py provider that sends requests through our RPC client, with its failover and response validation.
 
-async with HttpRpc(["https://one.example", "https://two.example"]) as rpc:
-    w3 = AsyncWeb3(FailoverProvider(rpc))
+`Rpc.w3` uses it. You can also give it to your own `AsyncWeb3`:
+
+    async with HttpRpc(["https://one.example", "https://two.example"]) as rpc:
+        w3 = AsyncWeb3(FailoverProvider(rpc))
 """
 
-from typing import Any
+from collections.abc import Sequence
+from functools import partial
+from typing import Any, Final, Protocol
 
-from web3.providers.async_base import AsyncBaseProvider
-from web3.types import RPCEndpoint, RPCResponse
+from zarathustra.chain.nodes.answers import REVERT_CODE, Call, CallReverted, Parse, keep, take_validators
+from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_quantity
+from zarathustra.recursion_limit import preserve_recursion_limit
 
-from zarathustra.chain.nodes.answers import REVERT_CODE, CallReverted
-from zarathustra.chain.nodes.rpc import Rpc
+with preserve_recursion_limit():
+    from web3 import AsyncWeb3
+    from web3.providers.async_base import AsyncJSONBaseProvider
+    from web3.types import RPCEndpoint, RPCResponse
+
+# web3.py accepts malformed results, and sees them too late for a failover. So they are validated in the provider.
+_VALIDATORS: Final[dict[str, Parse]] = {
+    "eth_call": parse_data,
+    "eth_estimateGas": parse_quantity,
+    "eth_getBalance": parse_quantity,
+    "eth_getCode": parse_data,
+    "eth_getTransactionCount": parse_quantity,
+    "eth_sendTransaction": partial(parse_data, length=32),
+}
 
 
-class FailoverProvider(AsyncBaseProvider):
-    """Asks the endpoints of an open `HttpRpc`: when one fails, the next."""
+class _Transport(Protocol):
+    """The part of `Rpc` that the provider uses."""
 
-    def __init__(self, rpc: Rpc) -> None:
+    async def call(self, method: str, *params: Any, parse: Parse = keep) -> Any: ...
+
+    async def call_many(self, calls: Sequence[Call]) -> list[Any]: ...
+
+
+class FailoverProvider(AsyncJSONBaseProvider):
+    """Provider over an open `HttpRpc`. If an endpoint fails or returns a malformed result, the next one is tried.
+
+    Requests raise Retry if no endpoint responds. A revert becomes web3.py's `ContractLogicError`. With
+    `raises_reverts`, and in a batch, it is raised as `CallReverted`, and web3.py does not interpret the revert data.
+    """
+
+    def __init__(self, rpc: _Transport, *, raises_reverts: bool = False) -> None:
         super().__init__()
         self._rpc = rpc
+        self._raises_reverts = raises_reverts
 
     async def make_request(self, method: RPCEndpoint, params: Any) -> RPCResponse:
-        """Return a node's answer. Raises Retry when none gives one."""
+        """Send one request."""
+        (call,) = _build_calls([(method, params)])
         try:
-            return {"jsonrpc": "2.0", "id": 0, "result": await self._rpc.call(method, *params)}
+            return {"jsonrpc": "2.0", "id": 0, "result": await self._rpc.call(method, *params, parse=call.parse)}
         except CallReverted as error:
-            details = {"code": REVERT_CODE, "message": error.message, "data": "0x" + error.data.hex()}
-            return {"jsonrpc": "2.0", "id": 0, "error": details}  # type: ignore[typeddict-item]
+            if self._raises_reverts:
+                raise
+            revert = {"code": REVERT_CODE, "message": error.message, "data": format_data(error.data)}
+            return {"jsonrpc": "2.0", "id": 0, "error": revert}  # type: ignore[typeddict-item]
+
+    async def make_batch_request(self, requests: list[tuple[RPCEndpoint, Any]]) -> list[RPCResponse]:
+        """Send requests to one endpoint, in as few round trips as it allows."""
+        results = await self._rpc.call_many(_build_calls(requests))
+        return [{"jsonrpc": "2.0", "id": number, "result": result} for number, result in enumerate(results)]
 
     async def is_connected(self, show_traceback: bool = False) -> bool:
-        """Return whether a node answers."""
+        """Return whether any endpoint responds."""
         try:
             await self._rpc.call("eth_chainId")
         except Exception:
@@ -37,3 +75,27 @@ class FailoverProvider(AsyncBaseProvider):
                 raise
             return False
         return True
+
+
+def build_web3(rpc: _Transport) -> AsyncWeb3[FailoverProvider]:
+    """Build the web3.py client that services and the SDK use.
+
+    It has no middleware, so it resolves no ENS names and sends no requests of its own, such as `eth_chainId`. CCIP-Read
+    is off, because it would let an untrusted contract send us to any URL.
+    """
+    provider = FailoverProvider(rpc, raises_reverts=True)
+    provider.global_ccip_read_enabled = False
+    return AsyncWeb3(provider, middleware=[])
+
+
+def _build_calls(requests: Sequence[tuple[str, Any]]) -> list[Call]:
+    validators = take_validators() or [_VALIDATORS.get(method, keep) for method, _ in requests]
+    return [
+        Call(method, tuple(params), partial(_pass_if_valid, validate))
+        for (method, params), validate in zip(requests, validators, strict=True)
+    ]
+
+
+def _pass_if_valid(validate: Parse, result: Any) -> Any:
+    validate(result)
+    return result

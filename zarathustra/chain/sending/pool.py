@@ -47,7 +47,7 @@ class AccountView:
 
     def __init__(self, rpc: Rpc, address: Address) -> None:
         self._rpc = rpc
-        self._address = format_data(address)
+        self._address: Any = address  # web3.py has its own type for the same 20 bytes
 
     async def is_any_known(self, hashes: Sequence[bytes]) -> bool | None:
         """Return whether a node has one of these transactions, waiting or mined; None if it cannot tell yet."""
@@ -59,19 +59,18 @@ class AccountView:
 
     async def count_mined(self) -> int:
         """Return the account's next nonce after all its mined transactions."""
-        return await self._count(LATEST)
+        return await self._rpc.w3.eth.get_transaction_count(self._address, LATEST)
 
     async def count_pending(self) -> int:
         """Return the account's next nonce after those that wait without a gap, as far as the node tells."""
         try:
-            return await self._count(PENDING)
+            return await self._rpc.w3.eth.get_transaction_count(self._address, PENDING)
         except Refused:  # some providers do not have that tag
             return await self.count_mined()
 
     async def fetch_balance(self) -> Wei:
         """Return the account's balance at the head."""
-        balance: int = await self._rpc.call("eth_getBalance", self._address, LATEST, parse=parse_quantity)
-        return Wei(balance)
+        return Wei(await self._rpc.w3.eth.get_balance(self._address, LATEST))
 
     async def fetch_fees(self) -> Fees:
         """Return the fees with which a transaction is mined soon.
@@ -93,7 +92,7 @@ class AccountView:
         """Return what became of these transactions, all of one nonce."""
         receipts = [Call("eth_getTransactionReceipt", (format_data(item),), parse_receipt) for item in hashes]
         account = [
-            Call("eth_getTransactionCount", (self._address, LATEST), parse_quantity),
+            Call("eth_getTransactionCount", (format_data(self._address), LATEST), parse_quantity),
             Call("eth_blockNumber", (), parse_quantity),
         ]
         try:
@@ -110,10 +109,6 @@ class AccountView:
         except Refused:
             return None
         return found
-
-    async def _count(self, tag: str) -> int:
-        count: int = await self._rpc.call("eth_getTransactionCount", self._address, tag, parse=parse_quantity)
-        return count
 
 
 def parse_receipt(answer: Any) -> FoundReceipt | None:

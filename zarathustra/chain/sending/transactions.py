@@ -12,11 +12,11 @@ watch ─ receipt → status 1: done · status 0: Invalid(REVERTED)
 
 import asyncio
 from contextlib import suppress
-from typing import Any, Final, Protocol
+from typing import TYPE_CHECKING, Any, Final, Protocol
 
-from zarathustra.chain.calls import LATEST, explain_revert
-from zarathustra.chain.nodes.answers import Refused
-from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_quantity
+from zarathustra.chain.calls import LATEST, build_request, explain_revert, explain_reverts
+from zarathustra.chain.nodes.answers import Refused, validate_results
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
 from zarathustra.chain.sending.fees import Fees
 from zarathustra.chain.sending.flights import (
@@ -30,11 +30,14 @@ from zarathustra.chain.sending.flights import (
     SentElsewhere,
     Transaction,
 )
-from zarathustra.chain.sending.local_account import LocalAccount
 from zarathustra.chain.sending.pool import AccountView, FoundReceipt, parse_hash_of
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Wei
+from zarathustra.recursion_limit import preserve_recursion_limit
+
+if TYPE_CHECKING:
+    from web3.types import TxParams
 
 __all__ = ["DEFAULT_POLL_S", "NO_VALUE", "Fees", "Intent", "Mined", "Sender", "Transaction"]
 
@@ -101,7 +104,7 @@ class Sender:
     ) -> None:
         """`signer`: a secret key, or what signs with one."""
         self._rpc = rpc
-        self._account = LocalAccount(signer) if isinstance(signer, bytes) else signer
+        self._account = _load_account(signer) if isinstance(signer, bytes) else signer
         self._view = AccountView(rpc, self.address)
         self._chain_id = chain_id
         self._on_intent = on_intent
@@ -121,11 +124,8 @@ class Sender:
 
     async def simulate(self, transaction: Transaction) -> bytes:
         """Return what the call would return at the head. Raises Invalid(REVERTED) with the error's name as `error`."""
-        try:
-            result: bytes = await self._rpc.call("eth_call", self._to_request(transaction), LATEST, parse=parse_data)
-        except CallReverted as error:
-            raise explain_revert(error, "simulate transaction") from error
-        return result
+        with explain_reverts("simulate transaction"):
+            return bytes(await self._rpc.w3.eth.call(self._to_request(transaction), LATEST))
 
     async def send(self, transaction: Transaction, *, may_restart: bool = True) -> Mined:
         """Simulate, send, and return once mined. Once it is sent there is no time limit, whether a node answers or not.
@@ -271,7 +271,8 @@ class Sender:
             if flight.journal is not None:
                 await flight.journal.record(intent)
             try:
-                await self._rpc.call("eth_sendRawTransaction", format_data(raw), parse=parse_hash_of(transaction_hash))
+                with validate_results(parse_hash_of(transaction_hash)):
+                    await self._rpc.w3.eth.send_raw_transaction(raw)
                 flight.note(transaction_hash)
                 return
             except Retry as error:
@@ -415,7 +416,7 @@ class Sender:
         they lack the block's state: for good, or for a moment.
         """
         try:
-            await self._rpc.call("eth_call", self._to_request(flight.transaction), format_quantity(block))
+            await self._rpc.w3.eth.call(self._to_request(flight.transaction), block)
         except CallReverted as error:
             return explain_revert(error, "mine transaction")
         except Refused:
@@ -425,26 +426,26 @@ class Sender:
 
     # ---- node
 
-    def _to_request(self, transaction: Transaction) -> dict[str, str]:
-        request = {
-            "from": format_data(self.address),
-            "data": format_data(transaction.data),
-            "value": format_quantity(transaction.value),
-        }
-        return request if transaction.to is None else {**request, "to": format_data(transaction.to)}
+    def _to_request(self, transaction: Transaction) -> "TxParams":
+        request = build_request(transaction.to, transaction.data, sender=self.address)
+        return {**request, "value": transaction.value}  # type: ignore[typeddict-item]  # web3.py has its own Wei
 
     async def _estimate_gas(self, transaction: Transaction) -> int:
         # At the head, like the simulation. By default some nodes estimate on top of pending transactions. One that an
         # earlier process left there, and that this transaction replaces, would make them refuse.
-        try:
-            gas: int = await self._rpc.call(
-                "eth_estimateGas", self._to_request(transaction), LATEST, parse=parse_quantity
-            )
-        except CallReverted as error:
-            raise explain_revert(error, "estimate gas") from error
+        with explain_reverts("estimate gas"):
+            gas = await self._rpc.w3.eth.estimate_gas(self._to_request(transaction), LATEST)
         limit = max(transaction.least_gas, gas * (100 + GAS_MARGIN_PERCENT) // 100)
         if transaction.max_gas is None:
             return limit
         if gas > transaction.max_gas:
             raise Invalid(Reason.GAS_CAP, "estimate gas", needed=gas, cap=transaction.max_gas)
         return min(limit, transaction.max_gas)
+
+
+def _load_account(secret_key: bytes) -> Signer:
+    with preserve_recursion_limit():
+        from eth_account import Account
+
+    account: Signer = Account.from_key(secret_key)
+    return account

@@ -9,9 +9,8 @@ from contextlib import suppress
 from dataclasses import dataclass
 from typing import Any, Final
 
-from zarathustra.chain.deployments.addresses import format_checksum
 from zarathustra.chain.nodes.answers import CallReverted, Refused
-from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.sending.fees import Fees
 from zarathustra.chain.sending.flights import NO_VALUE, Flight, Intent, Journal, Mined, Sent, Transaction
@@ -96,19 +95,16 @@ class WalletSender(PersonSender):
         self._next_nonce = None  # whoever asks for it waits for what the wallet sends
         await self.simulate(transaction)
         gas = await self._estimate_gas(transaction)
-        request = {**self._to_request(transaction), "gas": format_quantity(gas), "from": format_checksum(self.address)}
-        if transaction.to is not None:
-            request["to"] = format_checksum(transaction.to)  # web3.py's middleware takes nothing else
         nonce = await self._view.count_pending()  # before: afterwards nothing may fail until the journal has the hash
         if journal is not None:  # the answer may be lost, and the wallet pay all the same
             await journal.record(Intent(self.address, nonce, ASKED, transaction.to, WALLETS_FEES))
         try:
-            sent_hash = await self._rpc.call("eth_sendTransaction", request, parse=_parse_hash)
+            sent_hash = await self._rpc.w3.eth.send_transaction({**self._to_request(transaction), "gas": gas})
         except (CallReverted, Refused):
             if journal is not None:
                 journal.forget(Sent(nonce, (ASKED,)))
             raise
-        return Flight(transaction, nonce, gas, WALLETS_FEES, [sent_hash])
+        return Flight(transaction, nonce, gas, WALLETS_FEES, [bytes(sent_hash)])
 
     async def _wait(self, flight: Flight) -> Mined:
         misses = 0
@@ -133,7 +129,3 @@ class _Wallet:
 
 async def _ignore(_intent: Intent) -> None:
     """Log nothing: the wallet keeps its own list."""
-
-
-def _parse_hash(answer: Any) -> bytes:
-    return parse_data(answer, length=32)

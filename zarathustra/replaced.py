@@ -1,0 +1,43 @@
+"""Functions of earlier releases that Ethereum's libraries replaced. `moved.py` points their old modules here."""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+
+from zarathustra.recursion_limit import preserve_recursion_limit
+
+with preserve_recursion_limit():
+    import rlp
+    from eth_account import Account
+    from eth_keyfile.keyfile import decode_keyfile_json
+
+
+def encode_list(fields: Sequence[Any]) -> bytes:
+    """Deprecated: use `rlp.encode`."""
+    return bytes(rlp.encode(list(fields)))
+
+
+def LocalAccount(secret_key: bytes) -> Any:  # noqa: N802
+    """Deprecated: use `eth_account.Account.from_key`."""
+    return Account.from_key(secret_key)
+
+
+@dataclass(frozen=True)
+class Sealed:
+    """An encrypted key. Deprecated: use `eth_keyfile.decode_keyfile_json`."""
+
+    keystore: dict[str, Any]
+
+    def open(self, password: bytes) -> bytes:
+        """Decrypt the key. Raises ValueError if the password is wrong."""
+        return decode_keyfile_json(self.keystore, password)
+
+
+def read_web3(crypto: dict[str, Any]) -> Sealed:
+    """Wrap the `crypto` object of a web3 v3 keystore."""
+    return Sealed({"version": 3, "crypto": crypto})
+
+
+def read_eip2335(crypto: dict[str, Any]) -> Sealed:
+    """Wrap the `crypto` object of an EIP-2335 keystore."""
+    return Sealed({"version": 4, "crypto": crypto})

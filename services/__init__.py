@@ -1,1 +1,3 @@
-"""The services. Each only joins parts of the library; they talk through topics and never import each other."""
+"""The network's services. Each one wires up parts of the library; they use Kafka topics and never import each other."""
+
+import zarathustra  # noqa: F401  (installs the import hook for old module paths)

@@ -4,10 +4,10 @@ RUN := .venv/bin/python
 # Some machines forbid Python to keep what it compiled. A test run starts a thousand Pythons, a network fourteen.
 export PYTHONDONTWRITEBYTECODE :=
 
-.PHONY: help prepare packages demo devnet test nightly lint generate build locks clean
+.PHONY: help prepare packages demo devnet test nightly lint mutate-python mutate-solidity generate build locks clean
 
 help:
-	@grep -E '^[a-z]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "make %-10s %s\n", $$1, $$2}'
+	@grep -E '^[a-z]+:.*## ' $(MAKEFILE_LIST) | awk -F ':.*## ' '{printf "make %-16s %s\n", $$1, $$2}'
 
 prepare: ## install everything, locked by hash (a second run does nothing)
 	@$(PYTHON) tools/prepare.py --checks
@@ -29,6 +29,21 @@ nightly: prepare ## the same, what takes too long for every change, and tests on
 
 lint: prepare ## format, lint, types and layers only
 	@$(RUN) -m tools.checks --only lint
+
+mutate-python: prepare ## mutation testing with mutmut; see tests/README.md
+	@.venv/bin/uv pip install -q --python $(RUN) --target .cache/mutmut --no-deps --require-hashes -r locks/mutmut.txt
+	@PYTHONPATH="$(CURDIR)/.cache/mutmut" $(RUN) -m mutmut $(or $(ARGS),run)
+
+# slither-mutate edits the sources in place, so it gets a copy. Warnings are allowed, or they would count as kills.
+MUTATED := .cache/mutated-solidity
+FORGE_BIN = $(abspath $(wildcard contracts/node_modules/@foundry-rs/forge-*/bin))
+mutate-solidity: prepare ## mutation testing of one contract with slither-mutate; see tests/README.md
+	@rm -rf $(MUTATED) && mkdir -p $(MUTATED)
+	@git ls-files contracts tests/golden | xargs cp --parents -t $(MUTATED)
+	@ln -s "$(CURDIR)/contracts/node_modules" $(MUTATED)/contracts/
+	@cd $(MUTATED)/contracts && PATH="$(FORGE_BIN):$(CURDIR)/.venv/bin:$$PATH" FOUNDRY_PROFILE=quick FOUNDRY_DENY=never \
+	    "$(CURDIR)/.cache/slither/bin/slither-mutate" $(or $(FILE),$(error set FILE)) --timeout 1800 \
+	    --test-cmd "forge test --match-path '$(or $(TESTS),$(error set TESTS))'" $(ARGS)
 
 generate: prepare ## regenerate protobuf code, ABI and reference pages
 	@$(RUN) -m grpc_tools.protoc -I proto --python_out=. --pyi_out=. proto/zarathustra/v1/*.proto
@@ -62,6 +77,8 @@ locks: prepare ## resolve the lock files anew
 	    --no-deps locks/helm.in -o locks/helm.txt
 	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
 	    --no-deps locks/models.in -o locks/models.txt
+	@.venv/bin/uv pip compile -q --universal --generate-hashes --no-emit-index-url --no-emit-find-links --python-version 3.11 \
+	    --no-deps locks/mutmut.in -o locks/mutmut.txt
 
 clean: ## remove what prepare and runs left behind
 	rm -rf .venv .cache .devnet contracts/node_modules contracts/out contracts/cache zarathustra/scoring/float32/lib

@@ -6,12 +6,10 @@ import argparse
 import asyncio
 import os
 import sys
-from collections.abc import Sequence
 from datetime import UTC, datetime
 
 from tools.contracts.solidity import BIN, CONTRACTS, PACKAGES, environment, find_forge
 from tools.kernels import LANGUAGE, SOURCES
-from tools.pymutants.scope import KAFKA_TESTS
 from tools.real_parts import install_parts
 from tools.schedule import Check, Result, run_checks
 
@@ -29,52 +27,6 @@ FUZZ_RUNS = 10_000  # of each fuzz test in the nightly run; 256 in the gate
 NIGHTLY_DEADLINE_S = 3 * 3600.0
 FAULTS = 100_000  # one history for each 200 of them
 NETWORKS = {"FLOAT32_NETWORKS": "10000"}  # random networks; 100 in the gate
-
-# Where a guard without a test costs an operator money; and the tests that watch it.
-GUARDED = (
-    "core/aggregation/",
-    "services/validator/",
-    "operator/voting",
-    "services/aggregator/",
-    "services/performer/keeper",
-    *(f"chain/{name}" for name in ("sending/", "events/follow", "reader", "operator_set")),
-)
-GUARDS = (
-    "tests/unit/core",
-    "tests/unit/chain",
-    "tests/unit/services/aggregator",
-    "tests/unit/services/performer",
-    "tests/unit/services/validator",
-    "tests/unit/operator/test_voting.py",
-    "tests/unit/sdk/test_payment_folder.py",  # payments that several processes try
-    "tests/conformance/services/validator",
-    "tests/property/services/indexer",
-)
-
-# What strangers' models, code and files reach.
-EXPOSED = ("zarathustra/scoring/", "formats/", "sandbox/", "store/", "services/evaluator/", "core/promotion")
-EXPOSED_TESTS = (
-    *(f"tests/unit/{name}" for name in ("scoring", "formats", "sandbox", "store")),
-    *(f"tests/unit/services/{name}" for name in ("evaluator", "store")),
-    *(f"tests/unit/core/{name}.py" for name in ("test_promotion", "test_promotion_locks")),
-    "tests/unit/docs/test_documents.py",  # the closed forms of the ops
-    *(f"tests/property/{name}" for name in ("formats", "store", "core/test_promotion.py")),
-    *(f"tests/golden/{name}" for name in ("scoring", "store")),
-    *(f"tests/conformance/{name}" for name in ("store", "services/store", "services/evaluator")),
-    *(f"tests/sandbox/sandbox/test_{name}.py" for name in ("jail", "process", "worker", "zygote")),
-    *(f"tests/sandbox/scoring/test_{name}.py" for name in ("owner_code", "scorer")),
-)
-
-
-# What every record and every service passes through, and who publishes the chain's events and tells people of them.
-CARRIERS = ("zarathustra/bus/", "zarathustra/runtime/", "services/indexer/", "services/notifier/")
-CARRIERS_TESTS = (
-    *(f"tests/unit/{name}" for name in ("bus", "runtime", "services/indexer", "services/notifier")),
-    *(f"tests/property/{name}" for name in ("bus", "services/indexer")),
-    *(f"tests/conformance/{name}" for name in ("runtime", "services/notifier", "services/validator")),
-    *KAFKA_TESTS,
-)
-WITH_KAFKA = (sys.executable, "-m", "tests.kit.bus.shared_kafka")
 
 
 def build_checks() -> list[Check]:
@@ -194,16 +146,6 @@ def build_nightly_checks() -> list[Check]:
             (sys.executable, "-m", "tools.contracts.coverage"),
             deadline_s=NIGHTLY_DEADLINE_S,
         ),
-        Check(
-            "mutants of the contracts",
-            CONTRACT_TESTS,
-            (sys.executable, "-m", "tools.mutants"),
-            cores=os.cpu_count() or 1,
-            deadline_s=NIGHTLY_DEADLINE_S,
-        ),
-        _mutants("mutants of the code that votes, counts votes and sends transactions", GUARDED, GUARDS),
-        _mutants("mutants of the code that evaluates models and stores files", EXPOSED, EXPOSED_TESTS),
-        _mutants("mutants of the code that carries records", CARRIERS, CARRIERS_TESTS, within=WITH_KAFKA),
     ]
 
 
@@ -243,17 +185,6 @@ def report(results: list[Result]) -> int:
     if skipped:
         print(f"tests skipped, with their reasons above: {', '.join(skipped)}")
     return 1 if failed else 0
-
-
-def _mutants(name: str, files: Sequence[str], tests: Sequence[str], *, within: Sequence[str] = ()) -> Check:
-    """Break these files of the Python code; these tests must notice. `within`: the command that runs all of it."""
-    mutants = (sys.executable, "-m", "tools.pymutants", *_repeat("--file", files), *_repeat("--tests", tests))
-    command = (*within, *mutants)
-    return Check(name, "unit", command, cores=os.cpu_count() or 1, deadline_s=NIGHTLY_DEADLINE_S)
-
-
-def _repeat(option: str, values: Sequence[str]) -> list[str]:
-    return [part for value in values for part in (option, value)]
 
 
 def _pytest(tier: str, *, cores: int = 1) -> Check:

@@ -6,25 +6,18 @@ A test module asks for it with
 
 and takes the fixture `kafka_bootstrap`, the broker's address. The broker starts with the first test that needs it and
 has no topics: create those that you need, under names of your own (`buses.unique_name`).
-
-`tests.kit.bus.shared_kafka` lets several sessions use one broker.
 """
 
 import asyncio
-import os
 from collections.abc import Iterator
 
 import pytest
 
 from devnet.parts.kafka import KafkaBroker
-from tests.kit.bus.shared_kafka import ADDRESS_VARIABLE
 
 
 @pytest.fixture(scope="session")
 def kafka_bootstrap(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    if shared := os.environ.get(ADDRESS_VARIABLE):
-        yield shared
-        return
     # Kafka's default, which our clients must not use.
     broker = KafkaBroker(tmp_path_factory.mktemp("kafka"), extra_properties="auto.create.topics.enable=true\n")
     with asyncio.Runner() as runner:  # a loop of its own: every test has another

@@ -7,12 +7,6 @@ import pytest
 
 MODULES = (
     "tools.contracts.coverage",
-    "tools.mutants.accepted",
-    "tools.mutants.places",
-    "tools.mutants.plays",
-    "tools.mutants.rewrite",
-    "tools.mutants.trials",
-    "tools.mutants.workplace",
     "tools.contracts.slither",
     "tools.contracts.solidity",
 )

@@ -11,7 +11,6 @@ from services.portal.schemas import Token
 from zarathustra.chain.abi import Abi, Contract, decode_result, parse_abi
 from zarathustra.chain.calls import ViewCall
 from zarathustra.chain.deployments.addresses import parse_address
-from zarathustra.chain.nodes.quantities import parse_data
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -50,9 +49,8 @@ async def fetch_token(rpc: Rpc, address: str) -> Token:
 
 async def _ask(rpc: Rpc, address: str, function: str) -> Any:
     view = ViewCall(Contract(ABI, parse_address(address)), function)
-    call = view.to_call()
     try:
-        answer = parse_data(await rpc.call(call.method, *call.params))
+        answer = bytes(await rpc.w3.eth.call(view.to_transaction()))
         return decode_result(OLD_ABI if len(answer) == WORD else ABI, function, answer)[0]
     except (CallReverted, ValueError) as error:
         raise Invalid(Reason.BAD_FORMAT, "the token does not answer", token=address, function=function) from error

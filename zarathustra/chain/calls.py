@@ -63,19 +63,25 @@ async def fetch_view(rpc: Rpc, view: ViewCall) -> Any:
         return format_data(await rpc.w3.eth.call(view.to_transaction(), LATEST))
 
 
-async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall]) -> list[Any]:
+async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall], *, must_decode: bool = True) -> list[Any]:
     """Call view functions at one block, in one round trip; return their results in order, for `ViewCall.parse`.
 
-    If a node's result cannot be decoded, the next node is tried. Raises Invalid(REVERTED) if a call reverts; its detail
-    `error` is the name of the contract's error.
+    With `must_decode`, the next node is tried if a result does not match the function's outputs. Raises
+    Invalid(REVERTED) if a call reverts; its detail `error` is the name of the contract's error.
     """
     transactions = [view.to_transaction() for view in views]
-    with explain_reverts("read contract"), validate_results(*(view.check for view in views)):
+    validators = [view.check if must_decode else parse_data for view in views]
+    with explain_reverts("read contract"), validate_results(*validators):
         async with rpc.w3.batch_requests() as batch:
             for transaction in transactions:
                 batch.add(rpc.w3.eth.call(transaction, pin_block(block)))
             results: list[Any] = await batch.async_execute()
     return [format_data(result) for result in results]
+
+
+async def fetch_code(rpc: Rpc, address: Address, block: BlockHash | None = None) -> bytes:
+    """Return the code at an address, by default at the latest block. It is empty if there is no contract."""
+    return bytes(await rpc.w3.eth.get_code(cast("Any", address), LATEST if block is None else pin_block(block)))
 
 
 def build_request(to: Address | None, data: bytes, *, sender: Address | None = None) -> "TxParams":

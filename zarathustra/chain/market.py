@@ -2,14 +2,13 @@
 
 import asyncio
 from collections.abc import Sequence
-from typing import Any, Final
+from typing import Any, Final, cast
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
 from zarathustra.chain.calls import LATEST, ViewCall, fetch_head, fetch_view
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.gates import GateNamed, GateReader
-from zarathustra.chain.nodes.quantities import format_data, parse_quantity
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import (
@@ -313,7 +312,7 @@ class MarketReader:
 
     async def fetch_balance(self, account: Address) -> Wei:
         """Return the account's balance of the chain's own coin."""
-        return Wei(await self._rpc.call("eth_getBalance", format_data(account), LATEST, parse=parse_quantity))
+        return Wei(await self._rpc.w3.eth.get_balance(cast("Any", account), LATEST))
 
     async def _fetch_limits_of(self, market: int) -> MarketLimits:
         view = ViewCall(self._deployment.markets[market], "limits")

@@ -9,11 +9,12 @@ from typing import Any, Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import decode_fact_of
-from zarathustra.chain.calls import ViewCall, fetch_head, fetch_view, fetch_views
+from zarathustra.chain.calls import ViewCall, fetch_code, fetch_head, fetch_view, fetch_views
 from zarathustra.chain.events.history import ChainHistory
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, parse_log, scan_spans
 from zarathustra.chain.gates import GateReader
 from zarathustra.chain.market import BASELINE_INDEX, MarketReader
+from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.headers import fetch_seed_header
 from zarathustra.chain.nodes.quantities import format_data, parse_data, parse_field, parse_items, parse_quantity
 from zarathustra.chain.nodes.rpc import Rpc
@@ -121,12 +122,8 @@ class ChainTaskReader:
 
         head = await fetch_head(self._rpc)
         sealed = await self._fetch_sealed(version, head)
-        operators: OperatorSet = await self._rpc.call(
-            "eth_getCode",
-            format_data(sealed.pointer),
-            {"blockHash": format_data(head.block_hash)},
-            parse=lambda answer: _parse_set(answer, version, sealed),
-        )
+        with validate_results(lambda result: _parse_set(parse_data(result), version, sealed)):
+            operators = _parse_set(await fetch_code(self._rpc, sealed.pointer, head.block_hash), version, sealed)
         if head.number - sealed.sealed_at >= CACHE_DEPTH:
             self._sets[version] = operators
         return operators
@@ -233,8 +230,8 @@ class ChainTaskReader:
         return sealed
 
 
-def _parse_set(answer: Any, version: SetVersion, sealed: SealedSet) -> OperatorSet:
-    operators = parse_operator_set(version, parse_data(answer))
+def _parse_set(code: bytes, version: SetVersion, sealed: SealedSet) -> OperatorSet:
+    operators = parse_operator_set(version, code)
     if operators.total_stake != sealed.total_stake or len(operators.operators) != sealed.count:
         raise Retry(Reason.RPC_ERROR, "sealed operator set does not add up", version=version)
     return operators

@@ -18,7 +18,6 @@ EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
         "sklearn": "data",
         "sqlalchemy": "portal",
         "torch": "evaluation",
-        "web3": "web3",
         "yaml": "services",
     }
 )

@@ -54,7 +54,7 @@ class ContractNode:
                 "eth_getBlockByHash": lambda name, is_full: self._find_block(hex(self._number_of(name)), is_full),
                 "eth_getBlockReceipts": self._find_receipts,
                 "eth_call": lambda request, _block: self._view(request),
-                "eth_getCode": lambda address, _block: "0x" + self.codes[address].hex(),
+                "eth_getCode": lambda address, _block: "0x" + self.codes[address.lower()].hex(),
                 "eth_getLogs": self._find_logs,
             }
         )

@@ -8,9 +8,10 @@ and sidechains. They cannot prove that nobody is able to predict the randomness.
 from functools import partial
 from typing import Any, Final, NamedTuple
 
-from zarathustra.chain.calls import fetch_head
+from zarathustra.chain.calls import build_request, fetch_head, pin_block
+from zarathustra.chain.nodes.answers import validate_results
 from zarathustra.chain.nodes.headers import encode_header
-from zarathustra.chain.nodes.quantities import format_data, format_quantity, parse_data, parse_field
+from zarathustra.chain.nodes.quantities import format_quantity, parse_data, parse_field
 from zarathustra.chain.nodes.rpc import Call, Rpc
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.facts.canonical import Header
@@ -52,9 +53,9 @@ async def validate_chain(rpc: Rpc) -> int:
 
 async def _validate_evm(rpc: Rpc, head: Header) -> None:
     """Compare what a contract sees with what the node reports."""
-    request = {"data": format_data(bytes.fromhex(PROBE.format(n=max(0, head.number - 1))))}
-    at = {"blockHash": format_data(head.block_hash)}
-    answer: bytes = await rpc.call("eth_call", request, at, parse=partial(parse_data, length=64))
+    probe = build_request(None, bytes.fromhex(PROBE.format(n=max(0, head.number - 1))))
+    with validate_results(partial(parse_data, length=64)):
+        answer = bytes(await rpc.w3.eth.call(probe, pin_block(head.block_hash)))
     number, parent_hash = int.from_bytes(answer[:32]), answer[32:]
     if number not in (head.number, head.number + 1):  # some nodes run a call in the next block
         raise _refuse(

@@ -216,16 +216,10 @@ async def _fetch_values(
     """Return the values in order. Raises Invalid(WRONG_DEPLOYMENT) when a contract does not have such a value."""
     views = [ViewCall(record.get_contract(item.contract), item.getter, item.arguments) for item in expectations]
     try:
-        answers = await rpc.call_many([view.to_call(block)._replace(parse=_check_data) for view in views])
+        answers = await fetch_views(rpc, block, views, must_decode=False)
     except Invalid as error:
         raise Invalid(Reason.WRONG_DEPLOYMENT, "contract refuses to be read") from error
     return [_parse_value(item, view, answer) for item, view, answer in zip(expectations, views, answers, strict=True)]
-
-
-def _check_data(answer: Any) -> Any:
-    """Return the answer as it is. Raises Retry(RPC_ERROR) only for what no contract can return."""
-    parse_data(answer)
-    return answer
 
 
 def _parse_value(item: Expectation, view: ViewCall, answer: Any) -> Any:

@@ -6,12 +6,19 @@ from typing import Any, Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_call, encode_call
-from zarathustra.chain.calls import LATEST, ViewCall, explain_revert, fetch_head, fetch_views
+from zarathustra.chain.calls import (
+    LATEST,
+    ViewCall,
+    build_request,
+    explain_reverts,
+    fetch_head,
+    fetch_views,
+)
 from zarathustra.chain.deployments.deployment import DeploymentRecord
 from zarathustra.chain.deployments.roles import ANYONE, Role, fetch_has_roles
 from zarathustra.chain.governing.timelock import TimelockCall
-from zarathustra.chain.nodes.quantities import format_data, parse_data
-from zarathustra.chain.nodes.rpc import CallReverted, Rpc
+from zarathustra.chain.nodes.quantities import format_data
+from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.reader import CenterParameters
 from zarathustra.chain.stored import MarketLimits
 from zarathustra.core.errors import Invalid
@@ -168,11 +175,8 @@ async def _is_authorised(rpc: Rpc, record: DeploymentRecord, account: Address, a
 
 async def simulate_from(rpc: Rpc, sender: Address, call: TimelockCall) -> None:
     """Raise Invalid(REVERTED) if the call would revert at the head. Any address can be the sender of a simulation."""
-    request = {"from": format_data(sender), "to": format_data(call.target), "data": format_data(call.data)}
-    try:
-        await rpc.call("eth_call", request, LATEST, parse=parse_data)
-    except CallReverted as error:
-        raise explain_revert(error, "simulate the timelock's call") from error
+    with explain_reverts("simulate the timelock's call"):
+        await rpc.w3.eth.call(build_request(call.target, call.data, sender=sender), LATEST)
 
 
 # ---- what is there

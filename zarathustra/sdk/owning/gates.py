@@ -1,7 +1,7 @@
 """What owners do about a gate: the contract for whose data their project's submissions wait, hidden."""
 
-from zarathustra.chain.calls import fetch_head
-from zarathustra.chain.nodes.quantities import format_data, parse_data
+from zarathustra.chain.calls import fetch_code, fetch_head
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.port import Receipt
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -13,8 +13,7 @@ from zarathustra.store.unixfs import compute_cid
 
 async def validate_gate(reader: Reader, gate: Address) -> None:
     """Raise Invalid(BAD_TERMS) unless there is a contract: nothing else ever opens, and a gate cannot be changed."""
-    code = await reader.rpc.call("eth_getCode", format_data(gate), "latest", parse=parse_data)
-    if not code:
+    if not await fetch_code(reader.rpc, gate):
         raise Invalid(Reason.BAD_TERMS, "gate: no contract has this address", address=format_data(gate))
 
 

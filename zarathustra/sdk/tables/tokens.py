@@ -81,7 +81,8 @@ def load_tokenizer(rules: bytes) -> Any:
     try:
         library = import_module("tokenizers")
     except ImportError as error:
-        raise Invalid(Reason.BAD_SETTING, "a tokenizer needs one more package: pip install tokenizers") from error
+        message = "tokenizers is not installed: pip install 'zarathustra-avs[data]'"
+        raise Invalid(Reason.BAD_SETTING, message) from error
     try:
         return library.Tokenizer.from_str(rules.decode())
     except Exception as error:  # the library has no exception class of its own

@@ -330,7 +330,7 @@ MOST_FILES = 12  # that somebody who is new here must open
 
 
 def test_way__each_step__names_functions_that_are_in_their_files() -> None:
-    way = ARCHITECTURE.read_text(encoding="utf-8").partition("## The way of one submission")[2].partition("\n## ")[0]
+    way = ARCHITECTURE.read_text(encoding="utf-8").partition("## Life of a submission")[2].partition("\n## ")[0]
     steps = re.split(r"^\d+\. ", way, flags=re.MULTILINE)[1:]
     assert len(steps) == 10
     links = [LINK.findall(step) for step in steps]
@@ -381,7 +381,7 @@ def names(text: str, word: str) -> bool:
 
 def test_changes__list__has_every_entry() -> None:
     others = {"add a setting", "add a metric", "change a signed struct", "change how votes are decided"}
-    assert read_changes().keys() == VOCABULARIES.keys() | others | {"change the fold", "add a CLI command"}
+    assert read_changes().keys() == VOCABULARIES.keys() | others | {"change vote aggregation", "add a CLI command"}
 
 
 @pytest.mark.parametrize("change", VOCABULARIES)

@@ -28,7 +28,7 @@ class LoopObserver(Protocol):
     def on_dropped(self, delivery: Delivery, reason: Reason) -> None:
         """A record was given up without a dead letter.
 
-        Its foreign writer had too many (`letters`), or it is of a kind that only a later release knows.
+        Its foreign writer had too many (`DeadLetterQuota`), or it is of a kind that only a later release knows.
         """
 
     def on_bus_error(self, error: Retry) -> None:

@@ -2,7 +2,7 @@
 #define LANES 32
 #include "vector.h"
 
-// In the order of twin.ACTIVATIONS.
+// In the order of reference.ACTIVATIONS.
 typedef enum { IDENTITY, RELU, SIGMOID, TANH, SILU, GELU, FAST_GELU, ERF } Activation;
 
 INLINE Vector sigmoid(Vector x) {

@@ -1,7 +1,7 @@
 // Sums and products of arrays, and rotary position embeddings.
 #include "vector.h"
 
-// In the order of twin.COMBINATIONS.
+// In the order of reference.COMBINATIONS.
 typedef enum { ADD, SUB, MUL } Combination;
 
 void combine(Size combination, const float *first, const float *second, Size count, Size rectify, float *y) {

@@ -16,7 +16,7 @@ typedef struct {
     Size samples, height, width, groups, kernel_height, kernel_width, channels;
 } Axes;
 
-// Shape and strides of twin.Windows. Strides count floats, and channels are contiguous.
+// Shape and strides of reference.Windows. Strides count floats, and channels are contiguous.
 typedef struct {
     Axes size, step;
 } Layout;

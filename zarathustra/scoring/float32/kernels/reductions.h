@@ -1,4 +1,4 @@
-// Sums and maxima over a row. The 16 partial sums are part of the engine's definition: see twin.add_up.
+// Sums and maxima over a row. The 16 partial sums are part of the engine's definition: see reference.add_up.
 #pragma once
 
 #include "vector.h"

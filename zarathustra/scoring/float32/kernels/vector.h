@@ -1,4 +1,4 @@
-// Arithmetic on vectors of floats. twin.py defines what each function computes.
+// Arithmetic on vectors of floats. reference.py defines what each function computes.
 //
 // The compiler maps a Vector of 16 floats to one AVX-512, two AVX2 or four NEON registers. Lanes never interact here,
 // so the width changes no bit. This needs -ffp-contract=off, and never -ffast-math.

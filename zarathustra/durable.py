@@ -1,10 +1,10 @@
-"""Files that are there whole or not at all, and that survive a power failure once the call returns.
+"""Atomic, crash-safe file writes. Once a call returns, the file survives a power failure.
 
-    draft beside the file ─ written ─ synced ─┬─ create_file: linked to the name, and never over another file
-                                              └─ replace_file: renamed over the old one
-                                                 then the folder is synced
+    temporary file ─ write ─ fsync ─┬─ create_file: hard-link it to the target, which must not exist
+                                    └─ replace_file: rename it over the target
+                                       then fsync the folder
 
-Whatever ends the program in between leaves the old state, and perhaps a draft: its name begins with a dot.
+A crash in between leaves the old state intact, and possibly a temporary file whose name starts with a dot.
 """
 
 import errno
@@ -17,34 +17,34 @@ from pathlib import Path
 
 PRIVATE = 0o600
 SHARED = 0o666  # less the umask, as for any new file
-# Of drives on a network, in a cloud or on a stick, which have no hard links, or do not sync folders.
+# Errors from network, cloud and USB drives that do not support hard links or syncing folders.
 REFUSALS = frozenset({errno.EPERM, errno.EINVAL, errno.ENOSYS, errno.ENOTSUP, errno.EOPNOTSUPP})
 
 
 def create_file(path: Path, content: bytes, *, mode: int) -> None:
-    """Create a file. Raises FileExistsError if there is one, and OSError if it cannot be written: then nothing is."""
-    with _draft(path, content, mode) as draft:
+    """Atomically create a file. Raises FileExistsError if it exists; on any OSError nothing is written."""
+    with _temporary_file(path, content, mode) as draft:
         try:
-            os.link(draft, path)  # unlike a rename, this refuses to replace a file
+            os.link(draft, path)  # unlike a rename, this fails if the target exists
         except OSError as error:
             if error.errno not in REFUSALS:
                 raise
-            write_new(path, b"", mode=mode)  # refuses too, but may be left empty
+            write_new(path, b"", mode=mode)  # also fails if the target exists, but a crash may leave it empty
             draft.replace(path)
         draft.unlink(missing_ok=True)
     sync_folder(path.parent)
 
 
 def replace_file(path: Path, content: bytes, *, mode: int) -> None:
-    """Write a file, over the old one if there is one, whose mode it keeps. Raises OSError, and the old one stays.
+    """Atomically create or replace a file, keeping an existing file's mode. On OSError the old file remains.
 
-    What a link names is replaced, not the link. A device or a pipe is written to.
+    Symbolic links are followed, not replaced. A device or pipe is written to directly.
     """
     path = Path(os.path.realpath(path))
     if path.exists() and not path.is_file():
         path.write_bytes(content)
         return
-    with _draft(path, content, mode) as draft:
+    with _temporary_file(path, content, mode) as draft:
         if path.exists():
             draft.chmod(path.stat().st_mode & 0o777)
         draft.replace(path)
@@ -52,21 +52,21 @@ def replace_file(path: Path, content: bytes, *, mode: int) -> None:
 
 
 @contextmanager
-def _draft(path: Path, content: bytes, mode: int) -> Iterator[Path]:
+def _temporary_file(path: Path, content: bytes, mode: int) -> Iterator[Path]:
     draft = path.with_name(f".{path.name}.{secrets.token_hex(8)}")
     write_new(draft, content, mode=mode)
     try:
         yield draft
     except BaseException:
-        with suppress(OSError):  # a disk that fails; what ended the block says more
+        with suppress(OSError):  # the disk may be failing; the original error is more useful
             draft.unlink(missing_ok=True)
         raise
 
 
 def write_new(path: Path, content: bytes, *, mode: int) -> None:
-    """Create a file that nobody reads yet: a process that is killed leaves a part of it. Its folder is not synced.
+    """Create and fsync a file non-atomically, so a killed process may leave it partial. The folder is not synced.
 
-    Raises OSError if it exists, and if it cannot be written whole: then nothing of it stays on the full disk.
+    Raises OSError if the file exists or the write fails. A partly written file is then removed to free the space.
     """
     descriptor = os.open(path, os.O_CREAT | os.O_EXCL | os.O_WRONLY, mode)
     try:
@@ -80,7 +80,10 @@ def write_new(path: Path, content: bytes, *, mode: int) -> None:
 
 
 def sync_folder(folder: Path) -> None:
-    """Make renames and new names in `folder` survive. Windows does so by itself, and opens no folder."""
+    """Fsync a folder so that new and renamed entries survive a power failure.
+
+    Does nothing on Windows, which does not need this and cannot open folders.
+    """
     if sys.platform == "win32":
         return
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY)
@@ -95,9 +98,9 @@ def sync_folder(folder: Path) -> None:
 
 @contextmanager
 def lock_folder(folder: Path) -> Iterator[None]:
-    """Keep other processes out of the block for the same folder, where its file system has locks; NFS has none.
+    """Hold an exclusive inter-process lock on a folder. Does nothing on file systems without locks, such as NFS.
 
-    The end of a process ends its lock too.
+    The lock is released automatically if the process exits.
     """
     descriptor = _open_lock(folder)
     try:
@@ -110,7 +113,7 @@ if sys.platform == "win32":
     import msvcrt
 
     def _open_lock(folder: Path) -> int:
-        """Windows locks no folder, so a file in it is locked. It gives up after ten seconds, and is asked again."""
+        """Lock a file inside the folder, as Windows cannot lock folders. Retries after each ten-second timeout."""
         descriptor = os.open(folder / ".lock", os.O_CREAT | os.O_RDWR)
         while True:
             with suppress(OSError):

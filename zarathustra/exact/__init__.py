@@ -1,1 +1,1 @@
-"""Arithmetic that gives the same bits on every processor, with every library and any number of threads."""
+"""Deterministic arithmetic: bit-identical results on every CPU or GPU, array library and thread count."""

@@ -1,14 +1,15 @@
-"""Functions of what flows between ops: to 8 digits, in a third of the time that `functions` takes.
+"""Deterministic activation functions, accurate to 8 digits and three times as fast as those in `functions`.
 
-The next product rounds its factors to 24 bits anyway. The rules of `functions` hold here, too.
+That is enough, because the next matrix product rounds its inputs to 24 bits. The conventions of `functions` apply here
+too.
 """
 
 from zarathustra.exact.functions import EXPONENT, INTEGERS, LOG_2, LOG_2_E, ONE, sum_series
 from zarathustra.exact.grids import Array, Namespace
 
-MAX_EXPONENT = 40.0  # beyond, a share or a sigmoid is 0 or 1 on every grid
+MAX_EXPONENT = 40.0  # beyond this, a softmax or sigmoid output rounds to 0 or 1 on every grid
 MAX_TANH = 20.0
-# Where the largest error is least, by Remez's algorithm; the factor of the highest power is the first.
+# Minimax polynomial coefficients from the Remez algorithm, highest power first.
 EXP2_SERIES = [  # 2ˣ within ±½, to 2 · 10⁻⁹
     0.00015345812161311629,
     0.0013399931177239738,
@@ -26,7 +27,8 @@ EXPM1_SERIES = [  # (exp(2x) - 1) / x within ±¼ log 2, to 10⁻⁸
     1.9999999249918072,
     2.000000021255941,
 ]
-# (Φ(x) - ½) / x over x², as a quotient: Φ(x) to 10⁻⁸. Beyond ±5.7 it is 0 or 1 on a grid of 2⁻²⁶.
+# Rational approximation of (Φ(x) - ½) / x in x², giving Φ(x) to 10⁻⁸. Beyond ±5.7, Φ rounds to 0 or 1 on a grid of
+# 2⁻²⁶.
 MAX_DEVIATION = 5.7
 PHI_ABOVE = [
     2.1580695982397466e-08,
@@ -49,7 +51,7 @@ PHI_ANCHOR = 1.5 * 2.0**26
 
 
 def exp(xp: Namespace, x: Array) -> Array:
-    """Return eˣ of values within ±40, and of others as if they were there."""
+    """Return eˣ, with x clipped to ±40."""
     return _raise_two(xp, x, LOG_2_E)
 
 
@@ -60,7 +62,7 @@ def _raise_two(xp: Namespace, x: Array, factor: float) -> Array:
     power = rest + INTEGERS
     rest -= power - INTEGERS
     bits = sum_series(rest, EXP2_SERIES).view(xp.int64)
-    bits += power.view(xp.int64) << EXPONENT  # the lowest bits of `power` are the integer; the others leave
+    bits += power.view(xp.int64) << EXPONENT  # the low bits of `power` hold the integer; the rest are shifted out
     return bits.view(xp.float64)
 
 
@@ -90,12 +92,12 @@ def tanh(xp: Namespace, x: Array) -> Array:
     scale = scale.view(xp.float64)
     grown *= scale
     scale -= 1
-    grown += scale  # exp(2x) - 1, with all its digits where it is small
+    grown += scale  # exp(2x) - 1, at full precision near zero
     return grown / (grown + 2)
 
 
 def fast_gelu(xp: Namespace, x: Array) -> Array:
-    """Return x · sigmoid(√(8 / π) · (x + 0.044715 · x³)), which other libraries write with tanh."""
+    """Return the tanh approximation of GELU, computed as x · sigmoid(√(8 / π) · (x + 0.044715 · x³))."""
     value = x * x
     value *= FAST_GELU[1]
     value += FAST_GELU[0]
@@ -106,7 +108,7 @@ def fast_gelu(xp: Namespace, x: Array) -> Array:
 
 
 def gelu(xp: Namespace, x: Array) -> Array:
-    """Return x · Φ(x), Φ the standard normal distribution function."""
+    """Return GELU: x · Φ(x), where Φ is the standard normal CDF."""
     near = xp.clip(x, -MAX_DEVIATION, MAX_DEVIATION)
     square = near * near
     near *= sum_series(square, PHI_ABOVE)

@@ -1,6 +1,6 @@
-"""exp, log, sin, cos and tanh of numpy's arrays, with the same bits on every machine.
+"""Deterministic exp, log, sin, cos and tanh for NumPy arrays, bit-identical on every machine.
 
-A Python evaluator may import this module, if its project's engine is exact.
+A Python evaluator may import this module if its project uses an exact engine.
 """
 
 from collections.abc import Callable
@@ -20,7 +20,7 @@ def _apply(function: Callable[[Namespace, Array], Array], x: ArrayLike) -> NDArr
 
 
 def snap(x: ArrayLike, grid: float) -> NDArray[np.float64]:
-    """Round to whole multiples of a grid, which should be far above what machines differ by: 2**-20, for example."""
+    """Round to multiples of `grid`, which should far exceed the differences between machines (e.g. 2**-20)."""
     return np.rint(np.asarray(x, np.float64) / grid) * grid
 
 

@@ -1,9 +1,10 @@
-"""sqrt, exp, log, sin, cos, tanh, erf and sigmoid with the same bits everywhere: those of libraries are not alike.
+"""Deterministic sqrt, exp, log, sin, cos, tanh, erf and sigmoid. Library versions differ between machines.
 
-Each consists of single IEEE operations, which all processors round alike. A result is within a few units of the last
-place; near a zero of sin and cos the error is 10⁻¹⁶ of the largest value.
-The first argument is the arrays' namespace: numpy, or `array_api_compat.torch`. Arrays are float64. NaN stays NaN.
-Numpy warns of what overflows or is undefined: callers who expect it use `np.errstate`.
+Each function uses only basic IEEE operations, which all hardware rounds identically. Results are accurate to a few
+units in the last place. Near the zeros of sin and cos, the absolute error is 10⁻¹⁶.
+
+The first argument is the array namespace: numpy or `array_api_compat.torch`. Arrays are float64, and NaN propagates.
+NumPy warns about overflow and invalid values, so callers that expect them use `np.errstate`.
 """
 
 import math
@@ -13,30 +14,30 @@ import numpy as np
 
 from zarathustra.exact.grids import Array, Namespace
 
-INTEGERS = 1.5 * 2.0**52  # adding it rounds to an integer, which the sum's lowest bits then hold; subtracting it undoes
-INTEGER_BITS = 0x4338 << 48  # of the same number
-EXPONENT = 52  # place of a float64's exponent
+INTEGERS = 1.5 * 2.0**52  # adding this rounds to an integer, held in the sum's low bits; subtract it to get a float
+INTEGER_BITS = 0x4338 << 48  # the bits of INTEGERS
+EXPONENT = 52  # bit position of a float64's exponent
 ONE = 1023 << EXPONENT  # the bits of 1.0
 SPLITTER = 2.0**27 + 1
 HALF_ROOT = 0x3FE6A09E667F3BCD  # the bits of √½
 
-# A constant in parts, of which the first have so few bits that small multiples of them are exact.
+# Constants split into parts. The leading parts have so few bits that small multiples of them are exact.
 LOG_2 = (0xB17217F8 * 2.0**-32, -0x1718432A1B0E26 * 2.0**-87)
 LOG_2_E = 1 / (LOG_2[0] + LOG_2[1])
 HALF_PI = (0x3243F6B * 2.0**-25, -0x3BBD2E8 * 2.0**-52, 0x11A62633145C07 * 2.0**-106)
 MAX_ANGLE = 2.0**27
 
-# Taylor series, the last factor first. What they leave out is less than half a unit of the last place.
+# Taylor coefficients, highest power first. The truncation error is below half a unit in the last place.
 EXP_SERIES = [1 / math.factorial(n) for n in range(13, 0, -1)]  # (exp(x) - 1) / x up to ½ log 2
 SIN_SERIES = [(-1) ** n / math.factorial(2 * n + 1) for n in range(8, -1, -1)]  # sin(x) / x over x², up to ¼ π
 COS_SERIES = [(-1) ** n / math.factorial(2 * n) for n in range(9, -1, -1)]
 LOG_SERIES = [1 / (2 * n + 1) for n in range(11, -1, -1)]  # artanh(z) / z over z², up to log √2
 ERF_SERIES = [2**n / math.prod(range(1, 2 * n + 2, 2)) for n in range(120, -1, -1)]
-ERF_IS_ONE = 6.0  # from here on
+ERF_IS_ONE = 6.0  # erf rounds to 1 from this value on
 
 
 def sqrt(xp: Namespace, x: Array) -> Array:
-    """Return the square root of positive numbers up to 2⁹⁰⁰, as IEEE defines it: torch's can be off by the last bit."""
+    """Return the correctly rounded square root of positive numbers up to 2⁹⁰⁰. PyTorch's can be one bit off."""
     root = xp.sqrt(x)
     if xp is np:
         return root
@@ -51,12 +52,12 @@ def sqrt(xp: Namespace, x: Array) -> Array:
 def exp(xp: Namespace, x: Array) -> Array:
     """Return eˣ: infinity above 709.78, zero below -745.13."""
     power, rest = _split_exponent(xp, xp.clip(x, -746.0, 710.0))
-    half = power >> 1  # 2¹⁰²⁴ is no float64, and a denormal result is rounded once only
+    half = power >> 1  # scale in two steps: 2¹⁰²⁴ overflows, and a subnormal result must be rounded only once
     return (1 + _expm1(rest)) * _raise_two(xp, half) * _raise_two(xp, power - half)
 
 
 def log(xp: Namespace, x: Array) -> Array:
-    """Return the natural logarithm: -infinity of zero, NaN of negative numbers."""
+    """Return the natural logarithm: -infinity for zero, NaN for negative numbers."""
     is_denormal = x < 2.0**-1022
     bits = xp.where(is_denormal, x * 2.0**54, x).view(xp.int64)
     power = (bits - HALF_ROOT) >> EXPONENT
@@ -70,19 +71,19 @@ def log(xp: Namespace, x: Array) -> Array:
 
 
 def sin(xp: Namespace, x: Array) -> Array:
-    """Return the sine of an angle within ±2²⁷, NaN of others."""
+    """Return the sine of angles within ±2²⁷, and NaN outside that range."""
     return _turn(xp, x, 0)
 
 
 def cos(xp: Namespace, x: Array) -> Array:
-    """Return the cosine of an angle within ±2²⁷, NaN of others."""
+    """Return the cosine of angles within ±2²⁷, and NaN outside that range."""
     return _turn(xp, x, 1)
 
 
 def tanh(xp: Namespace, x: Array) -> Array:
     power, rest = _split_exponent(xp, xp.clip(2 * x, -40.0, 40.0))
     scale = _raise_two(xp, power)
-    grown = scale * _expm1(rest) + (scale - 1)  # exp(2x) - 1, with all its digits where it is small
+    grown = scale * _expm1(rest) + (scale - 1)  # exp(2x) - 1, at full precision near zero
     return grown / (grown + 2)
 
 
@@ -93,14 +94,14 @@ def sigmoid(xp: Namespace, x: Array) -> Array:
 
 
 def erf(xp: Namespace, x: Array) -> Array:
-    """Return 2/√π times the integral of exp(-t²) from 0 to x."""
+    """Return the error function: 2/√π times the integral of exp(-t²) from 0 to x."""
     x = xp.clip(x, -ERF_IS_ONE, ERF_IS_ONE)
     square = x * x
     return xp.clip(2 / math.sqrt(math.pi) * x * exp(xp, -square) * sum_series(square, ERF_SERIES), -1.0, 1.0)
 
 
 def sum_series(x: Array, factors: Sequence[float]) -> Array:
-    """Return the polynomial of x with these factors, that of the highest power first."""
+    """Evaluate a polynomial by Horner's method. `factors` are its coefficients, highest power first."""
     total = x * factors[0]
     total += factors[1]
     for factor in factors[2:]:
@@ -110,7 +111,7 @@ def sum_series(x: Array, factors: Sequence[float]) -> Array:
 
 
 def _split_exponent(xp: Namespace, x: Array) -> tuple[Array, Array]:
-    """Return the integer k and the rest r, within ±½ log 2, of x = k · log 2 + r."""
+    """Range reduction: return the integer k and remainder r with x = k · log 2 + r and |r| ≤ ½ log 2."""
     power = x * LOG_2_E + INTEGERS
     count = power - INTEGERS
     return power.view(xp.int64) - INTEGER_BITS, x - count * LOG_2[0] - count * LOG_2[1]
@@ -126,12 +127,12 @@ def _raise_two(xp: Namespace, power: Array) -> Array:
 
 
 def _turn(xp: Namespace, x: Array, quarters: int) -> Array:
-    """Return the sine of x and so many quarters of a turn."""
+    """Return sin(x + quarters · π/2)."""
     x = xp.where(xp.abs(x) <= MAX_ANGLE, x, math.nan)
     turns = x * (2 / math.pi) + INTEGERS
     count = turns - INTEGERS
     rest = x - count * HALF_PI[0] - count * HALF_PI[1] - count * HALF_PI[2]
     square = rest * rest
-    quarter = turns.view(xp.int64) + quarters  # its last two bits count
+    quarter = turns.view(xp.int64) + quarters  # the low two bits give the quadrant
     value = xp.where(quarter & 1 == 1, sum_series(square, COS_SERIES), rest * sum_series(square, SIN_SERIES))
     return xp.where(quarter & 2 == 2, -value, value)

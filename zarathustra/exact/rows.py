@@ -1,4 +1,4 @@
-"""What a row of values gives: shares that add up to 1, their logarithms, and normal values. A row lies along `axis`."""
+"""Deterministic softmax, log-softmax and normalization along an axis."""
 
 from zarathustra.exact import activations, functions
 from zarathustra.exact.blocks import apply_in_blocks
@@ -18,21 +18,21 @@ EPSILON = 1e-5  # added to a variance
 
 
 def compute_shares(xp: Namespace, x: Array, axis: int, *, terms: int = 0) -> Array:
-    """Return exp(x) / Σ exp(x). The row may have more `terms`, which are left out because their share is 0."""
+    """Return the softmax along `axis`. `terms` is the full row length if entries with probability 0 were left out."""
     powers = _compute_powers(xp, x - xp.max(x, axis=axis, keepdims=True), terms or x.shape[axis])
     powers *= 1 / xp.sum(powers, axis=axis, keepdims=True)
     return powers
 
 
 def compute_log_shares(xp: Namespace, x: Array, axis: int) -> Array:
-    """Return x - log Σ exp(x)."""
+    """Return the log-softmax along `axis`: x - log Σ exp(x)."""
     less = x - xp.max(x, axis=axis, keepdims=True)
     less -= functions.log(xp, xp.sum(_compute_powers(xp, less, x.shape[axis]), axis=axis, keepdims=True))
     return less
 
 
 def _compute_powers(xp: Namespace, x: Array, terms: int) -> Array:
-    """Return eˣ of numbers up to 0, on a grid on which so many can be added up."""
+    """Return eˣ for x ≤ 0, rounded so that a sum of `terms` results is exact."""
     return round_in_place(apply_in_blocks(xp, activations.exp, x), find_anchor(count_bits(terms)))
 
 

@@ -1,4 +1,4 @@
-"""Windows that a kernel cuts out of the last dimensions of an array: what convolutions and pools read."""
+"""Padding and sliding windows over an array's last dimensions, for convolution and pooling."""
 
 from collections.abc import Iterator, Sequence
 from itertools import product
@@ -7,7 +7,7 @@ from zarathustra.exact.grids import Array, Namespace
 
 
 def pad(xp: Namespace, x: Array, rank: int, by: int, value: float = 0.0) -> Array:
-    """Surround the last `rank` dimensions with a value."""
+    """Pad both sides of the last `rank` dimensions with `by` copies of `value`."""
     if by == 0:
         return x
     kept = x.ndim - rank
@@ -18,7 +18,7 @@ def pad(xp: Namespace, x: Array, rank: int, by: int, value: float = 0.0) -> Arra
 
 
 def cut_windows(x: Array, kernel: Sequence[int], strides: Sequence[int], dilation: int = 1) -> Iterator[Array]:
-    """Yield, for each place of the kernel, what all windows have there: a view of x."""
+    """For each kernel offset, yield a strided view of x with the element at that offset in every window."""
     spaces = x.shape[x.ndim - len(kernel) :]
     counts = [space - dilation * (size - 1) for space, size in zip(spaces, kernel, strict=True)]
     for places in product(*map(range, kernel)):

@@ -1,1 +1,1 @@
-"""Processes that can only compute: the jail, the frames, and both ends of a jailed worker. Knows no format."""
+"""Linux sandbox for untrusted models and code: process isolation, message framing, and worker management."""

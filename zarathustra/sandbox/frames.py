@@ -1,11 +1,11 @@
-"""The frames that a jailed process and its parent exchange over a socket pair. Little-endian, length first.
+"""Length-prefixed, little-endian messages between a sandboxed process and its parent, over a socket pair.
 
-    question   bytes; the two programs agree on their meaning
-    answer     length u32 | bytes
-    greeting   an answer with one JSON object that the worker sends once, as soon as it is jailed; {"message": "the
-               cause"} if it cannot be
+    request    bytes whose meaning the two programs agree on
+    response   length u32 | bytes
+    greeting   a response with one JSON object, sent once as soon as the worker is sandboxed;
+               {"message": "the cause"} if sandboxing failed
 
-The parent trusts no answer: a stranger's model or code may control the process.
+The parent treats every response as untrusted, because a malicious model or program may control the process.
 """
 
 import io
@@ -17,7 +17,7 @@ from collections.abc import Mapping
 ANSWER_HEADER = struct.Struct("<I")
 MAX_GREETING_BYTES = 4096
 READ_BYTES = 1 << 20
-FORK, WAIT, END = b"\0", b"\1", b"\2"  # what a zygote is to do: a new child, or the oldest one
+FORK, WAIT, END = b"\0", b"\1", b"\2"  # zygote commands: fork a child; wait for, or kill, the oldest child
 
 
 def encode_greeting(content: Mapping[str, object]) -> bytes:
@@ -25,20 +25,20 @@ def encode_greeting(content: Mapping[str, object]) -> bytes:
 
 
 def write_answer(descriptor: int, body: bytes) -> None:
-    # In one piece if it is short: each piece wakes the parent.
+    # Send a short response in a single write, because each write wakes the parent.
     write_all(descriptor, ANSWER_HEADER.pack(len(body)) + body[:READ_BYTES])
     write_all(descriptor, memoryview(body)[READ_BYTES:])
 
 
 def read_answer(descriptor: int) -> bytes:
-    """Read what the parent answers to a question that a jailed process asked. Ends as `read_exactly`."""
+    """Read the parent's response to a request from the sandboxed process. Exits if the socket is closed."""
     (length,) = ANSWER_HEADER.unpack(read_exactly(descriptor, ANSWER_HEADER.size))
     return read_exactly(descriptor, length)
 
 
 def read_exactly(descriptor: int, length: int) -> bytes:
-    """Read `length` bytes from the parent. Ends the process when the parent has closed its end."""
-    if length > READ_BYTES:  # straight into the result, without a copy; a buffer of one byte reads no further
+    """Read `length` bytes from the parent. Exits the process if the parent has closed the socket."""
+    if length > READ_BYTES:  # avoids a copy; a one-byte buffer prevents reading ahead
         with io.BufferedReader(io.FileIO(descriptor, closefd=False), buffer_size=1) as file:
             if len(whole := file.read(length)) < length:
                 raise SystemExit(0)

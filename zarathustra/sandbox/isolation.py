@@ -1,10 +1,10 @@
-"""Jails the calling process permanently: rlimits, Landlock and seccomp. Needs no privilege and no other program.
+"""Permanently sandboxes the calling process with rlimits, Landlock and seccomp. Needs no privileges or helpers.
 
-    rlimits     bounded memory; no core dump, no file writes, no new processes
-    Landlock    no file; no TCP port from ABI 4 on; no signal to other processes from ABI 6 on
-    seccomp     only the system calls listed in `seccomp`; no socket and no signal on any kernel
+    rlimits     limited memory; no core dumps, file writes or new processes
+    Landlock    no file access; no TCP from ABI 4; no signals to other processes from ABI 6
+    seccomp     only the system calls listed in `seccomp`; no sockets or signals on any kernel
 
-Needs Linux ≥ 5.13 on x86-64 or aarch64. No setting turns the jail off: if a layer is missing, `enter` raises.
+Requires Linux ≥ 5.13 on x86-64 or aarch64. The sandbox cannot be turned off: if a layer is missing, `enter` raises.
 """
 
 import ctypes
@@ -27,7 +27,7 @@ SYS_SECCOMP = {"x86_64": 317, "aarch64": 277}
 LANDLOCK_CREATE_RULESET_VERSION = 1
 SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_TSYNC = 1, 1
 
-# Rights by the Landlock ABI that introduced them. A kernel refuses rights that it does not know.
+# File rights by the Landlock ABI version that introduced them. A kernel rejects rights that it does not know.
 LANDLOCK_FILE_RIGHTS = {1: (1 << 13) - 1, 2: (1 << 14) - 1, 3: (1 << 15) - 1, 5: (1 << 16) - 1}
 LANDLOCK_NET_RIGHTS = 0b11  # bind and connect TCP, ABI 4
 LANDLOCK_SCOPES = 0b11  # abstract Unix sockets and signals, ABI 6
@@ -40,12 +40,12 @@ _libc = ctypes.CDLL(None, use_errno=True)
 
 @dataclass(frozen=True)
 class Limits:
-    """What a jailed process may use. SIGXCPU ends it after `cpu_seconds`, and SIGKILL a second later."""
+    """Resource limits of a sandboxed process. It gets SIGXCPU after `cpu_seconds`, and SIGKILL a second later."""
 
-    memory_bytes: int  # beyond what is loaded when the jail closes
+    memory_bytes: int  # in addition to the memory in use when the sandbox is entered
     cpu_seconds: int | None = None
     has_randomness: bool = True  # whether it may ask the kernel for random bytes
-    devices: frozenset[int] = frozenset()  # open descriptors of a device whose driver it may control
+    devices: frozenset[int] = frozenset()  # open device descriptors on which it may call ioctl
 
 
 def die_with(parent: int) -> None:
@@ -56,19 +56,22 @@ def die_with(parent: int) -> None:
 
 
 def enter(limits: Limits, *, parent: int) -> None:
-    """Jail this process. It can then only compute within its limits and use its open descriptors.
+    """Sandbox this process.
 
-    A device weakens the jail: the process reaches its driver in the kernel, and Landlock does not bind the threads that
-    the driver has started. Seccomp binds them too.
+    Afterwards it can only compute within `limits` and use descriptors that are already open.
 
-    Raises Retry(SANDBOX_UNAVAILABLE) if the system lacks a layer. The process is then only partly jailed and must exit.
+    Allowing a device weakens the sandbox. The process can reach the device's kernel driver, and threads that the driver
+    has started are restricted by seccomp but not by Landlock.
+
+    Raises Retry(SANDBOX_UNAVAILABLE) if the system lacks a layer. The process is then only partly sandboxed and must
+    exit.
     """
     program = build_program(limits)
     if not limits.devices:
         _require_one_thread()
     _limit_resources(limits)
     _drop_root()
-    die_with(parent)  # after the change of user, which clears it
+    die_with(parent)  # must follow the change of user, which clears this setting
     _prctl(PR_SET_DUMPABLE, 0)  # other processes of the same user cannot trace it or read its /proc files
     _prctl(PR_SET_NO_NEW_PRIVS, 1)
     _restrict_with_landlock()
@@ -77,9 +80,9 @@ def enter(limits: Limits, *, parent: int) -> None:
 
 @cache
 def build_program(limits: Limits) -> bytes:
-    """Build the seccomp program. Whoever forks processes for a jail calls this first, so that they find it there.
+    """Build and cache the seccomp filter. A zygote calls this before forking so that its children inherit it.
 
-    Raises Retry(SANDBOX_UNAVAILABLE) if there is none for this machine.
+    Raises Retry(SANDBOX_UNAVAILABLE) on an unsupported CPU architecture.
     """
     machine = platform.machine()
     if machine not in AUDIT_ARCH:
@@ -102,7 +105,7 @@ def _drop_root() -> None:
         os.setresgid(NOBODY, NOBODY, NOBODY)
         os.setresuid(NOBODY, NOBODY, NOBODY)
     except OSError as error:
-        raise _unavailable("drop root; run the service as a plain user", error=error.strerror) from error
+        raise _unavailable("cannot drop root; run the service as a plain user", error=error.strerror) from error
 
 
 def _limit_resources(limits: Limits) -> None:
@@ -119,13 +122,13 @@ def _limit_resources(limits: Limits) -> None:
         (resource.RLIMIT_MEMLOCK, 0),
         (resource.RLIMIT_MSGQUEUE, 0),
     ):
-        _lower(kind, limit, limit)
+        _set_rlimit(kind, limit, limit)
     if limits.cpu_seconds is not None:
-        _lower(resource.RLIMIT_CPU, limits.cpu_seconds, limits.cpu_seconds + 1)
+        _set_rlimit(resource.RLIMIT_CPU, limits.cpu_seconds, limits.cpu_seconds + 1)
 
 
-def _lower(kind: int, soft: int, hard: int) -> None:
-    """Set a limit, but never above one that the system has set already."""
+def _set_rlimit(kind: int, soft: int, hard: int) -> None:
+    """Set an rlimit, capped at the current hard limit."""
     ceiling = resource.getrlimit(kind)[1]
     if ceiling != resource.RLIM_INFINITY:
         soft, hard = min(soft, ceiling), min(hard, ceiling)
@@ -133,21 +136,21 @@ def _lower(kind: int, soft: int, hard: int) -> None:
 
 
 def _restrict_with_landlock() -> None:
-    """Restrict all rights that the kernel knows, and allow none of them."""
+    """Apply a Landlock ruleset that denies every access right that this kernel supports."""
     abi = _libc.syscall(SYS_LANDLOCK_CREATE_RULESET, None, ctypes.c_size_t(0), LANDLOCK_CREATE_RULESET_VERSION)
     attributes = build_ruleset(abi)
     ruleset = _libc.syscall(SYS_LANDLOCK_CREATE_RULESET, attributes, ctypes.c_size_t(len(attributes)), 0)
     if ruleset < 0:
-        raise _unavailable("create Landlock ruleset", errno=ctypes.get_errno())
+        raise _unavailable("cannot create Landlock ruleset", errno=ctypes.get_errno())
     if _libc.syscall(SYS_LANDLOCK_RESTRICT_SELF, ruleset, 0) != 0:
-        raise _unavailable("enforce Landlock ruleset", errno=ctypes.get_errno())
+        raise _unavailable("cannot enforce Landlock ruleset", errno=ctypes.get_errno())
     os.close(ruleset)
 
 
 def build_ruleset(abi: int) -> bytes:
-    """Build a ruleset with all rights that a Landlock ABI knows: of files, then of TCP, then of signals and the like.
+    """Build the Landlock ruleset attributes with every file, TCP and scope right of the given ABI version.
 
-    Raises Retry(SANDBOX_UNAVAILABLE) for the answer of a kernel without Landlock.
+    Raises Retry(SANDBOX_UNAVAILABLE) if `abi` is below 1, which means that the kernel has no Landlock.
     """
     if abi < 1:
         raise _unavailable("Landlock is not enabled in this kernel")
@@ -168,13 +171,13 @@ def _restrict_with_seccomp(instructions: bytes) -> None:
     if _libc.syscall(
         SYS_SECCOMP[platform.machine()], SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_TSYNC, ctypes.byref(program)
     ):
-        raise _unavailable("load seccomp filter", errno=ctypes.get_errno())
+        raise _unavailable("cannot load seccomp filter", errno=ctypes.get_errno())
 
 
 def _prctl(option: int, value: int) -> None:
     zero = ctypes.c_ulong(0)
     if _libc.prctl(option, ctypes.c_ulong(value), zero, zero, zero) != 0:
-        raise _unavailable("call prctl", option=option, errno=ctypes.get_errno())
+        raise _unavailable("cannot call prctl", option=option, errno=ctypes.get_errno())
 
 
 def _unavailable(message: str, **details: object) -> Retry:

@@ -1,6 +1,6 @@
-"""The parent's side: starts a jailed worker or a zygote, talks to jailed processes, and reports how they ended.
+"""Parent side of the sandbox: starts workers and zygotes, exchanges messages with them, and reports their exit.
 
-The parent parses no file from a stranger. It forwards bytes and reads answers of a length that it limits.
+The parent never parses untrusted files. It only forwards bytes and reads responses of limited length.
 """
 
 import asyncio
@@ -21,9 +21,9 @@ START_SECONDS = 120.0  # importing torch takes 4 s with a warm disk cache, much 
 
 
 class Link:
-    """The parent's end of a socket to a jailed process. Use as a context manager, or close it.
+    """The parent's end of a socket to a sandboxed process. Use it as a context manager, or call `close`.
 
-    Its methods raise OSError or IncompleteReadError if the process has ended.
+    Its methods raise OSError or IncompleteReadError if the process has exited.
     """
 
     def __init__(self, streams: tuple[asyncio.StreamReader, asyncio.StreamWriter]) -> None:
@@ -45,25 +45,25 @@ class Link:
                 await self._writer.drain()
 
     async def answer(self, body: bytes, more: bytes = b"") -> None:
-        """Answer a question of the process. `more` follows the body, and is not copied."""
+        """Send a response to a request from the process. `more` is appended to `body` without being copied."""
         await self.send([ANSWER_HEADER.pack(len(body) + len(more)) + body, more])
 
     async def read_answer(self, *, max_bytes: int) -> bytes:
-        """Return the body of the next answer. The first one is the greeting. Raises OSError if it is too long."""
+        """Read the next response; the first is the greeting. Raises OSError if it exceeds `max_bytes`."""
         (length,) = ANSWER_HEADER.unpack(await self._reader.readexactly(ANSWER_HEADER.size))
         if length > max_bytes:
-            raise OSError("the answer of a jailed process is too long")
+            raise OSError("the response of a sandboxed process is too long")
         return await self._reader.readexactly(length)
 
 
 class JailedProcess:
-    """A started worker or zygote. `start_jailed` returns it after its greeting."""
+    """Handle to a running sandboxed worker or zygote, as returned by `start_jailed`."""
 
     def __init__(self, process: Process, connection: socket.socket, link: Link) -> None:
         self._process = process
         self._connection = connection
         self._link = link
-        self._is_asked = False
+        self._awaits_response = False
 
     @property
     def pid(self) -> int:
@@ -71,40 +71,40 @@ class JailedProcess:
 
     @property
     def is_usable(self) -> bool:
-        """Whether it runs, and no answer is left that a cancelled question would have taken."""
-        return self._process.returncode is None and not self._is_asked
+        """Whether the process is running and has no unread response left over from a cancelled request."""
+        return self._process.returncode is None and not self._awaits_response
 
     async def ask(self, parts: Sequence[bytes], *, max_bytes: int) -> bytes:
-        """Send a question and return the answer's body.
+        """Send a request to the worker and return the body of its response.
 
-        Raises OSError if the worker ends or answers with more than `max_bytes`, IncompleteReadError if it ends.
+        Raises OSError or IncompleteReadError if the worker exits, and OSError if the response exceeds `max_bytes`.
         """
-        self._is_asked = True
+        self._awaits_response = True
         await self._link.send(parts)
         answer = await self._link.read_answer(max_bytes=max_bytes)
-        self._is_asked = False
+        self._awaits_response = False
         return answer
 
     async def fork(self) -> Link:
-        """Have this zygote fork a jailed child, and return the child's link. Raises OSError if the zygote has ended."""
+        """Make this zygote fork a sandboxed child, and return a link to it. Raises OSError if the zygote has exited."""
         ours, theirs = socket.socketpair()
         with theirs:
             socket.send_fds(self._connection, [FORK], [theirs.fileno()])
         return Link(await asyncio.open_unix_connection(sock=ours))
 
     async def wait_for_child(self) -> int:
-        """Wait until the oldest child of this zygote has ended. Return the signal that ended it, or 0 for an exit."""
+        """Wait for this zygote's oldest child to exit. Return the signal that killed it, or 0 for a normal exit."""
         await self._link.send([WAIT])
         return int.from_bytes(await self._link.read_answer(max_bytes=1), "little")
 
     async def end_child(self) -> None:
-        """Have the oldest child of this zygote ended. Nobody waits until it is."""
+        """Tell this zygote to kill its oldest child, without waiting for the child to exit."""
         await self._link.send([END])
 
     async def wait_for_signal(self) -> int:
-        """Return the signal that ended the worker, or 0 for an exit.
+        """Return the signal that killed the worker, or 0 for a normal exit.
 
-        Also 0 for one that has closed its socket but still runs after 1 s. It is not usable: kill it.
+        Also returns 0 if the worker closed its socket but is still running after 1 s. It is unusable then, so kill it.
         """
         try:
             async with asyncio.timeout(1):
@@ -120,15 +120,16 @@ class JailedProcess:
 
 
 async def start_jailed(module: str, environment: Mapping[str, str]) -> tuple[JailedProcess, bytes]:
-    """Start `python -m MODULE <socket fd> <parent pid>`. Return the process and its greeting.
+    """Start a sandboxed process as `python -m MODULE <socket fd> <parent pid>`. Return it and its greeting.
 
-    `environment` is all that the process gets, not even PATH: put nothing into it that could leak.
-
-    The module must call `worker.serve_jailed` or `zygote.serve_forked`. Raises Retry(SANDBOX_UNAVAILABLE) if no
-    greeting arrives, and on another system than Linux.
+    `environment` is the process's entire environment (not even PATH is inherited) and must contain no secrets. The
+    module must call `worker.serve_jailed` or `zygote.serve_forked`. Raises Retry(SANDBOX_UNAVAILABLE) if no greeting
+    arrives or the system is not Linux.
     """
     if sys.platform != "linux":
-        raise Retry(Reason.SANDBOX_UNAVAILABLE, "models are scored in a jail, which only Linux has", here=sys.platform)
+        raise Retry(
+            Reason.SANDBOX_UNAVAILABLE, "models are scored in a sandbox, which requires Linux", here=sys.platform
+        )
     ours, theirs = socket.socketpair()
     with theirs:
         process = await asyncio.create_subprocess_exec(
@@ -146,7 +147,7 @@ async def start_jailed(module: str, environment: Mapping[str, str]) -> tuple[Jai
         async with asyncio.timeout(START_SECONDS):
             greeting = await link.read_answer(max_bytes=MAX_GREETING_BYTES)
     except (OSError, asyncio.IncompleteReadError) as error:  # TimeoutError is an OSError
-        raise Retry(Reason.SANDBOX_UNAVAILABLE, "start worker; its output is above this line") from error
+        raise Retry(Reason.SANDBOX_UNAVAILABLE, "cannot start worker; its output is above this line") from error
     finally:
         if not greeting:  # also on cancellation
             await jailed.kill()

@@ -1,7 +1,8 @@
-"""The system calls that a jailed worker may make, as a BPF program. All others fail with EPERM; another ABI is fatal.
+"""Seccomp BPF allowlist of the system calls that a sandboxed worker may make.
 
-The worker can compute, allocate, wait, and use descriptors that are already open. It cannot open a file, create a
-socket, start a process or a thread, map executable memory or change a limit.
+Other calls fail with EPERM, and using a different ABI kills the process. The worker can compute, allocate, wait, and
+use descriptors that are already open. It cannot open a file, create a socket, start a process or a thread, map
+executable memory or change a limit.
 """
 
 import errno
@@ -36,7 +37,7 @@ PROT_EXEC = 4
 X32_BIT = 0x40000000  # the x32 ABI reaches the same kernel code with other numbers
 
 # struct seccomp_data: nr u32 | arch u32 | instruction_pointer u64 | args 6 × u64
-# Of an argument only the low half counts; on little-endian machines it is the first.
+# Only the low 32 bits of an argument are checked; on little-endian machines they come first.
 OFFSET_NUMBER, OFFSET_ARCH, OFFSET_DESCRIPTOR, OFFSET_PROT = 0, 4, 16, 32  # the last two: args[0] and args[2]
 LOAD, JUMP_EQUAL, JUMP_GREATER_EQUAL, AND, RETURN = 0x20, 0x15, 0x35, 0x54, 0x06
 ALLOW, ERRNO, KILL = 0x7FFF0000, 0x00050000, 0x80000000
@@ -48,7 +49,7 @@ Instruction = tuple[int, int, int, int]  # code, skip if true, skip if false, op
 def build_filter(
     machine: str = platform.machine(), *, has_randomness: bool = True, devices: Set[int] = frozenset()
 ) -> bytes:
-    """Build the BPF program for `machine`, as the kernel takes it. Raises KeyError for an unknown architecture."""
+    """Build the seccomp BPF program for `machine`, in the kernel's format. Raises KeyError if it is unsupported."""
     program: list[Instruction] = [
         (LOAD, 0, 0, OFFSET_ARCH),
         (JUMP_EQUAL, 1, 0, AUDIT_ARCH[machine]),
@@ -70,7 +71,7 @@ def _allow(number: int) -> list[Instruction]:
 
 
 def _allow_on(devices: Set[int], number: int) -> list[Instruction]:
-    """End the program: refuse everything but this call on these descriptors."""
+    """Return the filter's final instructions: allow system call `number` on `devices`, and deny everything else."""
     program = [(JUMP_EQUAL, 1, 0, number), (RETURN, 0, 0, REFUSE), (LOAD, 0, 0, OFFSET_DESCRIPTOR)]
     for descriptor in sorted(devices):
         program += _allow(descriptor)
@@ -78,7 +79,7 @@ def _allow_on(devices: Set[int], number: int) -> list[Instruction]:
 
 
 def _allow_unless_executable(number: int) -> list[Instruction]:
-    """Both branches return, because `LOAD` overwrites the system call's number."""
+    """Allow a system call unless it asks for PROT_EXEC. Both branches return, as `LOAD` overwrites its number."""
     return [
         (JUMP_EQUAL, 0, 5, number),
         (LOAD, 0, 0, OFFSET_PROT),

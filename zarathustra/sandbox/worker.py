@@ -1,8 +1,8 @@
-"""The worker's side: jails its own process, then answers questions until the parent closes the socket.
+"""Worker side of the sandbox: sandboxes its own process, then serves requests until the parent closes the socket.
 
-    load everything needed → close other descriptors → jail → greet → question, answer, question, … → end of file: exit
+    load everything needed → close other descriptors → enter sandbox → greet → request, response, … → exit at EOF
 
-Modules that load lazily must be loaded before: no file can be opened inside the jail.
+Import lazily loaded modules beforehand, because no file can be opened inside the sandbox.
 """
 
 import os
@@ -20,9 +20,10 @@ Answer = Callable[[Read], bytes]
 def serve_jailed(
     descriptor: int, parent: int, answer: Answer, *, greeting: Mapping[str, object], limits: isolation.Limits
 ) -> None:
-    """Jail this process and serve the socket `descriptor` until it closes.
+    """Sandbox this process and serve requests on the socket `descriptor` until it closes.
 
-    `answer` gets a function that reads bytes of the question, and returns the answer's bytes. Exits as `enter_jail`.
+    `answer` receives a function that reads request bytes, and returns the response. Exits with status 1 if sandboxing
+    fails.
     """
     close_others(descriptor, limits.devices)
     enter_jail(descriptor, parent, greeting=greeting, limits=limits)
@@ -31,20 +32,20 @@ def serve_jailed(
 
 
 def enter_jail(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:
-    """Jail this process, then greet the parent.
+    """Sandbox this process, then send the greeting to the parent.
 
-    If the system cannot jail the process, the greeting tells the parent the cause and the process exits with status 1.
+    If sandboxing fails, the greeting reports the cause and the process exits with status 1.
     """
     try:
         isolation.enter(limits, parent=parent)
-    except (Retry, OSError) as error:  # OSError: the system refuses a limit or a file in /proc
+    except (Retry, OSError) as error:  # OSError: an rlimit cannot be set, or /proc cannot be read
         write_answer(descriptor, encode_greeting({"message": str(error)}))
         raise SystemExit(1) from error
     write_answer(descriptor, encode_greeting(greeting))
 
 
 def close_others(descriptor: int, devices: Set[int] = frozenset()) -> None:
-    """Keep the socket and the devices only. Discard output: a stranger's model could fill the operator's log."""
+    """Close all descriptors except the socket and devices. Discard output, which could flood the operator's log."""
     sys.stdout.flush()
     null = os.open(os.devnull, os.O_RDWR)
     for stream in (0, 1, 2):
@@ -56,4 +57,4 @@ def close_others(descriptor: int, devices: Set[int] = frozenset()) -> None:
 def list_descriptors() -> set[int]:
     """Return this process's open descriptors."""
     folder = "/proc/self/fd"
-    return {int(name) for name in os.listdir(folder) if os.path.exists(f"{folder}/{name}")}  # not the one that listed
+    return {int(name) for name in os.listdir(folder) if os.path.exists(f"{folder}/{name}")}  # skips listdir's own

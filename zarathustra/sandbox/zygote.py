@@ -1,11 +1,11 @@
-"""The zygote's side: a process that has loaded everything, and forks one jailed child for each socket that it gets.
+"""Zygote (fork server): preloads everything, then forks one sandboxed child for each socket that it receives.
 
-    load everything needed → greet → FORK with a socket: fork, and the child serves it, jailed
-                                   → WAIT: wait for the oldest child, and say how it ended
-                                   → END: end the oldest child, and say nothing
+    load everything needed → greet → FORK with a socket: fork a child that serves the socket in the sandbox
+                                   → WAIT: wait for the oldest child, and report how it exited
+                                   → END: kill the oldest child, without a response
 
-A fork takes a millisecond, where a new process takes a hundred. The zygote itself stays outside the jail, because the
-jail forbids to fork. So it reads no byte of a stranger: only its children do, and each of them has but one socket.
+Forking takes a millisecond, whereas starting a process takes a hundred. The zygote itself is not sandboxed, because the
+sandbox forbids forking, so it never reads untrusted data. Only its children do, and each has a single socket.
 """
 
 import gc
@@ -25,10 +25,10 @@ Serve = Callable[[int], None]
 def serve_forked(
     control: int, parent: int, serve: Serve, *, greeting: Mapping[str, object], limits: isolation.Limits
 ) -> None:
-    """Fork a jailed child for each socket that arrives over `control`, until `control` closes.
+    """Fork a sandboxed child for each socket that arrives over `control`, until `control` closes.
 
-    The child greets on its socket once it is jailed, then calls `serve` with it. The answer to WAIT is the signal that
-    ended the oldest child, one byte, or 0 for an exit. The children end with this process.
+    Once sandboxed, the child sends a greeting on its socket and calls `serve` with it. The response to WAIT is one
+    byte: the signal that killed the oldest child, or 0 for a normal exit. The children die with this process.
     """
     isolation.die_with(parent)
     close_others(control)
@@ -42,7 +42,7 @@ def serve_forked(
                 child = os.fork()
                 if child == 0:
                     connection.close()
-                    _live(descriptor, zygote, serve, limits)
+                    _run_child(descriptor, zygote, serve, limits)
                 os.close(descriptor)
                 children.append(child)
             if request[1]:
@@ -54,8 +54,8 @@ def serve_forked(
                 write_answer(control, bytes([os.WTERMSIG(status) if os.WIFSIGNALED(status) else 0]))
 
 
-def _live(descriptor: int, zygote: int, serve: Serve, limits: isolation.Limits) -> None:
-    """The child's whole life. It never returns: the loop above is not its own."""
+def _run_child(descriptor: int, zygote: int, serve: Serve, limits: isolation.Limits) -> None:
+    """Run a forked child: enter the sandbox, serve its socket, and exit without returning to the zygote's loop."""
     try:
         enter_jail(descriptor, zygote, greeting={}, limits=limits)
         serve(descriptor)

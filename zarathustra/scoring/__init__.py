@@ -1,1 +1,1 @@
-"""What runs inside the jail, and what controls it: models, rounds, metrics, and whose fault a failure is."""
+"""Model scoring: the inference engines, metrics, sandboxed workers, and the code that schedules them."""

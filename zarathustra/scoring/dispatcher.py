@@ -1,4 +1,4 @@
-"""What a jailed worker answers: an architecture's engine, jobs and their slices, and a Python evaluator's calls."""
+"""Request handling inside a sandboxed worker: engine lookups, scoring jobs, slices, and Python evaluator calls."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -34,11 +34,11 @@ from zarathustra.scoring.jobs import (
 from zarathustra.scoring.owner_code.answers import AskedModel, Compute
 from zarathustra.scoring.rounds import LoadedModel
 
-MAX_CACHED_ARCHITECTURES = 8  # champion and challenger, and all tasks of a project, share one; values are immutable
+MAX_CACHED_ARCHITECTURES = 8  # all of a project's models and tasks share one; parsed values are immutable
 
 
 class ScoreModel(Protocol):
-    """Scores a model in all rounds. Raises Invalid with the reason why there is no score."""
+    """Scores a model on all rounds. Raises Invalid with the reason if it cannot be scored."""
 
     def __call__(
         self, architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
@@ -47,10 +47,10 @@ class ScoreModel(Protocol):
 
 @dataclass(frozen=True)
 class Engine:
-    """How a worker computes models.
+    """The functions that a worker needs from an inference engine.
 
-    `validate` raises Invalid for an architecture that it does not compute. `explain` says why a model has no score,
-    from what scoring it raised, or raises the error again if the model may not be the cause: the worker then ends.
+    `validate` raises Invalid for an architecture that the engine does not support. `explain` maps an exception from
+    scoring to a reason code. If the model may not be the cause, it re-raises the exception, which ends the worker.
     """
 
     validate: Callable[[Architecture], Architecture]
@@ -61,7 +61,7 @@ class Engine:
 
 @dataclass(frozen=True)
 class _PythonModel:
-    """A loaded model whose evaluator is Python."""
+    """A loaded model of a project that uses a Python evaluator."""
 
     architecture: Architecture
     declared: PythonEvaluator
@@ -69,7 +69,7 @@ class _PythonModel:
 
 
 class Dispatcher:
-    """Answers the parent's questions. Keeps a loaded model until a question is about another one."""
+    """Handles the parent's requests in a worker. Keeps a model loaded until a request concerns a different one."""
 
     def __init__(self, engine: Engine) -> None:
         self._engine = engine
@@ -79,7 +79,7 @@ class Dispatcher:
         self._asked: AskedModel | None = None
 
     def answer(self, read: Read) -> bytes:
-        """Answer the next question, with the reason if what it names has no score."""
+        """Read and handle the next request. If scoring fails, the response carries the reason code."""
         question = read_question(read, self._unload)
         try:
             return self._answer(question)
@@ -87,7 +87,7 @@ class Dispatcher:
             return encode_refusal(self._engine.explain(error))
 
     def score(self, job: ScoringJob) -> ModelRun:
-        """Score the model. Raises Invalid with the reason why it has no score."""
+        """Score a job's model on all rounds. Raises Invalid with the reason if it cannot be scored."""
         if job.skips_failed_rounds:
             model = LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
             return model.score(range(job.rounds), skips_failed_rounds=True)
@@ -138,7 +138,7 @@ class Dispatcher:
         return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
 
     def _allow_calls(self, model: _PythonModel, rounds: int) -> bytes:
-        """Give the evaluator the sample budget of so many rounds, and tell the parent to run it."""
+        """Grant the Python evaluator a sample budget for `rounds` rounds, and tell the parent to run it."""
         self._asked = AskedModel(model.architecture, model.compute, samples=rounds * model.declared.asked_samples)
         return encode_declared(model.declared)
 
@@ -147,7 +147,7 @@ class Dispatcher:
 
 
 def find_reason(error: Exception) -> Reason:
-    """Return why a model has no score, from what scoring it raised. Raises anything else again: it is a bug."""
+    """Map an exception from scoring to a reason code. Re-raises unexpected exceptions, which are bugs."""
     match error:
         case Invalid(reason=reason):
             return reason

@@ -1,4 +1,4 @@
-"""Builds the graph that computes an architecture with the bit-exact engine that it names."""
+"""Selects the deterministic engine that an architecture names, and builds its inference graph."""
 
 from collections.abc import Iterator
 from functools import partial
@@ -25,7 +25,7 @@ Graph: TypeAlias = Float32Graph | ExactGraph
 
 
 class BoundedGraph(Float32Graph):
-    """A model of an open architecture. NaN outputs become 0 and the others are clipped, so it cannot fail later."""
+    """Graph for open-architecture models. Replaces NaN outputs with 0 and clips the rest, so scoring cannot fail."""
 
     def compute(self, samples: Samples) -> dict[str, Array]:
         bounds = np.array(self._architecture.output_bounds, np.float32)
@@ -34,7 +34,7 @@ class BoundedGraph(Float32Graph):
 
 
 def build_graph(architecture: Architecture, tensors: Tensors) -> Graph:
-    """Return a model that is ready to run. `exact` stands in for the torch engines `cpu` and `cuda`."""
+    """Build a runnable graph for a model. The `exact` engine substitutes for the PyTorch engines `cpu` and `cuda`."""
     if architecture.output_bounds:
         return BoundedGraph(architecture, tensors)
     if architecture.engine in FLOAT32_ENGINES:
@@ -45,9 +45,9 @@ def build_graph(architecture: Architecture, tensors: Tensors) -> Graph:
 def iter_sequence_losses(
     architecture: Architecture, graph: Graph, samples: Samples, targets: Columns, *, clips: bool = True
 ) -> Iterator[Columns]:
-    """Run a model whose only output is logits, and yield one loss a sequence for each batch.
+    """Run a language model (its only output is logits), and yield the per-sequence losses of each batch.
 
-    Raises as `compute_sequence_losses`, and Invalid(NOT_FINITE).
+    Raises like `compute_sequence_losses`, and Invalid(NOT_FINITE).
     """
     shape = architecture.output_shapes[0]
     if isinstance(graph, Float32Graph) and not architecture.output_bounds:  # this path would not clip the logits

@@ -1,9 +1,10 @@
-"""One evaluation: champion and challenger are scored, and a failure is somebody's fault.
+"""Runs one evaluation: scores the champion and the challenger, and attributes any failure.
 
-The champion's run is checked first, so a failure is the challenger's only if the champion has a score.
+The champion is checked first, so the challenger is blamed for a failure only if the champion has a score.
 
-A champion that fails suspends its project, and a winner could be built to fail on rare inputs. So with the float32
-engine, a round in which the champion fails is a tie. The worst score would let any challenger collect a reward.
+A failing champion suspends its project, and an attacker could build a winning model that fails on rare inputs. With the
+float32 engine, a round in which the champion fails therefore counts as a tie. Giving it the worst score instead would
+let any challenger collect a reward.
 """
 
 import asyncio
@@ -30,12 +31,11 @@ Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 
 
 async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> EvaluateResult:
-    """Score the champion, then the challenger, and compute the gain in a thread: it can take 50 ms.
+    """Score the champion and then the challenger, and compute the gain in a thread (it can take 50 ms).
 
-    `score` is the jailed workers' (`pool.py`).
-
-    Returns EVALUATOR_FAILED if the champion fails, INVALID if only the challenger fails. A Retry is not caught, because
-    it says nothing about either model. Raises Retry(CRASH), which ends as UNFINISHED, if nobody can be blamed.
+    `score` runs a job on the sandboxed workers (see `pool.py`). The result is EVALUATOR_FAILED if the champion fails,
+    and INVALID if only the challenger fails. Retry errors propagate, because they say nothing about either model. If
+    the failure cannot be attributed, this raises Retry(CRASH), which ends as UNFINISHED.
     """
     champion_job, challenger_job = build_jobs(request)
     try:
@@ -48,7 +48,7 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         return EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), (), engine=engine, detail=_get_detail(error))
 
     try:
-        # The baseline task, or a copy: equal bytes have equal scores.
+        # In the baseline task, or if the challenger is a copy, identical bytes give identical scores.
         challenger = champion if challenger_job == champion_job else await score(challenger_job)
     except Invalid as error:
         if FAILED_ROUND in champion.scores and is_python(request.evaluator):  # the owner's code may be at fault
@@ -67,7 +67,7 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
 
 
 def build_jobs(request: EvaluateRequest) -> tuple[ScoringJob, ScoringJob]:
-    """Return the scoring jobs of champion and challenger, on equal data."""
+    """Build the scoring jobs for the champion and the challenger, with the same data and seed."""
     challenger = ScoringJob(
         architecture=request.architecture,
         evaluator=request.evaluator,
@@ -103,5 +103,5 @@ def _could_winner_cause(reason: Reason, request: EvaluateRequest) -> bool:
 
 
 def _get_detail(error: Invalid) -> str:
-    """Return where the owner's code failed, or an empty text."""
+    """Return the error's description of where the Python evaluator failed, or an empty string."""
     return str(error.details.get("detail", ""))

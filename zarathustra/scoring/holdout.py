@@ -1,10 +1,10 @@
-"""Scoring on a hidden test set: every row once, and a delete-one-block jackknife for the uncertainty.
+"""Scoring on a hidden test set: each row is used once, and a delete-one-block jackknife gives the uncertainty.
 
-A model's 32 "rounds" are its pseudo-values. With s the score on all rows and sᵢ the score without block i, they are
-s + 31 · (mean of the sᵢ − sᵢ). Their mean is s, and their standard error is the jackknife's, so a paired t bound on two
-models' pseudo-values is the jackknife bound of the gain.
+A model's 32 "rounds" are its jackknife pseudo-values. With s the score on all rows and sᵢ the score without block i,
+they are s + 31 · (mean of the sᵢ − sᵢ). Their mean is s and their standard error is the jackknife's, so a paired t
+bound on two models' pseudo-values is the jackknife confidence bound of the gain.
 
-Sums are correctly rounded and the rest is rational arithmetic, so every machine finds the same integers.
+Sums are correctly rounded and the rest is rational arithmetic, so every machine computes the same integers.
 """
 
 import math
@@ -43,33 +43,33 @@ MAX_SUMMABLE_LOSS: Final = 1e300  # sums of larger losses could overflow
 
 
 def compute_pseudo_values(metric: str, outputs: Columns, targets: Columns, *, unit: float = 1.0) -> tuple[Micro, ...]:
-    """Return the BLOCKS pseudo-values of a model, whose mean is its score, or OUT_OF_RANGE.
+    """Return a model's BLOCKS jackknife pseudo-values, whose mean is its score, or OUT_OF_RANGE.
 
-    `outputs` and `targets` are rows × columns, as in `metrics`. `unit` multiplies each loss.
-    Raises Invalid(BAD_SHAPE), and Invalid(BAD_SCORE) if the metric is undefined on all rows or without some block.
+    `outputs` and `targets` are rows × columns, as in `metrics`. Each loss is multiplied by `unit`. Raises
+    Invalid(BAD_SHAPE), or Invalid(BAD_SCORE) if the metric is undefined on the whole set or with some block left out.
     """
     return _jackknife(metric, _measure_rows(metric, outputs, targets, unit), targets)
 
 
 def compute_lower_bound(baseline: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
-    """Return the lower bound of the gain from two models' pseudo-values. Raises as `validate_baseline`."""
+    """Return the gain's lower confidence bound from two models' pseudo-values. Raises like `validate_baseline`."""
     validate_baseline(baseline)
     return jackknife_lower_bound(baseline, challenger)
 
 
 def validate_baseline(pseudo_values: Sequence[Micro]) -> None:
-    """Raise Invalid(OUT_OF_RANGE) for a baseline out of range: even a worse model could beat its stand-in score."""
+    """Raise Invalid(OUT_OF_RANGE) if the baseline is out of range, as even a worse model could then beat it."""
     if tuple(pseudo_values) == OUT_OF_RANGE:
         raise Invalid(Reason.OUT_OF_RANGE, "a block's score is beyond ±1000: scale the target, or remove outliers")
 
 
 def score_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator) -> ModelRun:
-    """Score a model on the rows that an `evaluator/2` has loaded. Raises as `compute_pseudo_values`."""
+    """Score a model on the hidden test set of an `evaluator/2`. Raises like `compute_pseudo_values`."""
     return join_blocks(architecture, evaluator, measure_blocks(architecture, graph, evaluator, blocks=range(BLOCKS)))
 
 
 def measure_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator, *, blocks: range) -> Columns:
-    """Run the model on some blocks, and return what the metric needs of each row. Workers can share this step."""
+    """Run the model on some test-set blocks and return per-row losses or outputs. Workers can split this step."""
     measured = list[Columns]()
     for samples in islice(evaluator.iter_blocks(architecture.inputs), blocks.start, blocks.stop):
         (targets,) = evaluator.compute_targets(samples)
@@ -78,10 +78,10 @@ def measure_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluato
 
 
 def join_blocks(architecture: Architecture, evaluator: Evaluator, measured: Columns) -> ModelRun:
-    """Compute the pseudo-values from the measurements of all blocks, which may be flattened."""
+    """Compute a model's jackknife pseudo-values from the (possibly flattened) measurements of all blocks."""
     (goal,) = evaluator.goals
     targets = np.empty((0, 0))
-    if goal.metric in ROUND_METRICS:  # the others need only the losses, and a text's targets are large
+    if goal.metric in ROUND_METRICS:  # other metrics need only the losses, and text targets are large
         blocks = evaluator.iter_blocks(architecture.inputs)
         targets = np.concatenate([evaluator.compute_targets(samples)[0] for samples in blocks])
     rows = measured.reshape(len(targets), -1) if goal.metric in WHOLE_ROUND else measured
@@ -101,7 +101,7 @@ def _measure_batches(
 
 
 def _measure_rows(metric: str, outputs: Columns, targets: Columns, unit: float) -> Columns:
-    """Return what the metric needs of each row: its loss, or its outputs if the metric is no mean of losses."""
+    """Return each row's loss, or the raw outputs if the metric (F1, AUROC) is not a mean of losses."""
     if metric in WHOLE_ROUND:
         validate_shapes(metric, outputs, targets)
         return outputs
@@ -139,7 +139,10 @@ def _score_losses(metric: str, losses: Columns, targets: Columns, omitted: Seque
 
 
 def _build_pseudo_values(whole: Fraction, without: Sequence[Fraction]) -> tuple[Micro, ...]:
-    """Round the running sum of the deviations, not each one: they then cancel exactly, and the mean is the score."""
+    """Convert leave-one-block-out scores into integer jackknife pseudo-values.
+
+    Rounds the running sum of the deviations, not each one, so that they cancel exactly and the mean equals the score.
+    """
     center = sum(without, Fraction(0)) / BLOCKS
     deviations = ((BLOCKS - 1) * (center - one) * MICRO for one in without)
     running = [round(total) for total in accumulate(deviations, initial=Fraction(0))]

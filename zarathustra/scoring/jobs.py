@@ -1,20 +1,20 @@
-"""Scoring jobs and answers, as bytes between the evaluator service and its jailed worker. Little-endian.
+"""Binary protocol between the evaluator service and its sandboxed worker. All numbers are little-endian.
 
-job      1 u8 | lengths of architecture, evaluator, parameters, data set, base, u32 each | rounds u16 | seed 32 B |
-         skips failed rounds u8 | the files                             score all rounds
-load     4 u8 | the same                                                keep the model; an empty answer, or a refusal
-slice    5 u8 | first round, and the one after the last, u16 each       score some rounds of the loaded model
-join     6 u8 | length u32 | all blocks' measurements                   finish the loaded model's hidden test set
-engine   3 u8 | length u32 | an architecture                            which engine it names
-answer   1 u8 | quantum, largest loss, largest difference, u64 each | is jackknife u8 | checksum u64 |
-         rounds u16 | a score for each, i64 | losses, n × i64           a model's run; n may be 0
-         0 u8 | reason code, ASCII                                       a model without a score
+job      1 u8 | lengths of architecture, evaluator, weights, data set, base, u32 each | rounds u16 | seed 32 B |
+         skips failed rounds u8 | the files                           score all rounds
+load     4 u8 | the same                                              load the model; responds empty or an error
+slice    5 u8 | first round, and the one after the last, u16 each     score some rounds of the loaded model
+join     6 u8 | length u32 | all blocks' measurements                 finish scoring a hidden test set
+engine   3 u8 | length u32 | an architecture                          look up the architecture's engine
+call     2 u8 | length u32 | a Python evaluator's call to the model   see `owner_code.messages`
+response 1 u8 | quantum, largest loss, largest difference, u64 each | is jackknife u8 | checksum u64 |
+         rounds u16 | a score for each, i64 | losses, n × i64         a model's scores; n may be 0
+         0 u8 | reason code, ASCII                                    error: the model cannot be scored
          2 u8 | samples u32 | loss range f64, 0 for none | has data u8 | calls u32, 0 for none declared |
-         difference range f64, 0 for none | imports scipy u8             the evaluator is Python: run it, and call
+         difference range f64, 0 for none | imports scipy u8          the parent must run the Python evaluator
          3 u8 | engine, ASCII
-         4 u8 | measurements, f64                                        a slice of a hidden test set
-call     2 u8 | length u32 | what an evaluator asks the model            see `owner_code.messages`
-greeting {"engine": "what computes", "float32": "the same for that engine"}  or  {"message": "the cause"}
+         4 u8 | measurements, f64                                     a slice of a hidden test set
+greeting {"engine": "engine name", "float32": "name of the float32 engine"}  or  {"message": "the cause"}
 """
 
 import struct
@@ -41,9 +41,9 @@ INTEGER = np.dtype("<i8")
 RUN, REFUSAL, PYTHON, ENGINE, MEASURED = 1, 0, 2, 3, 4
 PYTHON_ANSWER = struct.Struct("<BId?Id?")
 MAX_ENGINE_ANSWER_BYTES = 64
-MAX_ENGINE_LENGTH = 200  # the report has 4 KiB for it and the rounds
+MAX_ENGINE_LENGTH = 200  # shares the report's 4 KiB with the round scores
 
-# The reasons that a worker may give for a model without a score. TIMEOUT is missing: only the parent measures time.
+# The reasons that a worker may give for failing to score a model. Only the parent can report TIMEOUT.
 WORKER_REASONS = frozenset(
     {
         Reason.OVERSIZE, Reason.BAD_JSON, Reason.BAD_FORMAT, Reason.UNKNOWN_OP, Reason.BAD_ARGUMENT, Reason.BAD_GRAPH,
@@ -64,7 +64,7 @@ class ScoringJob:
     rounds: int
     seed: Seed
     data: bytes = b""  # the data set, if the evaluator names one
-    base: bytes = b""  # the frozen tensors, if the architecture names a base
+    base: bytes = b""  # the frozen weights, if the architecture names a base model
     skips_failed_rounds: bool = False  # a round that fails on the model's outputs scores FAILED_ROUND, unless all do
 
 
@@ -77,21 +77,21 @@ class Load:
 
 @dataclass(frozen=True)
 class Join:
-    """A request for the loaded model's run on a hidden test set, from the measurements of all slices."""
+    """A request to compute the loaded model's scores on a hidden test set from the measurements of all slices."""
 
     measured: bytes
 
 
 @dataclass(frozen=True)
 class Call:
-    """What an evaluator asks the model that the last job named."""
+    """A Python evaluator's call to the currently loaded model."""
 
     message: bytes
 
 
 @dataclass(frozen=True)
 class EngineQuestion:
-    """Which engine does this architecture name?"""
+    """A request to parse an architecture and return the name of its engine."""
 
     architecture: bytes
 
@@ -100,7 +100,7 @@ Question = ScoringJob | Load | range | Join | Call | EngineQuestion  # a range i
 
 
 def encode_question(question: Question) -> tuple[bytes, ...]:
-    """Encode a question to the worker in parts, so that files are not copied."""
+    """Encode a request to the worker as several byte strings, to avoid copying its files."""
     match question:
         case Call(message):
             return PART_HEADER.pack(CALL, len(message)), message
@@ -121,9 +121,10 @@ def _encode_job(kind: int, job: ScoringJob) -> tuple[bytes, ...]:
 
 
 def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lambda: None) -> Question:
-    """Read the next question. `read` must return exactly the number of bytes that it is asked for.
+    """Read the next request in the worker. `read` must return exactly the requested number of bytes.
 
-    `unload` is called first if the question is not about the loaded model: two large models do not fit into a worker.
+    Calls `unload` first unless the request concerns the loaded model, because two large models do not fit in a worker's
+    memory.
     """
     (kind,) = first = read(1)
     if kind == SLICE:
@@ -140,7 +141,7 @@ def read_question(read: Callable[[int], bytes], unload: Callable[[], None] = lam
 
 
 def encode_run(run: ModelRun) -> bytes:
-    """Encode a model's run as the worker's answer."""
+    """Encode a model's scores and losses as a worker response."""
     losses = b"" if run.losses is None else run.losses.astype(INTEGER).tobytes()
     limits = run.quantum, run.largest_loss, run.largest_difference
     header = RUN_HEADER.pack(RUN, *limits, run.is_jackknife, run.checksum, len(run.scores))
@@ -148,28 +149,28 @@ def encode_run(run: ModelRun) -> bytes:
 
 
 def encode_refusal(reason: Reason) -> bytes:
-    """Encode as the worker's answer why a model has no score."""
+    """Encode a worker error response with the reason why a model cannot be scored."""
     return bytes([REFUSAL]) + reason.code.encode()
 
 
 def encode_declared(declared: PythonEvaluator) -> bytes:
-    """Encode as the worker's answer that the parent must run the evaluator."""
+    """Encode the worker response that tells the parent to run a Python evaluator with these settings."""
     beside = declared.has_data, declared.calls, declared.difference_range, declared.has_solvers
     return PYTHON_ANSWER.pack(PYTHON, declared.samples, declared.loss_range or 0.0, *beside)
 
 
 def encode_engine(engine: str) -> bytes:
-    """Encode as the worker's answer which engine an architecture names."""
+    """Encode the worker's response to an engine lookup."""
     return bytes([ENGINE]) + engine.encode()
 
 
 def parse_engine_answer(body: bytes) -> str | None:
-    """Return the engine that an architecture names, or None if it names none that is known."""
+    """Parse the response to an engine lookup. Returns None if the worker rejected the architecture."""
     return body[1:].decode() if body[:1] == bytes([ENGINE]) else None
 
 
 def parse_declared(body: bytes) -> PythonEvaluator | None:
-    """Return what a Python evaluator declares, or None if the answer is a run or a refusal."""
+    """Parse a Python evaluator's settings from a worker response. Returns None for other kinds of response."""
     if len(body) != PYTHON_ANSWER.size or body[0] != PYTHON:
         return None
     _, samples, loss_range, *beside = PYTHON_ANSWER.unpack(body)
@@ -177,23 +178,23 @@ def parse_declared(body: bytes) -> PythonEvaluator | None:
 
 
 def max_answer_bytes(rounds: int) -> int:
-    """Return the length of the longest answer to a job."""
+    """Return the maximum size of a worker's response to a scoring job."""
     return RUN_HEADER.size + INTEGER.itemsize * (rounds + MAX_LOSSES)
 
 
 def max_slice_bytes(count: int, rounds: int) -> int:
-    """Return a bound on the answer to `count` of a job's `rounds`. Blocks of a hidden test set differ by a row."""
+    """Return the maximum response size for `count` of a job's `rounds`, allowing for uneven test-set blocks."""
     return RUN_HEADER.size + INTEGER.itemsize * count * (1 + 2 * MAX_ROUND_ELEMENTS // rounds)
 
 
 def raise_refusal(body: bytes) -> None:
-    """Raise Invalid with the worker's reason if the answer is a refusal."""
+    """Raise Invalid with the worker's reason code if `body` is an error response."""
     if body[:1] == bytes([REFUSAL]):
         raise Invalid(_parse_reason(body[1:]), "score model")
 
 
 def parse_slices(bodies: Sequence[bytes], rounds: int, *, may_skip: bool = False) -> ModelRun:
-    """Join the answers to consecutive slices into one run. Raises as `parse_run`, also if they do not fit together."""
+    """Merge the responses for consecutive slices into one run. Raises like `parse_run`, also if they mismatch."""
     runs = [parse_run(body, may_skip=may_skip) for body in bodies]
     scores = tuple(score for run in runs for score in run.scores)
     sizes = {0 if run.losses is None else run.losses.size // max(len(run.scores), 1) for run in runs}
@@ -205,7 +206,7 @@ def parse_slices(bodies: Sequence[bytes], rounds: int, *, may_skip: bool = False
 
 
 def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
-    """Parse an answer. Raises Invalid with the worker's reason, or CRASH if the answer is malformed."""
+    """Parse a worker's scoring response. Raises Invalid with the worker's reason, or CRASH if it is malformed."""
     raise_refusal(body)
     integers, rest = divmod(len(body) - RUN_HEADER.size, INTEGER.itemsize)
     if body[:1] != bytes([RUN]) or integers < 0 or rest:
@@ -220,16 +221,16 @@ def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
         raise Invalid(Reason.CRASH, "the worker skipped a round")
     try:
         return ModelRun(scores, losses if losses.size else None, Micro(quantum), *fields)
-    except Invalid as error:  # its reason would look like the worker's own reason
+    except Invalid as error:  # its reason code would be mistaken for the worker's
         raise Invalid(Reason.CRASH, "the worker's answer is out of range") from error
 
 
 def parse_engine(body: bytes, *, is_float32: bool = False) -> str:
-    """Parse the worker's greeting. Raises Retry(SANDBOX_UNAVAILABLE) if it is malformed or the worker refuses."""
+    """Return the engine name in a worker's greeting. Raises Retry(SANDBOX_UNAVAILABLE) if malformed or an error."""
     try:
         answer = parse_object(body, max_bytes=MAX_GREETING_BYTES)
     except Invalid as error:
-        raise Retry(Reason.SANDBOX_UNAVAILABLE, "parse the worker's greeting") from error
+        raise Retry(Reason.SANDBOX_UNAVAILABLE, "cannot parse the worker's greeting") from error
     engine = answer.get("float32" if is_float32 else "engine")
     if isinstance(engine, str) and len(engine) <= MAX_ENGINE_LENGTH:
         return engine
@@ -242,5 +243,5 @@ def parse_engine(body: bytes, *, is_float32: bool = False) -> str:
 def _parse_reason(code: bytes) -> Reason:
     named = {reason.code.encode(): reason for reason in WORKER_REASONS}
     if code not in named:
-        raise Invalid(Reason.CRASH, "the worker gives no reason that it may give")
+        raise Invalid(Reason.CRASH, "the worker returned an unexpected reason code")
     return named[code]

@@ -1,11 +1,11 @@
-"""Metrics: from a round's outputs and targets to an integer score and, where the metric has them, losses of samples.
+"""Metrics that turn a round's outputs and targets into an integer score and, where defined, per-sample losses.
 
-A *robust* metric is a mean of losses. Each loss is cut at the evaluator's `loss_range` and becomes an integer, so sums
-are exact in any order. The others, f1 and auroc, are properties of a whole round.
+A *robust* metric is a mean of losses. Each loss is clipped to the evaluator's `loss_range` and rounded to an integer,
+so sums are exact in any order. F1 and AUROC are instead computed over a whole round.
 
-`outputs` is samples × columns, from the model. For regression `targets` has the same shape. For classification
-`targets` holds one integer label per sample, and the outputs are logits: one column per class, or a single column for
-the positive class of two. For `next_token` see `next_token`.
+`outputs` is samples × columns. For regression, `targets` has the same shape. For classification, `targets` holds one
+integer label per sample and the outputs are logits: one column per class, or a single column for the positive class of
+a binary problem. For language models, see the `next_token` module.
 """
 
 import math
@@ -31,16 +31,16 @@ from zarathustra.scoring.provenance import compute_checksum
 Columns = NDArray[np.float64]
 Outputs = Mapping[str, Columns]  # by the ids of the architecture's outputs
 Labels = NDArray[np.int64]
-Losses = Mapping[str, Callable[[Columns, Columns], Columns]]  # by metric; of outputs and targets, one loss a sample
+Losses = Mapping[str, Callable[[Columns, Columns], Columns]]  # metric -> per-sample loss of (outputs, targets)
 
 NANO = 10**9
 MICRO = 10**6
-MAX_SHIFT = 1  # micro, mean over the rounds: half of the usual tolerance
+MAX_SHIFT = 1  # mean score shift under noise, in units of 10⁻⁶: half of the usual tolerance
 
 
 @dataclass(frozen=True)
 class Round:
-    """A model's score in one round, with one loss a sample, 10⁻⁹, or, without losses, a checksum of the outputs."""
+    """A model's score in one round, with per-sample losses in units of 10⁻⁹, or else a checksum of its outputs."""
 
     score: Micro
     losses: Labels | None
@@ -48,7 +48,7 @@ class Round:
 
 
 def build_failed_round(losses: int) -> Round:
-    """Return the placeholder for a round without a score. `losses` is how many the other rounds have, or 0."""
+    """Return the placeholder for a failed round. `losses` is the number of losses in the other rounds, or 0."""
     return Round(FAILED_ROUND, np.zeros(losses, np.int64) if losses else None)
 
 
@@ -60,10 +60,10 @@ def score_rounds(
     rounds: int = 1,
     losses: Losses | None = None,
 ) -> list[Round]:
-    """Score a model with an output for each goal. The samples of the rounds follow one another.
+    """Score one or more rounds of a model with one output per goal. The rounds' samples are concatenated.
 
-    With several outputs, a sample loses the weighted sum of what they lose, each cut at the range of its goal. `losses`
-    are `LOSSES` or EXACT_LOSSES. Raises as `score_round`.
+    With several outputs, a sample's loss is the weighted sum of their losses, each clipped to its goal's range.
+    `losses` is `LOSSES` or `EXACT_LOSSES`. Raises like `score_round`.
     """
     if has_losses(goals):
         return score_lost(goals, compute_lost(goals, outputs, targets, losses or LOSSES), targets, rounds=rounds)
@@ -72,12 +72,12 @@ def score_rounds(
 
 
 def has_losses(goals: Sequence[Goal]) -> bool:
-    """Return whether each sample loses something by itself, so that samples can be scored one after another."""
+    """Return whether all metrics are means of per-sample losses, so that batches can be scored independently."""
     return not any(goal.metric in WHOLE_ROUND for goal in goals)
 
 
 def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Columns], losses: Losses) -> Columns:
-    """Return what each sample loses in all outputs together. Raises as `score_round`."""
+    """Return each sample's loss, combined over all outputs. Raises like `score_round`."""
     if len(goals) == 1:
         (output,) = outputs.values()
         return goals[0].unit * compute_losses(goals[0].metric, output, targets[0], losses)
@@ -89,7 +89,7 @@ def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Colu
 
 
 def score_lost(goals: Sequence[Goal], lost: Columns, targets: Sequence[Columns], *, rounds: int) -> list[Round]:
-    """Score rounds by what their samples lose."""
+    """Compute each round's score from its per-sample losses."""
     if len(goals) > 1:
         return score_losses(lost, MAX_LOSS, rounds=rounds)
     (goal,) = goals
@@ -107,7 +107,7 @@ def score_round(
 
 
 def score_losses(losses: Columns, loss_range: float, *, rounds: int = 1) -> list[Round]:
-    """Score rounds by their mean loss: the lower, the better."""
+    """Score each round as the negative of its mean loss, so that higher is better."""
     integers, means = _average(losses, loss_range, rounds)
     return _build_rounds([-mean for mean in means], integers)
 
@@ -129,7 +129,7 @@ def _score_losses(
 
 
 def _average(losses: Columns, loss_range: float, rounds: int) -> tuple[Labels, list[Fraction]]:
-    """Return the losses, each cut at `loss_range`, as integers of 10⁻⁹, rounds × samples, and their exact means."""
+    """Clip losses to `loss_range`. Return them in units of 10⁻⁹ (rounds × samples), with each round's exact mean."""
     integers = np.rint(np.clip(losses, 0, loss_range) * NANO).astype(np.int64).reshape(rounds, -1)
     return integers, [Fraction(total, NANO * integers.shape[1]) for total in integers.sum(axis=1).tolist()]
 
@@ -139,42 +139,42 @@ def _build_rounds(scores: Sequence[Fraction], losses: Labels) -> list[Round]:
 
 
 def compute_largest_loss(goals: Sequence[Goal]) -> int:
-    """Return what one sample can lose at most, 10⁻⁹, over all outputs."""
+    """Return the maximum possible loss of one sample over all outputs, in units of 10⁻⁹."""
     return round(NANO * sum(one.weight * (1 if one.metric == "accuracy" else one.loss_range) for one in goals))
 
 
 def compute_largest_difference(goals: Sequence[Goal]) -> int:
-    """Return what two models may differ by on one sample, 10⁻⁹, or 0 if the evaluator does not limit it."""
+    """Return the limit on two models' loss difference on one sample, in units of 10⁻⁹, or 0 if there is none."""
     return round(NANO * (goals[0].difference_range or 0))
 
 
 def join_rounds(
     rounds: Sequence[Round], samples: int, *, largest_loss: int = MAX_LOSS_NANO, largest_difference: int = 0
 ) -> ModelRun:
-    """Return the run that consists of these rounds of `samples` each."""
+    """Combine scored rounds of `samples` samples each into a `ModelRun`."""
     scores = tuple(one.score for one in rounds)
     losses = [one.losses for one in rounds if one.losses is not None]
     if losses:
         return ModelRun(
             scores, np.concatenate(losses), largest_loss=largest_loss, largest_difference=largest_difference
         )
-    checksum = sum(one.checksum for one in rounds) % 2**64  # a sum, so that any split of the rounds gives the same
+    checksum = sum(one.checksum for one in rounds) % 2**64  # a sum, so it is independent of how rounds are sliced
     return ModelRun(scores, None, quantum=Micro(MICRO // samples), checksum=checksum)
 
 
 def validate_stability(shift: int, rounds: int) -> None:
-    """Raise Invalid(UNSTABLE) if noise moved the scores too far: `shift` micro in all rounds together."""
+    """Raise Invalid(UNSTABLE) if rounding-level noise moved the scores too far. `shift` is their total, in 10⁻⁶."""
     if shift > MAX_SHIFT * rounds:
-        raise Invalid(Reason.UNSTABLE, "rounding decides the score", mean_shift=shift / rounds)
+        raise Invalid(Reason.UNSTABLE, "the score depends on rounding errors", mean_shift=shift / rounds)
 
 
 def to_micro(score: Fraction) -> Micro:
-    """Convert a score to micro, rounded half to even; one beyond ±1000 counts as ±1000."""
+    """Convert a score to an integer in units of 10⁻⁶, rounding half to even and clipping to ±1000."""
     return Micro(max(-MAX_SCORE_MICRO, min(MAX_SCORE_MICRO, round(score * MICRO))))
 
 
 def compute_losses(metric: str, outputs: Columns, targets: Columns, losses: Losses) -> Columns:
-    """Return the loss of each sample, not clipped. Raises as `score_round`."""
+    """Return each sample's unclipped loss. Raises like `score_round`."""
     if metric != NEXT_TOKEN:
         validate_shapes(metric, outputs, targets)
     with np.errstate(over="ignore"):  # an infinite loss counts as the evaluator's `loss_range`
@@ -189,15 +189,15 @@ def validate_shapes(metric: str, outputs: Columns, targets: Columns) -> None:
 
 
 def compute_variances(targets: Columns, rounds: int) -> list[Fraction]:
-    """Return each round's mean squared distance from the columns' means: what a model that knows these would lose."""
+    """Return each round's target variance (the MSE of predicting each column's mean), the denominator of R²."""
     rows = targets.reshape(rounds, -1, targets.shape[1])
     count = rows.shape[1]
     with np.errstate(over="ignore"):
-        means = np.cumsum(rows, axis=1)[:, -1:] / count  # adds in one order, unlike numpy's sum
+        means = np.cumsum(rows, axis=1)[:, -1:] / count  # cumsum has a fixed summation order, unlike sum
         squares = _mean_columns(np.square(rows - means).reshape(targets.shape)).reshape(rounds, count)
         variances = (np.cumsum(squares, axis=1)[:, -1] / count).tolist()
     if not all(0 < variance < math.inf for variance in variances):
-        raise Invalid(Reason.BAD_SCORE, "r2 of a constant or a boundless target is undefined")
+        raise Invalid(Reason.BAD_SCORE, "r2 of a constant or unbounded target is undefined")
     return [Fraction(variance) for variance in variances]
 
 
@@ -231,7 +231,7 @@ def _compute_cross_entropies(
 
 
 def _compute_f1(outputs: Columns, targets: Columns) -> float:
-    """Return the mean F1 over all classes that are predicted or present."""
+    """Return the macro-averaged F1 score over all classes that are predicted or present."""
     logits, labels = _to_classes(outputs, targets)
     predicted = logits.argmax(axis=1)
     scores = []
@@ -242,7 +242,7 @@ def _compute_f1(outputs: Columns, targets: Columns) -> float:
 
 
 def _compute_auroc(outputs: Columns, targets: Columns) -> float:
-    """Return the probability that a positive ranks above a negative. Ties count half; two classes only."""
+    """Return the binary AUROC: the probability that a positive ranks above a negative, with ties counting half."""
     logits, labels = _to_classes(outputs, targets)
     if logits.shape[1] != 2:
         raise Invalid(Reason.BAD_SHAPE, "auroc is for two classes", classes=logits.shape[1])

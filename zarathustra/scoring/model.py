@@ -1,6 +1,7 @@
-"""`architecture/1` as a torch module. Only this module turns an op's name into torch code.
+"""Builds a PyTorch module from an `architecture/1` file. This is the only mapping from op names to torch code.
 
-`build_module` returns an ordinary float32 `torch.nn.Module` for training; the worker scores with the same class.
+`build_module` returns an ordinary float32 `torch.nn.Module` for training. The legacy PyTorch workers score with the
+same class.
 """
 
 import math
@@ -20,19 +21,19 @@ from zarathustra.formats.ops.costs import Arguments, get_integer, get_shape
 from zarathustra.formats.parameters import Tensors, compute_parameters_limit, parse_base
 from zarathustra.formats.tensor_file import MAX_HEADER_BYTES
 
-LAYERS = "layers"  # where a module keeps those of the nodes
+LAYERS = "layers"  # the attribute of GraphModule that holds one layer per node
 
 
 class GraphModule(nn.Module):
-    """Runs the nodes in order and drops each value after its last use.
+    """PyTorch module that runs an architecture's nodes in order, freeing each value after its last use.
 
-    Its state has the names of a parameters file, so whatever saves the state writes such a file.
+    Its `state_dict` uses the tensor names of a weights file, so saving it produces a valid weights file.
     """
 
     def __init__(self, architecture: Architecture) -> None:
         super().__init__()
         self.register_state_dict_post_hook(_name_by_node)  # type: ignore[no-untyped-call]
-        self.register_load_state_dict_pre_hook(_name_by_place)  # type: ignore[no-untyped-call]
+        self.register_load_state_dict_pre_hook(_name_by_index)  # type: ignore[no-untyped-call]
         self.architecture = architecture
         # A list, not a ModuleDict: a node may be called "keys" or "forward".
         self.layers = nn.ModuleList(_BUILDERS[node.op](node.arguments) for node in architecture.nodes)
@@ -53,7 +54,7 @@ class GraphModule(nn.Module):
         self.train()
 
     def train(self, mode: bool = True) -> Self:
-        """Switch to training, or to evaluation. A frozen BatchNorm stays in evaluation: it would learn from batches."""
+        """Set training or evaluation mode. Frozen layers stay in evaluation mode so BatchNorm keeps its statistics."""
         super().train(mode)
         for layer in self._frozen:
             layer.eval()
@@ -72,13 +73,13 @@ class GraphModule(nn.Module):
 
 
 def _name_by_node(module: nn.Module, state: dict[str, Tensor], prefix: str, _metadata: object) -> None:
-    """Rename `layers.0.weight` in a module's state to `h.weight`, if the first node is `h`."""
+    """State-dict hook that names tensors by node id: `layers.0.weight` becomes `h.weight` if node 0 is `h`."""
     for number, node in enumerate(cast(GraphModule, module).architecture.nodes):
         _rename(state, f"{prefix}{LAYERS}.{number}.", f"{prefix}{node.id}.")
 
 
-def _name_by_place(module: nn.Module, state: dict[str, Tensor], prefix: str, *_: object) -> None:
-    """Undo `_name_by_node`. A state of the first release is still named by place."""
+def _name_by_index(module: nn.Module, state: dict[str, Tensor], prefix: str, *_: object) -> None:
+    """Load hook that undoes `_name_by_node`. Also accepts state dicts of release 0.1.0, which use layer indices."""
     for number, node in enumerate(cast(GraphModule, module).architecture.nodes):
         _rename(state, f"{prefix}{node.id}.", f"{prefix}{LAYERS}.{number}.")
 
@@ -89,10 +90,10 @@ def _rename(state: dict[str, Tensor], before: str, after: str) -> None:
 
 
 def build_module(architecture: bytes, base: bytes = b"") -> GraphModule:
-    """Build a trainable float32 module with torch's own initial parameters, and the frozen ones of its base.
+    """Build a trainable float32 module with PyTorch's default initialization and the base model's frozen weights.
 
-    `base` is the file that the architecture names, if it does. Raises Invalid if either is refused. Save the
-    trained parameters with `save_parameters`.
+    `base` is the base model file, if the architecture names one. Raises Invalid if either file is invalid. Save the
+    trained weights with `save_parameters`.
     """
     module = GraphModule(validate_count(parse_architecture(architecture)))
     load_tensors(module, parse_base(module.architecture, base))
@@ -100,7 +101,7 @@ def build_module(architecture: bytes, base: bytes = b"") -> GraphModule:
 
 
 def load_tensors(module: GraphModule, tensors: Tensors) -> None:
-    """Copy tensors into the module, by their names in the files."""
+    """Copy tensors into the module, matching them by their names in the weights or base file."""
     named = name_tensors(module)
     with torch.no_grad():
         for name, values in tensors.items():
@@ -108,15 +109,15 @@ def load_tensors(module: GraphModule, tensors: Tensors) -> None:
 
 
 def save_parameters(module: GraphModule) -> bytes:
-    """Return the module's parameters as the safetensors file that an evaluation expects: without those of a base.
+    """Serialize the module's weights, excluding the base model's, as a safetensors file for submission.
 
-    They are in float32, or in 16 bits if the file is too large otherwise.
+    Uses float32, or 16 bits if the file would otherwise be too large.
     """
     return _save(module, module.architecture.tensors, compute_parameters_limit(module.architecture))
 
 
 def save_base(module: GraphModule) -> bytes:
-    """Return the frozen tensors as a base: in 16 bits if the file is too large otherwise."""
+    """Serialize the frozen weights as a base model file, in 16 bits if it would otherwise be too large."""
     architecture = module.architecture
     return _save(module, architecture.base_tensors, architecture.price.max_base_bytes)
 
@@ -132,7 +133,7 @@ def _save(module: GraphModule, names: Iterable[str], max_bytes: int) -> bytes:
 
 
 def name_tensors(module: GraphModule) -> dict[str, Tensor]:
-    """Return the module's stored tensors by their names in the parameters file, or in the base."""
+    """Return the module's tensors, keyed by their names in the weights or base file."""
     named: dict[str, Tensor] = {}
     for node, layer in zip(module.architecture.nodes, module.layers, strict=True):
         if node.owner != node.id:
@@ -143,10 +144,10 @@ def name_tensors(module: GraphModule) -> dict[str, Tensor]:
 
 
 def validate_count(architecture: Architecture) -> Architecture:
-    """Raise Invalid(BAD_SHAPE) unless torch builds the tensors that the closed form counts. Return the architecture.
+    """Check that PyTorch builds the tensors that the parsed architecture predicts, and return the architecture.
 
-    The module is built on the meta device, which allocates nothing. Closed form and module are written separately; if
-    they differed, limits would be checked against wrong numbers.
+    The parser's shape formulas and the module are written separately, and a mismatch would mean that limits are checked
+    against wrong numbers. Builds on the meta device, so nothing is allocated. Raises Invalid(BAD_SHAPE).
     """
     module = _build_on_meta(architecture)
     count = sum(parameter.numel() for parameter in module.parameters())
@@ -158,7 +159,7 @@ def validate_count(architecture: Architecture) -> Architecture:
 
 
 def build_with(architecture: Architecture, tensors: Mapping[str, Tensor], dtype: torch.dtype) -> GraphModule:
-    """Build a module in evaluation mode, where the architecture's engine computes, with `tensors` cast to `dtype`."""
+    """Build a module in evaluation mode on the engine's device (CPU or GPU), with `tensors` cast to `dtype`."""
     module = _build_on_meta(architecture)
     device = CUDA if architecture.engine == CUDA else CPU
     for node, layer in zip(architecture.nodes, module.layers, strict=True):
@@ -170,12 +171,12 @@ def build_with(architecture: Architecture, tensors: Mapping[str, Tensor], dtype:
 
 
 def _build_on_meta(architecture: Architecture) -> GraphModule:
-    with torch.device("meta"), _WithoutDraws():
+    with torch.device("meta"), _SkipInitialization():
         return GraphModule(architecture)
 
 
-class _WithoutDraws(TorchFunctionMode):
-    """Skips random initialisation: on the meta device it only makes torch import a compiler (6 s, 170 MB)."""
+class _SkipInitialization(TorchFunctionMode):
+    """Skips random weight initialization, which on the meta device only imports a compiler (6 s, 170 MB)."""
 
     def __torch_function__(
         self,
@@ -191,7 +192,7 @@ class _WithoutDraws(TorchFunctionMode):
 
 
 class PositionEmbedding(nn.Module):
-    """Adds a learned vector to each position."""
+    """Learned positional embedding: adds a trainable vector to each position."""
 
     def __init__(self, length: int, dim: int) -> None:
         super().__init__()
@@ -202,7 +203,7 @@ class PositionEmbedding(nn.Module):
 
 
 class SelfAttention(nn.Module):
-    """Multi-head attention from basic ops: torch's fused kernels select a backend that depends on the processor."""
+    """Multi-head self-attention built from basic ops, because PyTorch's fused kernels vary with the CPU."""
 
     def __init__(self, embed_dim: int, num_heads: int, causal: bool) -> None:
         super().__init__()
@@ -224,7 +225,7 @@ class SelfAttention(nn.Module):
 
 
 class Attention(nn.Module):
-    """Attention of given queries, keys and values, whose heads torch may share out as it likes."""
+    """Scaled dot-product attention over given queries, keys and values, with support for grouped-query attention."""
 
     def __init__(self, size: int, causal: bool) -> None:
         super().__init__()
@@ -238,7 +239,7 @@ class Attention(nn.Module):
 
 
 class Rotary(nn.Module):
-    """Turns each head by its position."""
+    """Rotary position embedding (RoPE)."""
 
     def __init__(self, size: int, base: float) -> None:
         super().__init__()
@@ -246,8 +247,8 @@ class Rotary(nn.Module):
         self.base = base
 
     def forward(self, x: Tensor) -> Tensor:
-        slowness = self.base ** (-2 / self.size * torch.arange(self.size // 2, device=x.device, dtype=torch.float64))
-        angles = torch.arange(x.shape[1], device=x.device)[:, None, None] * slowness
+        frequency = self.base ** (-2 / self.size * torch.arange(self.size // 2, device=x.device, dtype=torch.float64))
+        angles = torch.arange(x.shape[1], device=x.device)[:, None, None] * frequency
         cosines, sines = angles.cos().to(x.dtype), angles.sin().to(x.dtype)
         first, second = x.reshape(*x.shape[:2], -1, 2, self.size // 2).unbind(3)
         turned = first * cosines - second * sines, second * cosines + first * sines
@@ -255,7 +256,7 @@ class Rotary(nn.Module):
 
 
 class Stateless(nn.Module):
-    """A plain function as a layer."""
+    """Wraps a function without weights as a layer."""
 
     def __init__(self, function: Callable[..., Tensor]) -> None:
         super().__init__()

@@ -1,7 +1,7 @@
-"""A pool of sandboxed workers that scores all running evaluations in slices, in the order that `schedule` gives.
+"""Pool of sandboxed workers that scores all running evaluations in slices of rounds, as ordered by `schedule`.
 
-Slices only decide how fast a model is scored. If one fails, the model is scored again in one piece, and that run gives
-the reason. So neither scores nor reasons depend on how the rounds were split.
+Slicing only affects speed. If a slice fails, the whole model is scored again in one piece, and that run determines the
+reason. Scores and reasons therefore never depend on how the rounds were split.
 """
 
 import asyncio
@@ -19,16 +19,16 @@ from zarathustra.scoring.jobs import MEASURED, ScoringJob, parse_slices
 from zarathustra.scoring.schedule import Evaluation, LastStep, Model, Step, choose
 from zarathustra.scoring.scorer import NotDivisible, ScoredSlice, Scorer
 
-# A cancelled step may go on this long before its worker is killed: starting another worker costs about as much.
+# How long a cancelled step may continue before its worker is killed. Starting a new worker takes about as long.
 CANCEL_GRACE_SECONDS: Final = 1.0
 
-GetPriority = Callable[[], int]  # asked before each step: a more urgent client may join an evaluation
-ScoreRemotely = Callable[[int, range], Awaitable[ScoredSlice]]  # of the job's index and the rounds
+GetPriority = Callable[[], int]  # called before each step, as a more urgent client may join an evaluation
+ScoreRemotely = Callable[[int, range], Awaitable[ScoredSlice]]  # takes the job's index and the rounds
 
 
 @dataclass(eq=False)
 class _Work:
-    """A job with its finished slices, by their first round."""
+    """The progress of one scoring job, with its finished slices keyed by first round."""
 
     job: ScoringJob
     model: Model
@@ -53,23 +53,23 @@ class _Work:
             return
         if isinstance(outcome, Exception):
             self.result.set_exception(outcome)
-            self.result.exception()  # marks it as seen: nobody asks for the challenger's once the champion has failed
+            self.result.exception()  # mark it as retrieved: nobody awaits the challenger after the champion fails
         else:
             self.result.set_result(outcome)
 
 
 class Scoring:
-    """The jobs of one evaluation in a pool. Call it with a job to wait for its run; it raises as `Scorer.score`."""
+    """One evaluation's jobs in the pool. Call it with a job to await the result; it raises like `Scorer.score`."""
 
     def __init__(self, jobs: Iterable[ScoringJob], get_priority: GetPriority, dispatch: Callable[[], None]) -> None:
         self.get_priority = get_priority
         self.jobs = list(jobs)
-        # Not a dictionary of jobs: hashing them would read their files.
+        # Avoid a dict keyed by job, because hashing a job reads all of its files.
         distinct = [job for index, job in enumerate(self.jobs) if self.jobs.index(job) == index]
         self.works = {work.model: work for work in (_Work(job, Model(job.rounds)) for job in distinct)}
         self.evaluation = Evaluation(list(self.works), time.monotonic())
         self.started = math.inf  # when a worker first took a step
-        self.engine = ""  # as the workers name it
+        self.engine = ""  # the engine name that the workers report
         self._dispatch = dispatch
 
     async def __call__(self, job: ScoringJob) -> ModelRun:
@@ -91,7 +91,7 @@ class Scoring:
                 self._dispatch()
 
     def record(self, work: _Work, rounds: range, scored: ScoredSlice) -> None:
-        """Keep a finished slice, and finish the job if it was the last one."""
+        """Record a finished slice, and finish the job if it was the last one."""
         if not work.is_sliced:
             return
         self.evaluation.round_seconds = scored.seconds / len(rounds)
@@ -111,7 +111,7 @@ class Scoring:
 
 
 class ScorerPool:
-    """Runs `count` scorers, one for each core. Use as an async context manager."""
+    """Pool of `count` scorers, one per CPU core. Use it as an async context manager."""
 
     def __init__(self, count: int, build_scorer: Callable[[], Scorer] = Scorer) -> None:
         self._scorers = [build_scorer() for _ in range(count)]
@@ -140,14 +140,14 @@ class ScorerPool:
 
     @property
     def queued_rounds(self) -> int:
-        """The rounds of all models that wait for a worker."""
+        """The number of rounds, over all models, that are waiting for a worker."""
         return sum(model.rounds_left for evaluation in self._scorings for model in evaluation.models)
 
     @asynccontextmanager
     async def score_together(
         self, jobs: Iterable[ScoringJob], get_priority: GetPriority = lambda: 0
     ) -> AsyncIterator[Scoring]:
-        """Start scoring the jobs of one evaluation. Leaving the block cancels unfinished work, down to the workers."""
+        """Start scoring the jobs of one evaluation. Leaving the block cancels unfinished work, even inside workers."""
         scoring = Scoring(jobs, get_priority, self._dispatch)
         self._scorings[scoring.evaluation] = scoring
         try:
@@ -159,7 +159,7 @@ class ScorerPool:
                 work.stop_slicing(None)
 
     async def score_if_idle(self, job: ScoringJob, rounds: range) -> ScoredSlice:
-        """Score a slice for another replica. Raises as `Scorer.score_slice`, and Retry(EVALUATOR_BUSY)."""
+        """Score a slice for another replica. Raises like `Scorer.score_slice`, or Retry(EVALUATOR_BUSY)."""
         if not self._idle:
             raise Retry(Reason.EVALUATOR_BUSY, "no worker is idle")
         scorer = self._take_scorer(job)
@@ -180,7 +180,7 @@ class ScorerPool:
                     self._release(scorer)
 
     def _dispatch(self) -> None:
-        """Give each idle scorer its next step."""
+        """Assign the next scheduled step to each idle scorer."""
         for evaluation, scoring in self._scorings.items():
             evaluation.priority = scoring.get_priority()
         while self._idle and (chosen := choose(list(self._scorings), self._list_loaded(), time.monotonic())):

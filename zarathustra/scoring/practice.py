@@ -1,7 +1,8 @@
-"""Training against a Python evaluator, whose arithmetic torch cannot follow. For contributors; operators never load it.
+"""Gradient estimation for training against a non-differentiable Python evaluator. Only contributors use this.
 
-The owner's code runs in its jail, as at an operator. It is asked what the samples lose, and asked again with outputs
-that are a little higher or lower at random. The difference says where each output should go, and torch does the rest.
+The owner's code runs in the same sandbox as on an operator. It computes the losses once for the model's outputs, and
+again for randomly perturbed outputs. The finite differences estimate the gradient of the outputs, which PyTorch
+backpropagates.
 """
 
 import asyncio
@@ -21,14 +22,14 @@ from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import OwnerCode
 
-PAIRS = 4  # of higher and lower outputs for each loss: more find the way better and take longer
-STEP = 0.01  # by which outputs change, of their spread
+PAIRS = 4  # perturbation pairs per loss; more give a better gradient but take longer
+STEP = 0.01  # perturbation size, relative to the outputs' standard deviation
 
 Array = NDArray[np.float64]
 
 
 class OwnerJudge:
-    """Lets a Python evaluator judge a module. Raises as `OwnerCode.run_round`."""
+    """Turns a Python evaluator into a training loss for a module. Raises like `OwnerCode.run_round`."""
 
     def __init__(self, module: GraphModule, evaluator: bytes, data: bytes = b"") -> None:
         self._module = module
@@ -39,27 +40,31 @@ class OwnerJudge:
         self._code = OwnerCode()
 
     def compute_loss(self) -> Tensor:
-        """Return the mean loss on new samples. Its gradient is an estimate: right on average, and noisy."""
+        """Return the mean loss on fresh samples. Its gradient is a noisy finite-difference estimate."""
         return self._loop.run_until_complete(self._compute_loss())
 
     async def _compute_loss(self) -> Tensor:
         key, outputs = secrets.token_bytes(16), list[Tensor]()
-        losses = await self._ask(key, outputs, ())
+        losses = await self._run_evaluator(key, outputs, ())
         if not torch.is_grad_enabled():
             return torch.tensor(losses.mean())
         aim = torch.zeros(())
         for _ in range(PAIRS):
             signs = [np.where(np.random.default_rng().random(one.shape) < 0.5, -1.0, 1.0) for one in outputs]
             steps = [STEP * (float(one.detach().std()) + STEP) * sign for one, sign in zip(outputs, signs, strict=True)]
-            higher = await self._ask(key, outputs, steps)
-            lower = await self._ask(key, outputs, [-step for step in steps])
+            higher = await self._run_evaluator(key, outputs, steps)
+            lower = await self._run_evaluator(key, outputs, [-step for step in steps])
             for output, step in zip(outputs, steps, strict=True):
-                slope = _match((higher - lower) / 2, output) / step / PAIRS / losses.size
+                slope = _broadcast_losses((higher - lower) / 2, output) / step / PAIRS / losses.size
                 aim = aim + (output * torch.from_numpy(slope).to(output)).sum()
         return aim - aim.detach() + float(losses.mean())
 
-    async def _ask(self, key: bytes, outputs: list[Tensor], steps: Sequence[Array]) -> Array:
-        """Return what each sample loses, or all together. The first run fills `outputs`; later ones change them."""
+    async def _run_evaluator(self, key: bytes, outputs: list[Tensor], steps: Sequence[Array]) -> Array:
+        """Run the evaluator and return per-sample losses, or one total.
+
+        Without `steps`, the model runs and its outputs are recorded in `outputs`. With `steps`, the recorded outputs
+        are replayed with these perturbations.
+        """
         calls = iter(range(len(steps)))
 
         async def answer(call: bytes) -> bytes:
@@ -94,8 +99,8 @@ class OwnerJudge:
         return output
 
 
-def _match(losses: Array, output: Tensor) -> Array:
-    """Return the samples' losses beside their outputs; where they cannot be told apart, the sum of all beside each."""
+def _broadcast_losses(losses: Array, output: Tensor) -> Array:
+    """Shape the losses to broadcast against `output`. If there is not one per row, use their sum for every row."""
     if losses.size == len(output):
         return losses.reshape(-1, *[1] * (output.dim() - 1))
     return np.full([1] * output.dim(), losses.sum())

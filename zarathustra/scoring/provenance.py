@@ -1,4 +1,4 @@
-"""Where a result comes from: the platform that computed it, and a digest that only an evaluation yields."""
+"""Provenance of a result: the platform that computed it, and a digest that requires running the evaluation."""
 
 import hashlib
 import platform
@@ -17,7 +17,7 @@ MAX_PLATFORM_LENGTH = 120  # a report has 4 KiB for everything
 @cache
 def describe_platform() -> str:
     """Return the machine and library versions for a report's `engine`. Workers use the same Python as their parent."""
-    from importlib.metadata import version  # here: sandboxed processes import this module, and do not need it
+    from importlib.metadata import version  # imported lazily: sandboxed processes load this module but never need it
 
     machine = " ".join(filter(None, (platform.system(), platform.machine(), *platform.libc_ver())))
     libraries = ", ".join(f"{name} {version(name)}" for name in ("numpy", "scipy") if find_spec(name))
@@ -25,7 +25,7 @@ def describe_platform() -> str:
 
 
 def compute_checksum(values: NDArray[np.floating]) -> int:
-    """Return 64 bits that depend on every value, but not on the sign of a zero or the bits of a NaN."""
+    """Return a 64-bit checksum of an array that ignores the sign of zeros and the payload of NaNs."""
     canonical = np.nan_to_num(values.astype("<f8")) + 0.0
     return int.from_bytes(hashlib.sha256(canonical.tobytes()).digest()[:8], "little")
 

@@ -1,6 +1,6 @@
-"""What scoring one model gives: in each round its outputs on fresh samples, and how far they are from the targets.
+"""Scores a model in rounds: runs it on fresh samples and compares its outputs with the targets.
 
-All of it is exact, so it gives the same integers on every machine, in one run.
+The arithmetic is deterministic, so a single run gives the same integers on every machine.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -35,12 +35,12 @@ from zarathustra.scoring.metrics import (
 )
 from zarathustra.scoring.owner_code.answers import Compute
 
-JOINED_SAMPLES = 4096  # small rounds are computed together
+JOINED_SAMPLES = 4096  # small rounds are batched together up to this size
 
 
 @dataclass(frozen=True)
 class Part:
-    """Some rounds of a task, which are computed together: the samples of each, and the targets of all."""
+    """Several rounds that are computed as one batch: each round's samples, and their concatenated targets."""
 
     drawn: Sequence[Samples]
     targets: Targets
@@ -51,7 +51,7 @@ class Part:
 
 
 class LoadedModel:
-    """A model with its evaluator, ready to score any of a task's rounds. Methods raise Invalid if there is no score."""
+    """A model with its evaluator, ready to score any of a task's rounds. Methods raise Invalid if scoring fails."""
 
     def __init__(self, architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int):
         self._architecture = architecture
@@ -61,11 +61,11 @@ class LoadedModel:
 
     @property
     def has_blocks(self) -> bool:
-        """Whether the rounds are blocks of a hidden test set. Only all of them together have scores."""
+        """Whether the rounds are blocks of a hidden test set, which can only be scored all together."""
         return self._draw is None
 
     def score(self, rounds: range, *, skips_failed_rounds: bool = False) -> ModelRun:
-        """Score these rounds, or all blocks of a hidden test set. For the flag, see `ScoringJob`."""
+        """Score `rounds`, or all blocks of a hidden test set. See `ScoringJob` for `skips_failed_rounds`."""
         evaluator = self._evaluator
         if self._draw is None:
             return score_blocks(self._architecture, self._graph, evaluator)
@@ -99,7 +99,7 @@ class LoadedModel:
             return build_failed_round(self._evaluator.samples if has_losses(self._evaluator.goals) else 0)
 
     def measure(self, blocks: range) -> bytes:
-        """Return the measurements of some blocks, for `join`."""
+        """Run the model on some blocks of a hidden test set, and return the per-row measurements for `join`."""
         return measure_blocks(self._architecture, self._graph, self._evaluator, blocks=blocks).astype("<f8").tobytes()
 
     def join(self, measured: bytes) -> ModelRun:
@@ -110,12 +110,12 @@ class LoadedModel:
 def score_model(
     architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
 ) -> ModelRun:
-    """Score a model in all rounds. Raises Invalid with the reason why there is no score."""
+    """Score a model on all rounds. Raises Invalid with the reason if it cannot be scored."""
     return LoadedModel(architecture, evaluator, tensors, seed=seed, rounds=rounds).score(range(rounds))
 
 
 def _score_part(architecture: Architecture, graph: Graph, goals: Sequence[Goal], part: Part) -> list[Round]:
-    """Score some rounds. Where samples lose by themselves, the outputs of a batch are dropped before the next one."""
+    """Score a group of rounds. For metrics with per-sample losses, only one batch of outputs is held in memory."""
     if not has_losses(goals):
         return score_rounds(goals, graph.run(part.samples), part.targets, rounds=len(part.drawn), losses=EXACT_LOSSES)
     if len(goals) == 1 and goals[0].metric == NEXT_TOKEN:
@@ -129,7 +129,7 @@ def _score_part(architecture: Architecture, graph: Graph, goals: Sequence[Goal],
 
 
 def iter_parts(evaluator: Evaluator, draw: Callable[[int], Samples], rounds: range, *, most: int) -> Iterator[Part]:
-    """Draw rounds of a task, as many at one time as have `most` samples together, and at least one."""
+    """Sample a task's rounds, and yield them in groups of up to `most` samples (at least one round each)."""
     step = max(1, most // evaluator.samples)
     for start in range(0, len(rounds), step):
         drawn = [draw(number) for number in rounds[start : start + step]]
@@ -138,12 +138,12 @@ def iter_parts(evaluator: Evaluator, draw: Callable[[int], Samples], rounds: ran
 
 
 def join_samples(rounds: Sequence[Mapping[str, NDArray[Any]]]) -> dict[str, NDArray[Any]]:
-    """Return the arrays of all rounds as one batch, by the same names."""
+    """Concatenate the named arrays of several rounds into one batch."""
     return {name: np.concatenate([samples[name] for samples in rounds]) for name in rounds[0]}
 
 
 def load_model(architecture: Architecture, tensors: Tensors, _: Seed) -> Compute:
-    """Return what answers a Python evaluator: the model alone, as nothing here depends on rounding."""
+    """Return the model function for a Python evaluator. Exact engines need no noisy variant."""
     graph = build_graph(architecture, tensors)
 
     def compute(samples: Samples, is_noisy: bool) -> Outputs:

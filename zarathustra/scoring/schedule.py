@@ -1,8 +1,8 @@
-"""The scheduling policy: which rounds of which model a free worker scores next. Pure: no clock and no I/O.
+"""Scheduling policy that picks the model and rounds for a free worker. Pure logic, without a clock or I/O.
 
-A model is scored in slices of whole rounds, and the policy decides again after each slice. The evaluation with the
-least remaining work for the time it has waited goes first ("highest response ratio next"). So short evaluations
-overtake long ones, equally long ones finish in order of arrival, and a long one is not starved.
+Models are scored in slices of whole rounds, and the policy decides again after each slice. The evaluation with the
+least remaining work relative to its waiting time goes first ("highest response ratio next"). Short evaluations overtake
+long ones, equally long ones finish in order of arrival, and long ones do not starve.
 """
 
 import math
@@ -17,7 +17,7 @@ OVERTAKE_RATIO: Final = 4  # to pass a higher priority, an evaluation needs less
 
 
 class LastStep(Enum):
-    """A step that one local worker does alone."""
+    """A final step of scoring a model, which cannot be split and runs on one local worker."""
 
     WHOLE = auto()  # score all rounds in one piece
     JOIN = auto()  # compute the jackknife from the slices of a hidden test set
@@ -28,7 +28,7 @@ Step = range | LastStep
 
 @dataclass(eq=False)
 class Model:
-    """The progress of one model. `waiting` holds the numbers of the rounds that no worker has taken, sorted."""
+    """Scheduling state of one model. `waiting` is the sorted list of rounds that no worker has taken yet."""
 
     rounds: int
     waiting: list[int] = field(init=False)
@@ -43,7 +43,7 @@ class Model:
         return self.rounds if self.last_step is LastStep.WHOLE else len(self.waiting)
 
     def take_slice(self, round_seconds: float | None) -> range:
-        """Remove the first waiting rounds: as many as fit into a slice, or one if their time is not known yet."""
+        """Take the next waiting rounds: as many as fit in SLICE_SECONDS, or one if their duration is still unknown."""
         most = 1 if round_seconds is None else max(1, int(SLICE_SECONDS / max(round_seconds, 1e-6)))
         first = self.waiting[0]
         count = sum(number == first + offset for offset, number in enumerate(self.waiting[:most]))
@@ -56,7 +56,7 @@ class Model:
 
 @dataclass(eq=False)
 class Evaluation:
-    """Models with one architecture, and the times last measured for it. A lower `priority` number goes first."""
+    """Scheduling state of one evaluation: its models and latest timings. A lower `priority` number goes first."""
 
     models: Sequence[Model]
     arrived: float
@@ -66,7 +66,11 @@ class Evaluation:
 
     @property
     def seconds_left(self) -> float:
-        """Estimated work that no worker has taken. Until it is measured, one round goes first and the others last."""
+        """Estimated seconds of unassigned work.
+
+        Before any timing is known, this is 0 so that one round runs first, then infinity so that the rest wait for its
+        timing.
+        """
         if self.round_seconds is None:
             return math.inf if any(model.running for model in self.models) else 0.0
         return self.round_seconds * sum(model.rounds_left for model in self.models)
@@ -94,7 +98,7 @@ def choose(evaluations: Sequence[Evaluation], loaded: Container[Model], now: flo
 
 
 def rank(evaluations: Sequence[Evaluation], now: float) -> list[Evaluation]:
-    """Sort evaluations by remaining work over age. A higher priority counts as older than all lower ones."""
+    """Sort evaluations by remaining work divided by age. Higher priorities count as older than all lower ones."""
     ages: dict[Evaluation, float] = {}
     for priority in sorted({one.priority for one in evaluations}, reverse=True):
         bonus = OVERTAKE_RATIO * max(ages.values(), default=0.0)

@@ -1,4 +1,4 @@
-"""Scores models in jailed workers: starts them, sends them jobs, limits their time, and replaces those that end."""
+"""Manages sandboxed scoring workers: starts them, sends jobs, enforces timeouts, and restarts dead ones."""
 
 import asyncio
 import signal
@@ -46,12 +46,12 @@ WORKER: Program = ("zarathustra.scoring.worker", PLAIN)
 PINNED_WORKER: Program = ("zarathustra.scoring.legacy_torch.worker", PINS)  # for projects whose engine is not exact
 CUDA_WORKER: Program = ("zarathustra.scoring.legacy_torch.cuda_worker", CUDA_PINS)  # the same, on a GPU too
 DEFAULT_SCORE_SECONDS = 900.0  # three times what the work budget takes on a core of 14 GFLOP/s
-LARGE_TIMES = 4  # as much work as the budget of `exact` has, `exact-large` has so often
-MAX_KNOWN_ARCHITECTURES = 64  # whose engine is remembered
+LARGE_TIMES = 4  # ratio of the work budgets of `exact-large` and `exact`
+MAX_KNOWN_ARCHITECTURES = 64  # size of the cache that maps architectures to engines
 
 
 class WorkerDied(Exception):  # noqa: N818  (an event, not yet an error)
-    """The worker ended while it scored. `signal_number` is 0 if it exited by itself."""
+    """The worker process died while scoring. `signal_number` is 0 if it exited by itself."""
 
     def __init__(self, signal_number: int) -> None:
         super().__init__(f"the worker died, signal {signal_number}")
@@ -59,12 +59,12 @@ class WorkerDied(Exception):  # noqa: N818  (an event, not yet an error)
 
 
 class NotDivisible(Exception):  # noqa: N818  (no error)
-    """The model's engine can only score all rounds in one piece."""
+    """The model's engine cannot score slices of rounds, only all rounds at once."""
 
 
 @dataclass(frozen=True)
 class ScoredSlice:
-    """A worker's answer to a slice (see `jobs`), and its times. `load_seconds` is 0 if the model was loaded already."""
+    """A worker's response for a slice of rounds, with timings. `load_seconds` is 0 if the model was cached."""
 
     body: bytes
     seconds: float
@@ -72,7 +72,7 @@ class ScoredSlice:
 
 
 class Worker:
-    """One persistent jailed worker, which is started when it is asked. Not safe for concurrent use."""
+    """A long-lived sandboxed worker process, started on first use. Not safe for concurrent use."""
 
     def __init__(self, program: Program) -> None:
         self._program = program
@@ -86,11 +86,11 @@ class Worker:
 
     @property
     def is_usable(self) -> bool:
-        """Whether it runs, and no answer is left that a cancelled question would have taken."""
+        """Whether the process is running and has no unread response left over from a cancelled request."""
         return self._running is not None and self._running[0].is_usable
 
     async def start(self) -> tuple[JailedProcess, bytes]:
-        """Start the process unless it runs, and return it with its greeting. Raises Retry(SANDBOX_UNAVAILABLE)."""
+        """Start the process if needed, and return it with its greeting. Raises Retry(SANDBOX_UNAVAILABLE)."""
         if self._running is not None and not self.is_usable:
             await self.stop()
         if self._running is None:
@@ -104,7 +104,10 @@ class Worker:
             await running[0].kill()
 
     async def ask(self, question: Question, *, max_bytes: int) -> bytes:
-        """Return the answer's bytes. Raises WorkerDied, and Retry(SANDBOX_UNAVAILABLE) if there is no worker."""
+        """Send a request and return the response.
+
+        Raises WorkerDied, or Retry(SANDBOX_UNAVAILABLE) if it cannot start.
+        """
         process, _ = await self.start()
         if isinstance(question, ScoringJob | Load | EngineQuestion):
             self.loaded = None
@@ -115,12 +118,11 @@ class Worker:
 
 
 class Scorer:
-    """Scores models, one at a time, each in the worker of its engine. Use as an async context manager.
+    """Scores one model at a time, in the sandboxed worker for its engine. Use it as an async context manager.
 
-    The worker for exact scores knows which engine an architecture names: the parent reads no file of a stranger. The
-    other one, with torch, is started for the first project that needs it.
-
-    Not safe for concurrent use: `pool.ScorerPool` gives it one step at a time.
+    The parent never parses untrusted files, so it asks the exact-engine worker which engine an architecture names. The
+    PyTorch worker starts only when a project needs it. Not safe for concurrent use: `pool.ScorerPool` gives it one step
+    at a time.
     """
 
     def __init__(
@@ -139,7 +141,7 @@ class Scorer:
         self._engines = BoundedDict[bytes, str | None](MAX_KNOWN_ARCHITECTURES)
         self._owner_code = OwnerCode(environment=code_environment)
         self._solver_code = OwnerCode(module=SOLVER_MODULE, environment=code_environment)
-        self.engine = ""  # as named by the worker of the last job
+        self.engine = ""  # the engine name reported by the worker of the last job
 
     async def __aenter__(self) -> "Scorer":
         return self
@@ -157,14 +159,14 @@ class Scorer:
 
     @property
     def loaded(self) -> ScoringJob | None:
-        """The job whose next slice needs no loading."""
+        """The job whose model is currently loaded in the worker, if any."""
         return None if self._worker.loaded is None else self._worker.loaded()
 
     async def start(self, architecture: bytes | None = None) -> str:
-        """Start the worker that computes an architecture, unless it runs, and return the name of its engine.
+        """Start the worker for an architecture if it is not running, and return its engine name.
 
-        Without an architecture, start the one for exact scores. Raises Retry(SANDBOX_UNAVAILABLE), and Retry(NO_TORCH)
-        for an architecture that needs it.
+        Without an architecture, starts the exact-engine worker. Raises Retry(SANDBOX_UNAVAILABLE), or Retry(NO_TORCH)
+        if the architecture needs PyTorch and it is not installed.
         """
         worker = self._worker
         if architecture is not None:
@@ -177,7 +179,7 @@ class Scorer:
         return parse_engine(greeting, is_float32=self._engines.get(architecture) in FLOAT32_ENGINES)
 
     async def stop(self) -> None:
-        """End the workers and the zygotes of the owners' code. Idempotent."""
+        """Kill the workers and the Python evaluators' zygotes. Idempotent."""
         await self._stop_owner_code()
         await self._worker.stop()
         await self._pinned_worker.stop()
@@ -185,9 +187,9 @@ class Scorer:
     async def score(self, job: ScoringJob) -> ModelRun:
         """Score all rounds of a model in one piece.
 
-        If the worker ends during the job, a new worker tries the job once more. Raises Invalid with the reason why the
-        model has no score: that follows from the bytes. Raises Retry with one of `MACHINE_REASONS` if this machine does
-        not finish the job, and Retry(SANDBOX_UNAVAILABLE) if no worker can be started.
+        If the worker dies, the job is retried once in a new worker. Raises Invalid if the job's files themselves
+        prevent scoring. Raises Retry with one of `MACHINE_REASONS` if this machine cannot finish the job, and
+        Retry(SANDBOX_UNAVAILABLE) if no worker can be started.
         """
 
         async def score_whole(worker: Worker) -> ModelRun:
@@ -199,9 +201,10 @@ class Scorer:
         return await self._run(job, score_whole, spent=None)
 
     async def score_slice(self, job: ScoringJob, rounds: range, *, spent: float = 0.0) -> ScoredSlice:
-        """Score some rounds, and keep the model loaded. Earlier slices have `spent` seconds of the time limit.
+        """Score some rounds and keep the model loaded. `spent` is the part of the time limit used by earlier slices.
 
-        Raises NotDivisible, and as `score`. Only `score` decides why a model fails: that can depend on other rounds.
+        Raises NotDivisible, and like `score`. Only `score` gives the definitive failure reason, because it can depend
+        on other rounds.
         """
 
         async def score_rounds(worker: Worker) -> ScoredSlice:
@@ -210,7 +213,7 @@ class Scorer:
             body = await worker.ask(rounds, max_bytes=max_slice_bytes(len(rounds), job.rounds))
             raise_refusal(body)
             if (declared := parse_declared(body)) is not None:
-                await self._get_owner_code(declared).start()  # would make a short evaluation look long
+                await self._get_owner_code(declared).start()  # exclude startup from the timing
                 started = time.monotonic()
                 body = encode_run(await self._run_python(worker, job, declared, rounds))
             return ScoredSlice(body, time.monotonic() - started, load_seconds)
@@ -218,7 +221,7 @@ class Scorer:
         return await self._run(job, score_rounds, spent=spent)
 
     async def join_blocks(self, job: ScoringJob, slices: Sequence[bytes], *, spent: float = 0.0) -> ModelRun:
-        """Return the run on a hidden test set, from the answers to all its slices in order. Raises as `score`."""
+        """Compute the scores on a hidden test set from all its slice responses, in order. Raises like `score`."""
 
         async def join(worker: Worker) -> ModelRun:
             await _load(worker, job)
@@ -238,13 +241,13 @@ class Scorer:
                 await self._worker.ask(EngineQuestion(b""), max_bytes=MAX_ENGINE_ANSWER_BYTES)
 
     async def _run(self, job: ScoringJob, step: Callable[[Worker], Awaitable[T]], *, spent: float | None) -> T:
-        """Run a step of a job, and once more if the worker ends. `spent` is None unless the job is sliced."""
+        """Run a step of a job, retrying once if the worker dies. `spent` is None unless the job is sliced."""
         with suppress(WorkerDied):  # possibly not the model's fault
             return await self._run_once(job, step, spent)
         try:
             return await self._run_once(job, step, spent)
         except WorkerDied as death:
-            if death.signal_number == signal.SIGKILL:  # not sent by this class: the kernel or a person killed it
+            if death.signal_number == signal.SIGKILL:  # we did not send this: the kernel or an administrator did
                 raise Retry(Reason.MEMORY, "the worker was killed twice from outside; give it more memory") from death
             raise Retry(Reason.CRASH, "the worker ended twice", signal=death.signal_number) from death
 
@@ -255,7 +258,7 @@ class Scorer:
             if spent is not None:
                 raise NotDivisible
             await self._unload()  # the two workers share one core's memory
-        self.engine = await self._start(worker, job.architecture)  # takes none of the model's time
+        self.engine = await self._start(worker, job.architecture)  # not counted against the time limit
         seconds = self._score_seconds * (LARGE_TIMES if self._engines[job.architecture] in LARGE_ENGINES else 1)
         if spent is not None and spent >= seconds:  # checked here: a timer would kill the worker
             raise Retry(Reason.TIMEOUT, "score model", seconds=seconds)
@@ -263,8 +266,8 @@ class Scorer:
             async with asyncio.timeout(seconds - (spent or 0)):
                 return await step(worker)
         except Invalid as error:
-            if error.reason in (Reason.MEMORY, Reason.NO_GPU):  # what is missing here, not what the model needs
-                raise Retry(error.reason, "a jailed process lacks what the model needs") from error
+            if error.reason in (Reason.MEMORY, Reason.NO_GPU):  # a shortage on this machine, not the model's fault
+                raise Retry(error.reason, "the sandboxed process lacks the memory or GPU for the model") from error
             raise
         except TimeoutError as error:
             raise Retry(Reason.TIMEOUT, "score model", seconds=seconds) from error
@@ -281,12 +284,15 @@ class Scorer:
         await self._solver_code.stop()
 
     async def _find_worker(self, architecture: bytes) -> Worker:
-        """Return the worker that computes an architecture. The first one says why an architecture is refused."""
+        """Return the worker for an architecture.
+
+        Invalid ones go to the exact-engine worker, which reports the error.
+        """
         if architecture not in self._engines:
             answer = await self._worker.ask(EngineQuestion(architecture), max_bytes=MAX_ENGINE_ANSWER_BYTES)
             self._engines[architecture] = parse_engine_answer(answer)
         if (engine := self._engines[architecture]) in LARGE_ENGINES and not self._takes_large:
-            raise Retry(Reason.TOO_LARGE, "this operator computes no models of this engine", engine=engine)
+            raise Retry(Reason.TOO_LARGE, "this operator does not score models of this engine", engine=engine)
         if self._engines[architecture] not in (CPU, CUDA):
             return self._worker
         if find_spec("torch") is None:
@@ -294,7 +300,7 @@ class Scorer:
         return self._pinned_worker
 
     async def _run_python(self, worker: Worker, job: ScoringJob, declared: PythonEvaluator, rounds: range) -> ModelRun:
-        """Run the owner's code, which asks the worker. Raises WorkerDied, and as `OwnerCode.score`."""
+        """Run a Python evaluator whose model calls go to `worker`. Raises WorkerDied, and like `OwnerCode.score`."""
 
         async def call_model(message: bytes) -> bytes:
             return await worker.ask(Call(message), max_bytes=MAX_MESSAGE_BYTES)
@@ -303,14 +309,14 @@ class Scorer:
         return await code.score(job, declared, call_model, is_exact=worker is self._worker, rounds=rounds)
 
     def _get_owner_code(self, declared: PythonEvaluator) -> OwnerCode:
-        """Raises Retry(NO_SCIPY) if the code needs it."""
+        """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""
         if declared.has_solvers and find_spec("scipy") is None:
             raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")
         return self._solver_code if declared.has_solvers else self._owner_code
 
 
 async def _load(worker: Worker, job: ScoringJob) -> float:
-    """Load a job unless the worker has it, and return the seconds that took. Raises Invalid if it is refused."""
+    """Load a job into the worker if needed, and return the seconds taken. Raises Invalid if the job is rejected."""
     if worker.loaded is not None and worker.loaded() is job:
         return 0.0
     started = time.monotonic()

@@ -1,4 +1,4 @@
-"""Known inputs for each op. At startup, an engine compares digests of its results with the recorded ones."""
+"""Known-answer test inputs for each op. At startup, an engine compares digests of its results with recorded ones."""
 
 import hashlib
 from collections.abc import Iterator, Mapping
@@ -17,7 +17,7 @@ from zarathustra.formats.parameters import Tensors
 
 Setup = tuple[Arguments, tuple[Shape, ...]]  # the arguments that have no default, and the shape of each input
 
-# One scale for each sample: ordinary values, then some that saturate, vanish, are denormal, or are far from the others.
+# One scale per sample: ordinary values, then values that saturate, vanish, are subnormal, or are outliers.
 SCALES = (1.0, 1.0, 1.0, 1e5, 2.0**-70, 2.0**-1040, 2.0**40, 1e-3)
 
 _CHANNELS = {"in_channels": 6, "out_channels": 8, "kernel_size": 3, "groups": 2}
@@ -80,7 +80,7 @@ def iter_cases(setups: Mapping[str, Setup | None], *, seed: int) -> Iterator[Cas
 
 
 def validate_digests(found: Mapping[str, str], expected: Mapping[str, str]) -> None:
-    """Raise Retry(SANDBOX_UNAVAILABLE) with the names of the digests that differ."""
+    """Raise Retry(SANDBOX_UNAVAILABLE), naming the self-test cases whose digests differ from the expected ones."""
     different = [name for name, digest in expected.items() if found[name] != digest]
     if different:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, f"this machine computes other bits: {', '.join(different)}")
@@ -91,6 +91,6 @@ def draw(random: np.random.Generator, shape: Shape) -> NDArray[np.float64]:
 
 
 def digest_array(values: Any) -> str:
-    """Return a digest of the bits of an array. The bits of NaN and the sign of a zero have no meaning."""
+    """Return a short hash of an array's bits, ignoring NaN payloads and the sign of zeros."""
     array = np.asarray(values) + 0
     return hashlib.sha256(np.where(np.isnan(array), np.nan, array).tobytes()).hexdigest()[:8]

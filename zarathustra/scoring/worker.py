@@ -1,7 +1,7 @@
-"""The jailed worker: a separate process that scores one model after another, with numpy alone.
+"""Sandboxed worker process that scores models one after another with the bit-exact engines, without PyTorch.
 
-`scorer` starts it as `python -m zarathustra.scoring.worker <socket fd> <parent pid>`. Its environment is `pins.PLAIN`,
-with `pins.LARGE_MODELS` if it serves those. It computes the bit-exact engines; `legacy.pinned` has the other workers.
+`scorer` starts it as `python -m zarathustra.scoring.worker <socket fd> <parent pid>`. Its environment is
+`worker_environment.PLAIN`, plus `LARGE_MODELS` if it serves large models. The PyTorch workers are in `legacy_torch`.
 """
 
 import os
@@ -22,7 +22,7 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.legacy_exact.digest import name_engine
 from zarathustra.scoring.rounds import load_model, score_model
 
-# Scored before the jail closes: in it, nothing can be loaded late.
+# Warm-up job, scored before entering the sandbox, where lazy imports would fail.
 REHEARSAL = ScoringJob(
     architecture=b"""{"format": "architecture/1", "engine": "exact", "inputs": [{"id": "x", "shape": [1]}],
         "nodes": [{"id": "y", "op": "ReLU", "in": ["x"]}], "outputs": ["y"]}""",
@@ -33,13 +33,13 @@ REHEARSAL = ScoringJob(
     seed=Seed(bytes(32)),
 )
 
-# Beyond what is loaded: a file with 50 million parameters, its tensors in float64, and activations. A large
-# model has 150 million: its file, its tensors in float32, and their packed copy.
+# Memory beyond startup: a file of 50 million weights, its tensors in float64, and activations. A large model has 150
+# million weights, and needs room for its file, its float32 tensors and their packed copy.
 LIMITS = isolation.Limits(memory_bytes=(2560 if os.environ.get("LARGE_MODELS") else 1536) * 2**20)
 
 
 def main(descriptor: int, parent: int) -> None:
-    """Prepare and jail this process, then score the jobs from the socket `descriptor` until it closes."""
+    """Warm up and sandbox this process, then serve scoring jobs on the socket `descriptor` until it closes."""
     isolation.die_with(parent)
     greeting = {"engine": name_engine(), "float32": float32_digest.name_engine()}
     dispatcher = Dispatcher(ENGINE)
@@ -48,7 +48,7 @@ def main(descriptor: int, parent: int) -> None:
 
 
 def validate_engine(architecture: Architecture) -> Architecture:
-    """Return the architecture. Raises Invalid unless its engine is exact: the parent asked the wrong worker."""
+    """Return the architecture. Raises Invalid if its engine is not exact, as it then belongs to another worker."""
     if not architecture.is_exact:
         raise Invalid(Reason.BAD_ARGUMENT, "another engine computes this architecture", engine=architecture.engine)
     return architecture

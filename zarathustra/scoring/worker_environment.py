@@ -1,14 +1,15 @@
-"""The whole environment of jailed processes. Exact scores need no pins: they are the same on any code path.
+"""The complete environment variables of sandboxed processes.
 
-The engines `cpu` and `cuda`, and owners' code, get one code path on every x86-64 processor. `pinned.engine` and the
-zygote check that the libraries follow it.
+The exact engines give the same results on any code path and use `PLAIN`. The `cpu` and `cuda` engines and Python
+evaluators use `PINS`, which forces one code path on every x86-64 CPU. `legacy_torch.engine` and the zygote check that
+the libraries obey.
 """
 
 from collections.abc import Mapping
 
 from numpy._core._multiarray_umath import __cpu_dispatch__  # type: ignore[import-not-found]
 
-# Up to 64 MiB of freed memory wait for the next batch.
+# Keep up to 64 MiB of freed memory for reuse by the next batch.
 MALLOC = "glibc.malloc.trim_threshold=67108864:glibc.malloc.mmap_threshold=33554432"
 
 PLAIN: Mapping[str, str] = {
@@ -19,7 +20,7 @@ PLAIN: Mapping[str, str] = {
 LARGE_MODELS: Mapping[str, str] = {"LARGE_MODELS": "1"}  # raises the worker's memory limit
 
 PINS: Mapping[str, str] = {
-    "MKL_CBWR": "COMPATIBLE",  # matrix products; the only branch that MKL has for every maker's processors
+    "MKL_CBWR": "COMPATIBLE",  # matrix products; MKL's only branch that works for every CPU vendor
     "ATEN_CPU_CAPABILITY": "default",  # torch's own loops
     # exp, log and tanh in targets and losses. The names depend on numpy's version and on the CPU architecture.
     "NPY_DISABLE_CPU_FEATURES": ",".join(__cpu_dispatch__),
@@ -32,8 +33,8 @@ PINS: Mapping[str, str] = {
 
 CUDA_PINS: Mapping[str, str] = {
     **PINS,
-    "CUBLAS_WORKSPACE_CONFIG": ":4096:8",  # matrix products: without it their order depends on what else runs
+    "CUBLAS_WORKSPACE_CONFIG": ":4096:8",  # otherwise cuBLAS's summation order depends on what else is running
     "NVIDIA_TF32_OVERRIDE": "0",
-    "CUDA_MODULE_LOADING": "EAGER",  # the jail lets nothing be loaded later
+    "CUDA_MODULE_LOADING": "EAGER",  # the sandbox blocks lazy loading
     "CUDA_CACHE_DISABLE": "1",  # it would be written to disk
 }

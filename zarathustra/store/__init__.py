@@ -1,1 +1,1 @@
-"""Content-addressed artefacts: verified reads, blocks on disk, writes to an IPFS node."""
+"""Content-addressed artefact storage: verified IPFS reads, an on-disk block store, and writes to an IPFS node."""

@@ -1,13 +1,13 @@
-"""Blocks and pins in a directory.
+"""On-disk store for IPFS blocks and pins.
 
 ```
 <root>/lock               held while the store is open
 <root>/incoming/          unfinished files; emptied when the store opens
-<root>/blocks/<xx>/<hex>  one block; <hex> is its sha2-256, <xx> its last two digits; mtime: when it was last given
-<root>/pins/<cid>         the pin's name, mostly empty; the file's existence is the pin
+<root>/blocks/<xx>/<hex>  one block; <hex> is its sha2-256, <xx> its last two digits; mtime: when it was last used
+<root>/pins/<cid>         the pin's name, usually empty; the CID is pinned as long as this file exists
 ```
-A block appears under its name complete or not at all. Stored blocks and pins survive a power failure. Every read
-hashes the block, so damage is found; storing the block again repairs it. Methods wait for the disk: call them from a
+Blocks are written atomically, and stored blocks and pins survive a power failure. Every read verifies the block's
+hash, so corruption is detected; storing the block again repairs it. Methods block on disk I/O, so call them from a
 thread.
 """
 
@@ -38,7 +38,7 @@ NO_ROOM = frozenset({errno.ENOSPC, errno.EDQUOT, errno.EFBIG})
 
 @dataclass(frozen=True)
 class StoredBlock:
-    """One file under `blocks/`. `given_at` is the Unix time at which its client last stored, read or pinned it."""
+    """A block file under `blocks/`. `given_at` is the Unix time when a client last stored, read or pinned it."""
 
     digest: bytes
     size: int
@@ -46,15 +46,15 @@ class StoredBlock:
 
 
 class DirectoryBlocks:
-    """A block store that owns its directory. Use it as a context manager. Threads may call it concurrently."""
+    """Thread-safe block store with an exclusive lock on its directory. Use it as a context manager."""
 
     def __init__(self, root: Path, limits: SpaceLimits = DEFAULT_LIMITS) -> None:
         self._blocks = root / "blocks"
         self._pins = root / "pins"
         self._incoming = root / "incoming"
         self._lock_path = root / "lock"
-        self._lock: int  # the open file, between `__enter__` and `__exit__`
-        self._names = threading.Lock()  # a block that is given again must not be removed as garbage between two steps
+        self._lock: int  # descriptor of the lock file, open between `__enter__` and `__exit__`
+        self._names = threading.Lock()  # stops garbage collection from deleting a block that is being reused
         self._limits = limits
         self.space: Space  # measured by `__enter__`
 
@@ -78,7 +78,7 @@ class DirectoryBlocks:
         os.close(self._lock)
 
     def get(self, block_id: BlockId) -> bytes:
-        """Return the block. Raises Retry(UNAVAILABLE) if it is not here, Retry(CID_MISMATCH) if it is damaged."""
+        """Read and verify a block. Raises Retry(UNAVAILABLE) if it is missing, Retry(CID_MISMATCH) if corrupt."""
         try:
             block = self._path(block_id.digest).read_bytes()
         except FileNotFoundError as error:
@@ -90,7 +90,7 @@ class DirectoryBlocks:
         return block
 
     def put(self, block_id: BlockId, block: bytes) -> None:
-        """Store a block; return once it is on disk. Raises Invalid(OVERSIZE | CID_MISMATCH), Retry(STORE_FULL)."""
+        """Durably store a block. Raises Invalid(OVERSIZE | CID_MISMATCH) or Retry(STORE_FULL)."""
         upload = self.begin_upload()
         try:
             upload.put(block_id, block)
@@ -99,16 +99,16 @@ class DirectoryBlocks:
             upload.close()
 
     def begin_upload(self) -> "Upload":
-        """Return an upload, which stores many blocks together. The caller must close it."""
+        """Start an upload that stores several blocks together. The caller must close it."""
         return Upload(self, self._incoming / secrets.token_hex(16))
 
     def get_again(self, block_id: BlockId) -> bytes:
-        """Return the block and note that a client wants it now, so that it is not garbage. Raises as `get`."""
+        """Read a block and refresh its last-used time so that garbage collection keeps it. Raises like `get`."""
         self.give_again(block_id.digest)
         return self.get(block_id)
 
     def pin(self, block_id: BlockId, name: str = "") -> None:
-        """Pin the file under `block_id`, or rename its pin. The caller has read the whole file with `get_again`."""
+        """Pin the file with root `block_id`, or rename its pin. Read the whole file with `get_again` first."""
         unfinished = self._incoming / secrets.token_hex(16)
         with noticing_no_room():
             write_new(unfinished, name.encode(), mode=SHARED)
@@ -116,7 +116,7 @@ class DirectoryBlocks:
         sync_folder(self._pins)
 
     def unpin(self, block_id: BlockId) -> None:
-        """Remove the pin. Raises Retry(UNAVAILABLE) when there is none."""
+        """Remove a file's pin. Raises Retry(UNAVAILABLE) if the file is not pinned."""
         try:
             (self._pins / block_id.cid).unlink()
         except FileNotFoundError as error:
@@ -131,11 +131,11 @@ class DirectoryBlocks:
             return None
 
     def pins(self) -> list[BlockId]:
-        """Return all pins, in the order of their names."""
+        """Return the root blocks of all pinned files, sorted by CID."""
         return [parse_cid(entry.name) for entry in sorted(self._pins.iterdir())]
 
     def stored(self) -> Iterator[StoredBlock]:
-        """Yield every block's size and age, in no order. A block that is removed meanwhile is skipped."""
+        """Yield every block's digest, size and last-used time, unordered. Blocks deleted meanwhile are skipped."""
         for shard in self._blocks.iterdir():
             with os.scandir(shard) as entries:
                 for entry in entries:
@@ -146,11 +146,11 @@ class DirectoryBlocks:
                     yield StoredBlock(bytes.fromhex(entry.name), status.st_size, status.st_mtime)
 
     def count(self) -> int:
-        """Return the number of blocks. It reads names only: performers ask for it before each proposal."""
+        """Count the stored blocks. Only lists directories, because performers call this before each proposal."""
         return sum(len(os.listdir(shard)) for shard in self._blocks.iterdir())
 
     def remove_given_before(self, digest: bytes, moment: float) -> bool:
-        """Remove a block unless a client gave it at or after `moment` (Unix time). Returns whether it was removed."""
+        """Delete a block if it was last used before `moment` (Unix time). Return whether it was deleted."""
         path = self._path(digest)
         with self._names:
             try:
@@ -164,7 +164,7 @@ class DirectoryBlocks:
         return True
 
     def is_given_again(self, block_id: BlockId) -> bool:
-        """Return whether an intact copy is here; note that a client gave it now."""
+        """Return whether an intact copy of the block is stored, and refresh its last-used time."""
         try:
             self.get_again(block_id)
         except Retry:
@@ -172,21 +172,24 @@ class DirectoryBlocks:
         return True
 
     def publish(self, unfinished: Path, digest: bytes, size: int) -> None:
-        """Give a complete file its name. Its `size` bytes are reserved; those of a file that it replaces are freed."""
+        """Move a fully written temporary file into the store.
+
+        Its `size` bytes must already be reserved. If it replaces a block, the space of that block is released.
+        """
         path = self._path(digest)
         with self._names:
-            os.utime(unfinished)  # it may have waited long for the rest of its upload
+            os.utime(unfinished)  # the rest of its upload may have taken a long time
             replaced = path.stat().st_size if path.exists() else 0
             unfinished.replace(path)
         self.space.release(replaced)
 
     def sync_shards(self, digests: Iterable[bytes]) -> None:
-        """Make the names of these blocks survive a power failure."""
+        """Fsync the directories of these blocks so that their entries survive a power failure."""
         for shard in {self._path(digest).parent for digest in digests}:
             sync_folder(shard)
 
     def give_again(self, digest: bytes) -> bool:
-        """Note that a client gave a block now. Returns whether it is here."""
+        """Set a block's last-used time to now. Return whether the block exists."""
         now = time.time()
         with self._names:
             try:
@@ -201,21 +204,24 @@ class DirectoryBlocks:
 
 
 class Upload:
-    """Blocks on their way in. `commit` stores all of them; a close without it leaves nothing on the disk.
+    """A batch of incoming blocks. `commit` stores them all; closing without a commit discards them.
 
-    Threads may call it concurrently: a client can leave while a thread still writes.
+    Thread-safe, because a client can disconnect while a thread is still writing.
     """
 
     def __init__(self, blocks: DirectoryBlocks, directory: Path) -> None:
         self._blocks = blocks
         self._directory = directory
         self._sizes: dict[bytes, int] = {}
-        self._found: set[bytes] = set()  # digests of blocks that were here before
+        self._found: set[bytes] = set()  # digests of blocks that were already in the store
         self._is_closed = False
         self._lock = threading.Lock()
 
     def put(self, block_id: BlockId, block: bytes) -> None:
-        """Write a block, durably but without its name. Raises Invalid(OVERSIZE | CID_MISMATCH), Retry(STORE_FULL)."""
+        """Write a block to a temporary file and fsync it.
+
+        Raises Invalid(OVERSIZE | CID_MISMATCH), Retry(STORE_FULL).
+        """
         if len(block) > MAX_BLOCK_BYTES:
             raise Invalid(Reason.OVERSIZE, "block is too large", length=len(block), limit=MAX_BLOCK_BYTES)
         validate_block(block_id, block)
@@ -233,9 +239,9 @@ class Upload:
                 write_new(self._directory / block_id.digest.hex(), block, mode=SHARED)
 
     def commit(self) -> None:
-        """Give every block its name; return once they are on disk.
+        """Move all uploaded blocks into the store, and return once they are durable.
 
-        Raises Retry(UNAVAILABLE) if a block that was here has been removed as garbage during a long upload.
+        Raises Retry(UNAVAILABLE) if a block that was already stored got garbage-collected during a long upload.
         """
         with self._lock:
             self._require_open()
@@ -243,13 +249,13 @@ class Upload:
                 raise Retry(Reason.UNAVAILABLE, "a block was removed during the upload; send the file again")
             digests = list(self._sizes)
             for digest in digests:
-                with noticing_no_room():  # a new name can need room too
+                with noticing_no_room():  # a new directory entry can need disk space too
                     self._blocks.publish(self._directory / digest.hex(), digest, self._sizes[digest])
-                del self._sizes[digest]  # from here on the block itself counts
+                del self._sizes[digest]  # the reservation now belongs to the stored block
             self._blocks.sync_shards(digests)
 
     def close(self) -> None:
-        """Remove what was not committed. Idempotent."""
+        """Delete the uncommitted blocks and release their space. Idempotent."""
         with self._lock:
             self._is_closed = True
             _remove(self._directory)
@@ -263,7 +269,7 @@ class Upload:
 
 @contextmanager
 def noticing_no_room() -> Iterator[None]:
-    """Turn the errors of a full disk into Retry(STORE_FULL)."""
+    """Convert disk-full and quota errors into Retry(STORE_FULL)."""
     try:
         yield
     except OSError as error:

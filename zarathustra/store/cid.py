@@ -1,17 +1,17 @@
-"""CIDs: parse the accepted texts, and write the canonical one.
+"""Strict parsing and canonical formatting of IPFS content identifiers (CIDs).
 
-Accepted: CIDv0 (`Qm…`) and CIDv1 in base32 (`b`), base58btc (`z`) or base16 (`f`), with codec raw or dag-pb and a
-sha2-256 digest of 32 bytes. Every other codec, hash, length or base is refused.
+Accepts CIDv0 (`Qm…`) and CIDv1 in base32 (`b`), base58btc (`z`) or base16 (`f`), with the raw or dag-pb codec and a
+32-byte sha2-256 digest. Any other codec, hash, length or base is rejected.
 
 ```
 CIDv0   12 20 ‖ digest                 always dag-pb
 CIDv1   01 ‖ 55 raw | 70 dag-pb ‖ 12 20 ‖ digest
 ```
 
-Why no library: py-cid (0.5.0, maintained, already installed through multiaddr) accepts too much: identity hashes,
-sha1, truncated digests, `/ipfs/…` paths, white space and non-zero padding bits, so that many texts name one block. It
-also needs minutes for a text of 200 KB. If all of that were checked first, nothing would be left for it to do: the
-accepted binary forms are three fixed prefixes. The tests compare with py-cid on texts that both accept.
+We do not use py-cid (0.5.0, installed through multiaddr) because it is too lenient. It accepts identity hashes, sha1,
+truncated digests, `/ipfs/…` paths, whitespace and non-zero padding bits, so many strings identify the same block. It
+also takes minutes on a 200 KB string. Checking all that first would leave it nothing to do, since the accepted binary
+forms are three fixed prefixes. The tests compare our results with py-cid on strings that both accept.
 """
 
 import base64
@@ -32,14 +32,14 @@ _SHA2_256_PREFIX = bytes((0x12, DIGEST_LENGTH))
 
 
 class Codec(IntEnum):
-    """The format of a block's bytes; the numbers are those of the multicodec table."""
+    """Encoding of an IPFS block. The values are multicodec codes."""
 
     RAW = 0x55
     DAG_PB = 0x70
 
     @property
     def label(self) -> str:
-        """Its name in the RPC of IPFS nodes."""
+        """The codec's name in the IPFS RPC API."""
         return self.name.lower().replace("_", "-")
 
 
@@ -48,7 +48,7 @@ _V1_PREFIXES = {bytes((1, codec)) + _SHA2_256_PREFIX: codec for codec in Codec}
 
 @dataclass(frozen=True)
 class BlockId:
-    """The block that a CID names. CIDv0 and CIDv1 of one dag-pb block are equal here; compare these, never texts."""
+    """A parsed CID: codec and digest. Compare these instead of strings, so that CIDv0 equals its CIDv1."""
 
     codec: Codec
     digest: bytes
@@ -58,27 +58,27 @@ class BlockId:
 
     @property
     def cid(self) -> Cid:
-        """The canonical text: CIDv1 in base32."""
+        """The canonical CID string: CIDv1 in base32."""
         return Cid("b" + _encode_base32(self.to_bytes(version=1)))
 
     @property
     def v0_text(self) -> str:
-        """The text that a node answers when asked for CIDv0: `Qm…`, or `cid` for a raw block, which has no CIDv0."""
+        """The CIDv0 string (`Qm…`). A raw block has no CIDv0, so like IPFS nodes this falls back to `cid`."""
         return _encode_base58(self.to_bytes(version=0)) if self.codec is Codec.DAG_PB else self.cid
 
     def to_bytes(self, *, version: int) -> bytes:
-        """Return the binary form, as links contain it. A version 0 DAG names a raw block by its CIDv1."""
+        """Return the binary CID used in DAG links. Raw blocks use CIDv1 even in a version 0 DAG."""
         if version == 0 and self.codec is Codec.DAG_PB:
             return _SHA2_256_PREFIX + self.digest
         return bytes((1, self.codec)) + _SHA2_256_PREFIX + self.digest
 
 
 def parse_cid(text: str) -> BlockId:
-    """Return the block that a text names. Raises Invalid(BAD_CID)."""
+    """Parse a CID string. Raises Invalid(BAD_CID)."""
     if len(text) > MAX_TEXT_LENGTH:
         raise Invalid(Reason.BAD_CID, "text is longer than any accepted CID", length=len(text))
 
-    if text.startswith("Qm"):  # as every text of a CIDv0, which always has the same first two bytes
+    if text.startswith("Qm"):  # every CIDv0 starts this way, because its first two bytes are fixed
         return _parse_v0(_decode_base58(text))
 
     base, body = text[:1], text[1:]
@@ -92,21 +92,21 @@ def parse_cid(text: str) -> BlockId:
 
 
 def parse_cid_bytes(raw: bytes) -> BlockId:
-    """Return the block that a link names. Raises Invalid(BAD_CID)."""
+    """Parse a binary CID from a DAG link. Raises Invalid(BAD_CID)."""
     return _parse_v0(raw) if raw.startswith(_SHA2_256_PREFIX) else _parse_v1(raw)
 
 
 def canonical_cid(text: str) -> Cid:
-    """Return the canonical form of `text`, the only one to store, sign and compare. Raises Invalid(BAD_CID)."""
+    """Normalize a CID string. Store, sign and compare only this form. Raises Invalid(BAD_CID)."""
     return parse_cid(text).cid
 
 
 def choose_data(named: Cid | None, data: bytes) -> Cid | None:
-    """Return the CID of a task's data set: the one that the evaluator names, or what the project's gate named instead.
+    """Return the CID of a task's data set: the evaluator's (`named`), unless the project's gate contract overrides it.
 
-    A gate has 32 bytes for it, so `data` is the digest alone; all else is as in the evaluator's CID. An evaluator
-    without a data set needs none: then the gate only says when. A text that is no CID stays, and whoever fetches it
-    finds out.
+    A gate has only 32 bytes, so `data` is a bare digest and the codec comes from `named`. If the evaluator has no data
+    set, the result is None and the gate only controls timing. A malformed `named` is returned unchanged and fails when
+    it is fetched.
     """
     if named is None or not data:
         return named
@@ -140,8 +140,8 @@ def _parse_v1(raw: bytes) -> BlockId:
     return BlockId(_V1_PREFIXES[prefix], digest)
 
 
-# Each decoder encodes again and compares. Otherwise padding, case, white space and unused bits would give one block
-# many texts.
+# Each decoder re-encodes its result and compares it with the input. Otherwise padding, case, whitespace and unused bits
+# would let many strings identify the same block.
 
 
 def _decode_base32(body: str) -> bytes:

@@ -1,4 +1,4 @@
-"""Encode and parse dag-pb nodes that hold UnixFS data, strictly.
+"""Encoder and strict parser for dag-pb nodes that hold UnixFS file data.
 
 ```
 PBNode  { repeated PBLink Links = 2;  bytes Data = 1; }        links are written first, data last
@@ -7,8 +7,8 @@ Data    { Type = 1;  bytes Data = 2;  uint64 filesize = 3;  repeated uint64 bloc
           hashType = 5;  fanout = 6;  mode = 7;  mtime = 8; }  UnixFS, inside PBNode.Data
 ```
 
-Why not the protobuf runtime: it keeps unknown fields, merges repeated ones and accepts overlong integers, so it cannot
-report that a block is not a plain file. Its output order is not the one that Kubo hashes.
+The protobuf runtime is unsuitable here. It keeps unknown fields, merges repeated ones and accepts overlong integers, so
+it cannot tell when a block is not a plain file. It also writes fields in a different order from Kubo.
 """
 
 from collections.abc import Iterator, Sequence
@@ -21,7 +21,7 @@ from zarathustra.store.cid import BlockId, parse_cid_bytes
 from zarathustra.wire.varint import encode_varint
 
 MAX_UINT64 = 2**64 - 1
-MAX_FIELDS = 4096 + 8  # enough for as many children as a file may have blocks; stops a million empty fields
+MAX_FIELDS = 4096 + 8  # enough for a link to every block of a file; rejects millions of empty fields
 
 _VARINT, _BYTES = 0, 2  # protobuf wire types; dag-pb and UnixFS use no other (mtime's nanoseconds lie inside field 8)
 _NODE_DATA, _NODE_LINK = 1, 2
@@ -31,7 +31,7 @@ _FILE_MODE, _FILE_MTIME = 7, 8  # metadata that Kubo writes on request; it chang
 
 
 class NodeType(IntEnum):
-    """The UnixFS types that hold a file's bytes. Directories, symlinks, HAMT shards and metadata are refused."""
+    """The UnixFS node types that hold file content. Directories, symlinks, HAMT shards and metadata are rejected."""
 
     RAW = 0
     FILE = 2
@@ -39,7 +39,7 @@ class NodeType(IntEnum):
 
 @dataclass(frozen=True)
 class Link:
-    """A child as its parent names it. `total_size` is the size of all blocks of the child; only writers need it."""
+    """A link to a child block. `total_size` covers all blocks of the child's subtree; only writers need it."""
 
     block_id: BlockId
     total_size: int
@@ -47,16 +47,16 @@ class Link:
 
 @dataclass(frozen=True)
 class FileNode:
-    """One dag-pb block of a file: its own bytes, then those of its children, in order."""
+    """A parsed dag-pb file node. Its content is `data` followed by the content of its children, in order."""
 
     data: bytes
-    size: int  # the file's bytes in and below this node, as declared
+    size: int  # declared content size of this node and its descendants
     child_sizes: tuple[int, ...]
     links: tuple[Link, ...]
 
 
 def encode_leaf(data: bytes) -> bytes:
-    """Encode a node without children, byte for byte as Kubo writes it."""
+    """Encode a UnixFS leaf node, byte for byte as Kubo does."""
     inner = _encode_varint_field(_FILE_TYPE, NodeType.FILE)
     if data:  # Kubo omits the field for an empty file
         inner += _encode_bytes_field(_FILE_DATA, data)
@@ -64,14 +64,14 @@ def encode_leaf(data: bytes) -> bytes:
 
 
 def encode_branch(links: Sequence[Link], child_sizes: Sequence[int], *, version: int) -> bytes:
-    """Encode a node that has only children, byte for byte as Kubo writes it."""
+    """Encode a UnixFS inner node (links, no data), byte for byte as Kubo does."""
     inner = _encode_varint_field(_FILE_TYPE, NodeType.FILE) + _encode_varint_field(_FILE_SIZE, sum(child_sizes))
     inner += b"".join(_encode_varint_field(_FILE_CHILD_SIZE, size) for size in child_sizes)
     return b"".join(_encode_link(link, version) for link in links) + _encode_bytes_field(_NODE_DATA, inner)
 
 
 def parse_node(block: bytes) -> FileNode:
-    """Parse the file node in a block. Raises Invalid(BAD_DAG), or Invalid(BAD_CID) for a link that is not accepted."""
+    """Parse a block as a UnixFS file node. Raises Invalid(BAD_DAG), or Invalid(BAD_CID) for an unsupported link."""
     links: list[Link] = []
     data: bytes | None = None
     for field, value in _parse_fields(block):
@@ -87,18 +87,18 @@ def parse_node(block: bytes) -> FileNode:
 
 
 def _parse_file(inner: bytes, links: tuple[Link, ...]) -> FileNode:
-    singles: dict[int, int | bytes] = {}
+    fields: dict[int, int | bytes] = {}
     child_sizes: list[int] = []
     for field, value in _parse_fields(inner):
         if field == _FILE_CHILD_SIZE and isinstance(value, int):
             child_sizes.append(value)
-        elif field in singles:
+        elif field in fields:
             raise Invalid(Reason.BAD_DAG, "repeated field in UnixFS data", field=field)
         else:
-            singles[field] = value
-    _validate_file_fields(singles)
+            fields[field] = value
+    _validate_file_fields(fields)
 
-    data, size = singles.get(_FILE_DATA, b""), singles.get(_FILE_SIZE, 0)
+    data, size = fields.get(_FILE_DATA, b""), fields.get(_FILE_SIZE, 0)
     if not isinstance(data, bytes) or not isinstance(size, int):
         raise Invalid(Reason.BAD_DAG, "UnixFS field has the wrong wire type")
     node = FileNode(data, size, tuple(child_sizes), links)
@@ -106,10 +106,10 @@ def _parse_file(inner: bytes, links: tuple[Link, ...]) -> FileNode:
     return node
 
 
-def _validate_file_fields(singles: dict[int, int | bytes]) -> None:
-    if singles.get(_FILE_TYPE) not in tuple(NodeType):
-        raise Invalid(Reason.BAD_DAG, "not a file", unixfs_type=repr(singles.get(_FILE_TYPE)))
-    unknown = singles.keys() - {_FILE_TYPE, _FILE_DATA, _FILE_SIZE, _FILE_MODE, _FILE_MTIME}
+def _validate_file_fields(fields: dict[int, int | bytes]) -> None:
+    if fields.get(_FILE_TYPE) not in tuple(NodeType):
+        raise Invalid(Reason.BAD_DAG, "not a file", unixfs_type=repr(fields.get(_FILE_TYPE)))
+    unknown = fields.keys() - {_FILE_TYPE, _FILE_DATA, _FILE_SIZE, _FILE_MODE, _FILE_MTIME}
     if unknown:
         raise Invalid(Reason.BAD_DAG, "UnixFS field that plain files do not have", fields=sorted(unknown))
 

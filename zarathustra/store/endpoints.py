@@ -1,4 +1,4 @@
-"""Addresses of IPFS nodes, as settings give them."""
+"""Parsing and validation of the IPFS node and gateway URLs in the settings."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -13,15 +13,15 @@ _DEFAULT_PORTS = {"http": 80, "https": 443}
 
 
 class EndpointKind(StrEnum):
-    """How blocks are requested."""
+    """The HTTP API through which an IPFS endpoint serves blocks."""
 
-    RPC = "rpc"  # POST /api/v0/block/get: the own node, never a stranger's, because it is writable
+    RPC = "rpc"  # POST /api/v0/block/get: only for our own node, because this API allows writes
     GATEWAY = "gateway"  # GET /ipfs/<cid>?format=raw: a trustless gateway
 
 
 @dataclass(frozen=True)
 class Endpoint:
-    """An address that serves blocks."""
+    """An IPFS node or gateway from which blocks can be fetched."""
 
     kind: EndpointKind
     url: str
@@ -31,9 +31,10 @@ class Endpoint:
 
     @property
     def base(self) -> str:
-        """The URL to which request paths are appended.
+        """The base URL to which request paths are appended.
 
-        As `localhost`, Kubo's gateway sends clients on to a name for each file, which few machines can resolve.
+        For a gateway, `localhost` becomes 127.0.0.1. Otherwise Kubo redirects to a subdomain per file, which few
+        machines can resolve.
         """
         base, parts = self.url.rstrip("/"), parse_base_url(self.url)
         if (self.kind, parts.scheme, parts.hostname) == (EndpointKind.GATEWAY, "http", "localhost"):
@@ -42,12 +43,12 @@ class Endpoint:
 
     @property
     def label(self) -> str:
-        """The name in errors and logs: without the path, where providers put access keys."""
+        """The endpoint's name for errors and logs. Omits the path, where providers put access keys."""
         return f"{self.kind.value}:{parse_base_url(self.url).netloc}"
 
 
 def rpc_endpoint(url: str) -> Endpoint:
-    """Return the endpoint of the own node at an RPC address, such as http://127.0.0.1:5001."""
+    """Return the endpoint for the RPC API of our own IPFS node, such as http://127.0.0.1:5001."""
     return Endpoint(EndpointKind.RPC, url)
 
 
@@ -57,13 +58,13 @@ def gateway_endpoint(url: str) -> Endpoint:
 
 
 def list_endpoints(own_api_url: str, gateway_urls: Iterable[str] = ()) -> list[Endpoint]:
-    """List the endpoints from which artefacts are fetched: the own node first, if there is one, then the gateways."""
+    """List the endpoints to fetch artefacts from: our own node first, if configured, then the gateways."""
     own = [rpc_endpoint(own_api_url)] if own_api_url else []
     return [*own, *map(gateway_endpoint, gateway_urls)]
 
 
 def parse_base_url(url: str) -> SplitResult:
-    """Parse a node's http(s) URL. Raises Invalid(BAD_SETTING); the message does not repeat credentials."""
+    """Parse a node's http(s) URL. Raises Invalid(BAD_SETTING) with a message that never includes credentials."""
     try:
         parts = urlsplit(url)
         port = parts.port
@@ -71,13 +72,13 @@ def parse_base_url(url: str) -> SplitResult:
         raise Invalid(Reason.BAD_SETTING, "node address is not a URL") from error
     if parts.scheme not in _DEFAULT_PORTS or not parts.hostname or port == 0:
         raise Invalid(Reason.BAD_SETTING, "node address must be http://host:port or https://host:port")
-    if parts.username is not None or parts.query or parts.fragment:  # without a name it is empty, not None
+    if parts.username is not None or parts.query or parts.fragment:  # a bare password gives username ""
         raise Invalid(Reason.BAD_SETTING, "node address must hold no credentials, query or fragment")
     return parts
 
 
 def is_loopback(host: str) -> bool:
-    """Return whether only this machine reaches `host`; a name other than localhost may resolve to any address."""
+    """Return whether `host` is a loopback IP or `localhost`. Other names could resolve to any address."""
     try:
         return ip_address(host).is_loopback
     except ValueError:

@@ -1,9 +1,9 @@
-"""Fetch artefacts from nodes without trusting them.
+"""Verified download of artefacts from untrusted IPFS nodes and gateways.
 
-A file is fetched block by block, and each block is hashed before it is used. An endpoint can refuse, hang, send
-slowly, redirect, compress or send wrong bytes. The block is then requested from the next endpoint, and the faulty one
-is asked last for the rest of that fetch; so is one that is slow, but in time for its block. Faults of endpoints end as
-Retry(UNAVAILABLE), never as Invalid.
+Files are fetched block by block, and each block's hash is checked before use. An endpoint may reject the request, hang,
+respond slowly, redirect, compress or send wrong bytes. The block is then requested from the next endpoint, and the
+faulty one is tried last for the rest of that file. An endpoint that is slow but within its timeout is also tried last.
+Endpoint failures raise Retry(UNAVAILABLE), never Invalid.
 """
 
 import asyncio
@@ -24,20 +24,20 @@ from zarathustra.store.cid import BlockId, parse_cid, validate_block
 from zarathustra.store.endpoints import Endpoint, EndpointKind
 from zarathustra.store.unixfs import MAX_BLOCK_BYTES, FileReader
 
-MAX_ERROR_BYTES = 4096  # of an error answer, to see whether it says "not found"
+MAX_ERROR_BYTES = 4096  # how much of an error response is searched for "not found"
 READ_BYTES = 1 << 16
-RAW_BLOCK = "application/vnd.ipld.raw"  # a trustless gateway may refuse a request that does not accept it by name
-_SEARCH_ENDED = (502, 504)  # a gateway that asks others found no provider of the block, or got nothing in its time
-_NOT_FOUND_PHRASES = (b"could not find", b"not found")  # how Kubo's error JSON says it
+RAW_BLOCK = "application/vnd.ipld.raw"  # a trustless gateway may require this exact Accept header
+_SEARCH_ENDED = (502, 504)  # the gateway searched the network and found no provider, or timed out
+_NOT_FOUND_PHRASES = (b"could not find", b"not found")  # phrases in Kubo's JSON errors
 
 Keep = Callable[[BlockId, bytes], Awaitable[bool]]
 
 
 class Failure(StrEnum):
-    """Why an endpoint gave no block. The first two are about the block; the others are about the endpoint."""
+    """Why an endpoint did not return a block. The first two mean it is missing; the rest blame the endpoint."""
 
     NOT_FOUND = "not_found"
-    NOT_IN_TIME = "not_in_time"  # from one that serves others: Kubo searches on, and never says that nobody has a block
+    NOT_IN_TIME = "not_in_time"  # timeout on a healthy endpoint: Kubo searches forever for a missing block
     UNREACHABLE = "unreachable"
     TIMED_OUT = "timed_out"
     REFUSED = "refused"  # any other status, including redirects, or a content encoding
@@ -47,15 +47,15 @@ class Failure(StrEnum):
 
 @dataclass(frozen=True)
 class FetchLimits:
-    """Time limits and parallelism. Size limits are in `unixfs`, because all operators must use the same ones."""
+    """Timeouts and concurrency of downloads. Size limits are in `unixfs`, because all operators must share them."""
 
-    block_seconds: float = 10.0  # for one block from one endpoint: stops one that sends slowly
-    slow_seconds: float = 2.0  # for one block: one that always needs more would use up the time of a large file
-    total_seconds: float = 120.0  # for one file: 256 MiB at 2.2 MiB/s; as long again to wait while others are slow
+    block_seconds: float = 10.0  # timeout for one block from one endpoint
+    slow_seconds: float = 2.0  # slower blocks count as slow: at that rate a large file would time out
+    total_seconds: float = 120.0  # per file (256 MiB at 2.2 MiB/s), plus as long again waiting for a slow-file slot
     parallel_blocks: int = 8  # at most this many blocks in memory besides the file
-    slow_files: int = 4  # that are fetched at one time: whoever serves slowly must not hold all connections
+    slow_files: int = 4  # concurrent slow downloads, so that a slow peer cannot hold every connection
     connections: int = 256
-    healthy_seconds: float = 120.0  # after a block, an endpoint's silence is about the next one: a task's files follow
+    healthy_seconds: float = 120.0  # an endpoint counts as healthy for this long after it served a block
 
 
 DEFAULT_LIMITS = FetchLimits()
@@ -67,8 +67,8 @@ class _NoBlockError(Exception):
         self.failure = failure
 
 
-class _Allowance:
-    """Seconds for several blocks of code together. The one that uses them up ends with a TimeoutError."""
+class _TimeBudget:
+    """A timeout shared by several `async with` blocks. The block that exhausts it raises TimeoutError."""
 
     def __init__(self, seconds: float) -> None:
         self._left = seconds
@@ -82,7 +82,7 @@ class _Allowance:
 
 
 class Fetcher:
-    """Fetches files and blocks from endpoints, tried in the given order: put the own node first.
+    """IPFS client that downloads and verifies files, trying endpoints in order. List our own node first.
 
     Use it as an async context manager. Safe for concurrent use. Implements `port.ArtefactSource`.
     """
@@ -94,15 +94,15 @@ class Fetcher:
         self._limits = limits
         self._session: aiohttp.ClientSession | None = None
         self._slow_files = asyncio.Semaphore(limits.slow_files)
-        self._connections = asyncio.Semaphore(limits.connections)  # to wait for one is no fault of an endpoint
-        self._served_at: dict[Endpoint, float] = {}  # when each gave its last block
+        self._connections = asyncio.Semaphore(limits.connections)  # waiting here is not an endpoint's fault
+        self._served_at: dict[Endpoint, float] = {}  # when each endpoint last served a block
 
     async def __aenter__(self) -> Self:
         self._session = aiohttp.ClientSession(
             auto_decompress=False,
             headers={"Accept-Encoding": "identity"},
             cookie_jar=aiohttp.DummyCookieJar(),
-            connector=aiohttp.TCPConnector(limit=0, use_dns_cache=False),  # a replaced node has another address
+            connector=aiohttp.TCPConnector(limit=0, use_dns_cache=False),  # a replaced node has a new IP
             timeout=aiohttp.ClientTimeout(total=self._limits.block_seconds),
             trust_env=False,
         )
@@ -116,14 +116,14 @@ class Fetcher:
         self._session = None
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
-        """Return the file, verified; see `port.ArtefactReader`."""
+        """Download and verify a file; see `port.ArtefactReader`."""
         root = parse_cid(cid)
         reader = FileReader(root, max_bytes=max_bytes)
         await self._read_file(root, reader)
         return reader.content()
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
-        """Return the file's size once every block of it has come; see `port.ArtefactSource`."""
+        """Prefetch a file into our own node and return its size; see `port.ArtefactSource`."""
         root = parse_cid(cid)
         reader = FileReader(root, max_bytes=max_bytes, keeps_content=False)
         await self._read_file(root, reader, keep=self._keep_block)
@@ -133,17 +133,17 @@ class Fetcher:
         try:
             await self._read_blocks(root, reader, keep)
         except TimeoutError as error:
-            # From a node that serves, a file that comes a little at a time never comes.
+            # If an endpoint is healthy, a file that only trickles in counts as absent.
             is_absent = any(map(self._is_healthy, self._endpoints))
             details = {"cid": root.cid, "seconds": self._limits.total_seconds, "is_absent": is_absent}
             raise Retry(Reason.UNAVAILABLE, "fetch took too long", **details) from error
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Return one block, verified; see `port.BlockReader`."""
+        """Download and verify one block; see `port.BlockReader`."""
         return await self._fetch_block(block_id, list(self._endpoints))
 
     async def probe(self) -> None:
-        """Ask the own node, the first endpoint, for its version. Raises Retry(UNAVAILABLE) unless it answers."""
+        """Check that our own node (the first endpoint) is up. Raises Retry(UNAVAILABLE) if it is not."""
         if self._session is None:
             raise RuntimeError("fetcher is not open: use it as an async context manager")
         endpoint = self._endpoints[0]
@@ -154,17 +154,17 @@ class Fetcher:
                 answer = f"status {response.status}"
         except (TimeoutError, aiohttp.ClientError) as error:
             answer = type(error).__name__
-        raise Retry(Reason.UNAVAILABLE, "ask the own node", endpoint=endpoint.label, answer=answer)
+        raise Retry(Reason.UNAVAILABLE, "our IPFS node does not respond", endpoint=endpoint.label, answer=answer)
 
     async def _read_blocks(self, root: BlockId, reader: FileReader, keep: Keep | None) -> None:
         order = list(self._endpoints)
-        fetching, waiting = _Allowance(self._limits.total_seconds), _Allowance(self._limits.total_seconds)
-        is_slow, parallel = False, 1  # silent blocks hold their connections: one for each file, not eight
+        fetching, waiting = _TimeBudget(self._limits.total_seconds), _TimeBudget(self._limits.total_seconds)
+        is_slow, parallel = False, 1  # start with one request, so that a stalled file holds only one connection
         while wanted := reader.wanted():
             batch = wanted[:parallel]
-            async with self._hold_slow_place(root, waiting) if is_slow else nullcontext(), fetching.spend():
+            async with self._acquire_slow_slot(root, waiting) if is_slow else nullcontext(), fetching.spend():
                 started = time.monotonic()
-                # With return_exceptions no request is still running after this call when another of its batch fails.
+                # return_exceptions makes gather wait for the whole batch, so a failure leaves no request running.
                 blocks = await asyncio.gather(*(self._fetch_block(b, order) for b in batch), return_exceptions=True)
                 is_slow = time.monotonic() - started > self._limits.slow_seconds
             parallel = 1 if is_slow else min(2 * parallel, self._limits.parallel_blocks)
@@ -172,12 +172,12 @@ class Fetcher:
                 if isinstance(block, BaseException):
                     raise block
                 reader.supply(block_id, block)
-                # The own node lacks the file. If it takes no block, it is not asked again.
+                # Cache blocks that came from another endpoint on our own node, and stop once that fails.
                 if keep is not None and order[0] != self._endpoints[0] and not await keep(block_id, block):
                     keep = None
 
     async def _keep_block(self, block_id: BlockId, block: bytes) -> bool:
-        """Put a block on the own node: whoever served it may be slow, or gone, the next time. Return whether it did."""
+        """Cache a block on our own node, as its source may be slow or gone next time. Return whether it worked."""
         own, form = self._endpoints[0], aiohttp.FormData()
         if own.kind is not EndpointKind.RPC or self._session is None:
             return False
@@ -189,8 +189,8 @@ class Fetcher:
         return False
 
     @asynccontextmanager
-    async def _hold_slow_place(self, root: BlockId, waiting: _Allowance) -> AsyncIterator[None]:
-        """Wait for a place among the slow files. How long that takes says nothing about this file."""
+    async def _acquire_slow_slot(self, root: BlockId, waiting: _TimeBudget) -> AsyncIterator[None]:
+        """Hold one of the slots for slow downloads. A timeout while waiting does not mean the file is absent."""
         try:
             async with waiting.spend():
                 await self._slow_files.acquire()
@@ -202,7 +202,7 @@ class Fetcher:
             self._slow_files.release()
 
     async def _fetch_block(self, block_id: BlockId, order: list[Endpoint]) -> bytes:
-        """Ask in `order` and move a failing or slow endpoint to its end: it delays a file once, not at every block."""
+        """Try the endpoints in `order`, moving failing or slow ones to the end so that they delay a file only once."""
         failures: dict[Endpoint, Failure] = {}
         for endpoint in tuple(order):
             started = time.monotonic()
@@ -227,7 +227,7 @@ class Fetcher:
                 self._session.request(method, url, params=query, headers=headers, allow_redirects=False) as response,
             ):
                 if endpoint.kind is EndpointKind.GATEWAY and response.status in _SEARCH_ENDED:
-                    raise TimeoutError  # as when it still searches
+                    raise TimeoutError  # treat it like a search that is still running
                 block = await _read_block(response)
         except TimeoutError as error:
             raise _NoBlockError(Failure.NOT_IN_TIME if self._is_healthy(endpoint) else Failure.TIMED_OUT) from error
@@ -241,7 +241,7 @@ class Fetcher:
         return block
 
     def _is_healthy(self, endpoint: Endpoint) -> bool:
-        """Return whether it gave a block shortly before, or while, it was silent about another one."""
+        """Return whether the endpoint has served any block within the last `healthy_seconds`."""
         served_at = self._served_at.get(endpoint)
         return served_at is not None and time.monotonic() - served_at < self._limits.healthy_seconds
 
@@ -254,17 +254,17 @@ def _block_request(endpoint: Endpoint, block_id: BlockId) -> tuple[str, str, Map
 
 async def _read_block(response: aiohttp.ClientResponse) -> bytes:
     if response.status != 200:
-        raise _NoBlockError(await _classify_refusal(response))
+        raise _NoBlockError(await _classify_error(response))
     if response.headers.get("Content-Encoding", "identity") != "identity":
-        raise _NoBlockError(Failure.REFUSED)  # the request forbids it: a few bytes could unpack to gigabytes
+        raise _NoBlockError(Failure.REFUSED)  # we asked for no compression: it could be a decompression bomb
     block = await read_bounded(response, MAX_BLOCK_BYTES)
     if len(block) > MAX_BLOCK_BYTES:
         raise _NoBlockError(Failure.TOO_LARGE)
     return block
 
 
-async def _classify_refusal(response: aiohttp.ClientResponse) -> Failure:
-    """Classify an error answer: gateways use 404 or 410, Kubo's RPC uses 500 with a message that has to be read."""
+async def _classify_error(response: aiohttp.ClientResponse) -> Failure:
+    """Classify an HTTP error. For a missing block, gateways send 404 or 410, and Kubo's RPC 500 with a message."""
     if response.status in (404, 410):
         return Failure.NOT_FOUND
     if response.status != 500:
@@ -274,7 +274,7 @@ async def _classify_refusal(response: aiohttp.ClientResponse) -> Failure:
 
 
 async def read_bounded(response: aiohttp.ClientResponse, limit: int) -> bytes:
-    """Return the body, cut a little above `limit`; the caller compares the length."""
+    """Read a response body, stopping soon after `limit` bytes. The caller must check the length."""
     body = bytearray()
     async for piece in response.content.iter_chunked(READ_BYTES):
         body += piece

@@ -1,4 +1,4 @@
-"""Removal of blocks that no pin needs and that no client gave recently."""
+"""Garbage collection of blocks that are neither pinned nor recently used."""
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
@@ -8,11 +8,12 @@ from zarathustra.store.dag_pb import parse_node
 
 
 def collect_garbage(blocks: DirectoryBlocks, *, before: float) -> list[bytes]:
-    """Remove the unpinned blocks that were last given before a Unix time. Returns their digests.
+    """Delete unpinned blocks last used before the Unix time `before`, and return their digests.
 
-    May run beside every other call: a block that is given or pinned meanwhile gets a new time and stays. Raises
-    Retry(CID_MISMATCH) and removes nothing when a block below a pin is damaged, because the blocks below that one are
-    not known. One that is gone, as after a pin that took minutes, must not end the removal for good.
+    Safe to run concurrently with other calls, because storing or pinning a block refreshes its last-used time. If a
+    pinned block is corrupt, its descendants are unknown, so this raises Retry(CID_MISMATCH) and deletes nothing. A
+    missing pinned block (possible after a pin that took minutes) is skipped so that it cannot prevent collection
+    forever.
     """
     needed = _find_needed(blocks)
     unneeded = [stored for stored in blocks.stored() if stored.given_at < before and stored.digest not in needed]
@@ -20,9 +21,9 @@ def collect_garbage(blocks: DirectoryBlocks, *, before: float) -> list[bytes]:
 
 
 def _find_needed(blocks: DirectoryBlocks) -> set[bytes]:
-    """Return the digests of all blocks below pins. Raw blocks have no children, so they are not read.
+    """Return the digests of all blocks reachable from pins. Raw blocks have no children, so they are not read.
 
-    A file may hold another one's root as raw bytes. So what was seen is remembered with its codec.
+    Visited blocks are tracked with their codec, because one file may contain another file's root as a raw block.
     """
     seen: set[BlockId] = set()
     waiting = blocks.pins()

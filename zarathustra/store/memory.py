@@ -1,4 +1,4 @@
-"""A content store in memory, with the CIDs that real nodes give, for the simnet and for tests."""
+"""In-memory content store for the simnet and tests. It produces the same CIDs as real IPFS nodes."""
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
@@ -11,18 +11,18 @@ from zarathustra.store.unixfs import LAYOUT_V1, FileReader, Layout, build_file
 
 
 class MemoryStore:
-    """Reader and writer in one. `pin` copies blocks that are not here from `source`.
+    """In-memory artefact reader and writer. `pin` copies missing blocks from `source`.
 
-    Passes the conformance suite of the ports. Not persistent; not for production.
+    Passes the conformance suite for the `port` protocols. Not persistent and not for production.
     """
 
     def __init__(self, source: BlockReader | None = None) -> None:
         self._source = source
         self._blocks: dict[BlockId, bytes] = {}
-        self._pins: dict[BlockId, str] = {}  # and their names
+        self._pins: dict[BlockId, str] = {}  # root block -> pin name
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
-        """Return the file, from the blocks that are here."""
+        """Assemble a file from the blocks in this store."""
         reader = FileReader(parse_cid(cid), max_bytes=max_bytes)
         while wanted := reader.wanted():
             for block_id in wanted:
@@ -34,24 +34,24 @@ class MemoryStore:
         return len(await self.fetch(cid, max_bytes=max_bytes))
 
     async def add(self, data: bytes, *, is_pinned: bool = True) -> Cid:
-        """Store and pin."""
+        """Store `data`, pin it unless `is_pinned` is false, and return its CID."""
         return self.add_as(data, LAYOUT_V1, is_pinned=is_pinned)
 
     async def pin(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES, end: PinEnd | None = None) -> None:
-        """Copy the missing blocks from the source, and pin."""
+        """Copy a file's missing blocks from the source, then pin the file."""
         await self.copy(cid, max_bytes=max_bytes)
         root = parse_cid(cid)
         self._pins[root] = "" if end is None else choose_name(self._pins.get(root), end)
 
     async def release(self, head: PinEnd) -> int:
-        """Remove the pins that have ended."""
+        """Remove the pins that have expired at `head`, and return how many."""
         ended = [root for root, name in self._pins.items() if has_ended(name, head)]
         for root in ended:
             del self._pins[root]
         return len(ended)
 
     async def copy(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES) -> None:
-        """Copy the missing blocks from the source."""
+        """Copy a file's missing blocks from the source without pinning it."""
         reader = FileReader(parse_cid(cid), max_bytes=max_bytes)
         while wanted := reader.wanted():
             for block_id in wanted:
@@ -60,20 +60,20 @@ class MemoryStore:
                 self._blocks[block_id] = block
 
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
-        """Accept every length."""
+        """Do nothing: the in-memory store has no quota."""
 
     async def probe(self) -> None:
-        """Answer, as a node that is there."""
+        """Do nothing: the in-memory store is always reachable."""
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Return a block that is here. With this method one store can be the source of another."""
+        """Return a stored block. This method lets one store act as the `source` of another."""
         try:
             return self._blocks[block_id]
         except KeyError as error:
             raise Retry(Reason.UNAVAILABLE, "block is not here", cid=block_id.cid, is_absent=True) from error
 
     def add_as(self, data: bytes, layout: Layout, *, is_pinned: bool = True) -> Cid:
-        """Store and pin in another tool's layout. Raises Invalid(OVERSIZE) above the size of any artefact."""
+        """Store `data` with the given DAG layout. Raises Invalid(OVERSIZE) above the maximum artefact size."""
         if len(data) > MAX_ARTEFACT_BYTES:
             raise Invalid(Reason.OVERSIZE, "larger than any artefact", length=len(data), limit=MAX_ARTEFACT_BYTES)
         built = build_file(data, self.put_block, layout=layout)
@@ -82,12 +82,12 @@ class MemoryStore:
         return built.block_id.cid
 
     def put_block(self, block_id: BlockId, block: bytes) -> None:
-        """Store one block."""
+        """Verify and store one block."""
         validate_block(block_id, block)
         self._blocks[block_id] = block
 
     def forget_everything(self) -> None:
-        """Remove all blocks and pins, like a node that disappeared."""
+        """Remove all blocks and pins, to simulate a node that lost its data."""
         self._blocks.clear()
         self._pins.clear()
 

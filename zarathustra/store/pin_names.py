@@ -1,29 +1,33 @@
-"""Names of pins that end: `zarathustra/<chain id>/<block>`. A name is all that an IPFS node keeps beside a pin."""
+"""Expiring IPFS pins. The expiry is encoded in the pin's name, as `zarathustra/<chain id>/<block>`.
+
+The name is the only metadata that an IPFS node stores with a pin.
+"""
 
 from typing import Final, NewType
 
 PinEnd = NewType("PinEnd", str)
-"""From which block of a chain on a pin may go. Ends on one chain compare as texts do: all blocks have 12 digits."""
+"""A pin's expiry: a chain and a block number. Numbers are padded to 12 digits, so one chain's expiries sort as text."""
 
 OURS: Final = "zarathustra/"
-# Between two looks for pins that have ended: a day at 12 s, because Kubo may need many seconds to list 100,000.
+# Blocks between scans for expired pins: one day at 12 s. Kubo may need many seconds to list 100,000 pins.
 RELEASE_BLOCKS: Final = 7_200
 
 
 def name_end(chain_id: int, block: int) -> PinEnd:
-    """Return the name of a pin that may go from `block` on."""
+    """Return the name for a pin that expires at `block`."""
     return PinEnd(f"{OURS}{chain_id}/{block:012d}")
 
 
 def has_ended(name: str, head: PinEnd) -> bool:
-    """Return whether a pin of that name may go at a chain's head. Those of other chains and programs may not."""
+    """Return whether the named pin has expired at `head`. Pins of other chains or programs never expire."""
     return _has_chain_of(head, name) and name <= head
 
 
 def choose_name(held: str | None, end: PinEnd) -> str:
-    """Return the name that a file's pin needs until `end`. `held`: the one that it has; None: the file is not pinned.
+    """Return the pin name that keeps a file until at least `end`. `held` is its current name, or None if unpinned.
 
-    A pin of somebody else keeps its name. What two chains need stays for good: no end is the later one.
+    Another program's pin keeps its name. A file that two chains need is pinned permanently, because their expiries
+    cannot be compared.
     """
     if held is None or _has_chain_of(end, held):
         return max(held or "", end)

@@ -1,17 +1,17 @@
-"""Measures the bytes that an IPFS node's pins hold. The node only reports the size of all blocks, garbage included."""
+"""Total size of an IPFS node's pinned files. The node itself only reports a size that includes garbage."""
 
 import threading
 import time
 from collections.abc import Callable, Iterable
 from typing import Final
 
-MEASURE_SECONDS: Final = 2.0  # of one call: a proposal waits for it, and a node can have 100,000 pins
-LIST_PAUSE_FACTOR: Final = 20  # a slow listing is reused for so many times as long as it took
+MEASURE_SECONDS: Final = 2.0  # time limit per call: a proposal waits for it, and a node can have 100,000 pins
+LIST_PAUSE_FACTOR: Final = 20  # a slow pin listing is cached for this multiple of the time it took
 QUICK_SECONDS: Final = 0.5
 
 
 class PinnedSize:
-    """The sizes of one node's pins, each measured once. Threads may call it concurrently."""
+    """Thread-safe cache of the sizes of one node's pinned files."""
 
     def __init__(self) -> None:
         self._sizes: dict[str, int | None] = {}
@@ -19,7 +19,7 @@ class PinnedSize:
         self._lock = threading.Lock()
 
     def measure(self, list_pins: Callable[[], Iterable[str]], fetch_size: Callable[[str], int]) -> int:
-        """Return the sum of the pins' sizes. Pins that there was no time for are counted by later calls."""
+        """Return the total size of pinned files. Pins not measured within the time limit are counted by later calls."""
         with self._lock:
             if (began := time.monotonic()) >= self._listed_until:
                 self._sizes = {cid: self._sizes.get(cid) for cid in list_pins()}

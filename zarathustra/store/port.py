@@ -1,4 +1,4 @@
-"""The content store as services use it.
+"""Interfaces through which services read and write artefacts.
 
 Production uses `fetch.Fetcher` and `writer.Writer`; the simnet and tests use `memory.MemoryStore`.
 """
@@ -11,67 +11,69 @@ from zarathustra.store.pin_names import PinEnd
 
 
 class ArtefactReader(Protocol):
-    """Fetches artefacts by CID, from any node, verified."""
+    """Downloads artefacts by CID from any node and verifies their hashes."""
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
-        """Return the file that `cid` names, with every block hashed. Never returns bytes of another artefact.
+        """Return the file identified by `cid`, after verifying the hash of every block.
 
-        Raises Invalid(BAD_CID | OVERSIZE | BAD_DAG) when the artefact itself is wrong: every operator gets this, at
-        any time. Raises Retry(UNAVAILABLE) when no endpoint serves it now. The fact `is_absent` is true when every
-        endpoint answered that it does not have it, or when one serves, but not all of the file in time.
+        Raises Invalid(BAD_CID | OVERSIZE | BAD_DAG) if the artefact itself is invalid; every operator always gets the
+        same error. Raises Retry(UNAVAILABLE) if no endpoint currently serves it. The error's `is_absent` detail is true
+        if every endpoint reported the file missing, or if a healthy endpoint did not deliver all of it in time.
         """
         ...
 
 
 class ArtefactWriter(Protocol):
-    """Keeps artefacts on the operator's own node. Idempotent."""
+    """Stores and pins artefacts on the operator's own IPFS node. All methods are idempotent."""
 
     async def add(self, data: bytes, *, is_pinned: bool = True) -> Cid:
-        """Store and pin `data`; return the CID computed here. Raises Retry if the node does not answer or agree.
+        """Store and pin `data`, and return its locally computed CID.
 
-        What is not pinned stays until the node next removes garbage.
+        Raises Retry if the node does not respond or reports a different CID. Unpinned data lasts until the node's next
+        garbage collection.
         """
         ...
 
     async def pin(self, cid: Cid | str, *, max_bytes: int = ..., end: PinEnd | None = None) -> None:
-        """Keep the file that `cid` names, copying the blocks that the own node lacks. Raises as `fetch`, and Retry.
+        """Pin a file, first copying any blocks that our own node lacks. Raises like `fetch`, and Retry.
 
-        Once this returns, the own node can serve the whole file without any other node. `release` removes the pin at
-        its latest `end`; never without one, or if somebody else pinned the file. Nodes that tell no names keep it too.
+        Afterwards our node can serve the whole file by itself. `release` removes the pin at the latest `end` it was
+        given. The pin is permanent if it has no `end`, if another program pinned the file, or if the node does not
+        report pin names.
         """
         ...
 
     async def release(self, head: PinEnd) -> int:
-        """Remove the pins that have ended at a chain's head; return how many. Raises Retry."""
+        """Remove the pins that have expired at the chain's `head`, and return how many. Raises Retry."""
         ...
 
     async def copy(self, cid: Cid | str, *, max_bytes: int = ...) -> None:
-        """As `pin`, without the pin: the file stays until the node next removes garbage."""
+        """Copy a file to our own node without pinning it, so it lasts until the next garbage collection."""
         ...
 
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
-        """Raise Retry(STORE_FULL) if the node has no room for a file of that length now.
+        """Raise Retry(STORE_FULL) if the node currently has no space for a file of `length` bytes.
 
-        Kubo takes more than its `StorageMax`. For a file that `is_pinned`, that quota is the limit on every node, and
-        only other pins count against it: garbage collection frees the rest.
+        Kubo accepts data beyond its `StorageMax`. For a file that `is_pinned`, we enforce that quota on every kind of
+        node, and count only pinned files against it, because garbage collection frees the rest.
         """
         ...
 
 
 class BlockReader(Protocol):
-    """Fetches single blocks by id."""
+    """Downloads individual IPFS blocks by id."""
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Return the block, verified. Raises Retry(UNAVAILABLE) when no node serves it."""
+        """Download and verify a block. Raises Retry(UNAVAILABLE) if no node serves it."""
         ...
 
 
 class ArtefactSource(ArtefactReader, BlockReader, Protocol):
-    """Fetches whole artefacts and single blocks, and can wait for a slow artefact without holding it."""
+    """Downloads artefacts and blocks, and can prefetch a slow artefact without holding it in memory."""
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
-        """Let the nodes serve the whole file once, keep nothing of it, and return its size. Raises as `fetch`.
+        """Prefetch a file into our own IPFS node without keeping it in memory, and return its size.
 
-        An IPFS node keeps what it served on its disk: `fetch` then takes as long as this node needs, and no stranger's.
+        The node caches the blocks on disk, so a later `fetch` does not depend on a slow peer. Raises like `fetch`.
         """
         ...

@@ -1,13 +1,13 @@
-"""Files as DAGs of blocks: build them as Kubo does, and read the ones that strangers built.
+"""UnixFS files: build block DAGs exactly as Kubo does, and safely read DAGs from untrusted sources.
 
-Building: chunks of 256 KiB, at most 174 children per node, balanced. A file of one chunk is only that leaf.
+DAGs are balanced, with 256 KiB chunks and at most 174 children per node. A single-chunk file is just that leaf.
 
-Reading applies the limits before it trusts a size: a DAG of 299 KB can declare 240 TB. The root's declared size is
-checked before any child is requested; every block is hashed; every child must hold exactly the bytes that its parent
-declared for it.
+The reader enforces its limits before it trusts any size, since a 299 KB DAG can declare 240 TB. It checks the root's
+declared size before requesting children, verifies every block's hash, and requires each child to have exactly the size
+that its parent declared.
 
-The limits decide which artefacts are valid in this network: an operator with other limits would vote differently.
-Change them only in a release that all operators run.
+These limits are consensus rules: an operator with different limits would vote differently. Change them only in a
+release that all operators run.
 """
 
 import io
@@ -24,8 +24,8 @@ CHUNK_BYTES = 262_144  # Kubo's default chunker; another size gives other CIDs
 LINKS_PER_NODE = 174  # Kubo's default fan-out; another number gives other CIDs
 
 MAX_BLOCK_BYTES = 2 << 20  # the largest block that IPFS nodes exchange
-MAX_BLOCKS = 4096  # 256 MiB in chunks of 64 KiB; stops a few blocks that name each other millions of times
-MAX_DEPTH = 8  # enough for 174⁸ chunks; stops a chain of nodes that hold only the next one
+MAX_BLOCKS = 4096  # 256 MiB in chunks of 64 KiB; rejects DAG bombs that link a few blocks millions of times
+MAX_DEPTH = 8  # enough for 174⁸ chunks; rejects long chains of single-child nodes
 
 BlockSink = Callable[[BlockId, bytes], None]
 BlockGetter = Callable[[BlockId], bytes]
@@ -33,7 +33,7 @@ BlockGetter = Callable[[BlockId], bytes]
 
 @dataclass(frozen=True)
 class Layout:
-    """Which of a file's possible DAGs to build. The default is what this project publishes."""
+    """DAG layout options: CID version and leaf encoding. This project publishes files with the defaults."""
 
     version: int = 1
     raw_leaves: bool = True
@@ -53,7 +53,7 @@ class BuiltFile:
 
 
 class FileBuilder:
-    """Builds one file's DAG from bytes that arrive in pieces. Holds a chunk and one entry per leaf, never the file."""
+    """Streaming builder of a file's DAG. Keeps one chunk and one entry per leaf in memory, not the whole file."""
 
     def __init__(self, put: BlockSink, *, layout: Layout = LAYOUT_V1) -> None:
         self._put = put
@@ -62,14 +62,14 @@ class FileBuilder:
         self._leaves: list[BuiltFile] = []
 
     def write(self, data: bytes) -> None:
-        """Add the next bytes; emit the leaves that are full."""
+        """Append bytes to the file, and emit a leaf block for each full chunk."""
         self._buffer += data
         while len(self._buffer) >= CHUNK_BYTES:
             self._emit_leaf(bytes(self._buffer[:CHUNK_BYTES]))
             del self._buffer[:CHUNK_BYTES]
 
     def finish(self) -> BuiltFile:
-        """Emit the rest and the branches. Call once."""
+        """Emit the last leaf and the inner nodes, and return the root. Call only once."""
         if self._buffer or not self._leaves:
             self._emit_leaf(bytes(self._buffer))
         level = self._leaves
@@ -93,7 +93,7 @@ class FileBuilder:
 
 
 def build_file(data: bytes, put: BlockSink, *, layout: Layout = LAYOUT_V1) -> BuiltFile:
-    """Build a file that is in memory; `put` gets each block, leaves first."""
+    """Build the DAG of an in-memory file, passing each block to `put`, leaves first."""
     builder = FileBuilder(put, layout=layout)
     view = memoryview(data)
     for start in range(0, len(data), CHUNK_BYTES):
@@ -102,17 +102,17 @@ def build_file(data: bytes, put: BlockSink, *, layout: Layout = LAYOUT_V1) -> Bu
 
 
 def compute_cid(data: bytes, *, layout: Layout = LAYOUT_V1) -> Cid:
-    """Compute the CID that adding `data` gives, on the content store and on Kubo."""
+    """Compute the CID that the content store or Kubo would assign to `data`."""
     return build_file(data, _discard, layout=layout).block_id.cid
 
 
 def _discard(_block_id: BlockId, _block: bytes) -> None:
-    """Drop the block: the sink of a caller that needs only the CID."""
+    """Block sink that discards its input, for callers that need only the CID."""
 
 
 @dataclass(frozen=True)
 class Position:
-    """A range of the file that one block, with all blocks below it, must fill exactly."""
+    """The byte range of the file that a block and its descendants must fill exactly."""
 
     block_id: BlockId
     offset: int
@@ -122,7 +122,7 @@ class Position:
 
 @dataclass(frozen=True)
 class Opened:
-    """The content of a verified block: bytes at its position's offset, then children."""
+    """A verified block's content: the bytes at its own offset, followed by the positions of its children."""
 
     data: bytes
     size: int
@@ -130,10 +130,10 @@ class Opened:
 
 
 class Walk:
-    """The rules for reading one file; the caller decides in which order blocks are fetched.
+    """Validates the blocks of one file against the DAG limits. The caller chooses the order of traversal.
 
-    Blocks come from strangers: `open` checks each one before any of it is used. A block counts in every position, so
-    repeated blocks do not get around the limits.
+    Blocks are untrusted, so `open` checks each one before it is used. A repeated block counts once per position, so
+    repetition cannot bypass the limits.
     """
 
     def __init__(self, root: BlockId, *, max_bytes: int) -> None:
@@ -143,7 +143,7 @@ class Walk:
         self._block_bytes = 0
 
     def open(self, position: Position, block: bytes) -> Opened:
-        """Return what `block` puts into `position`. Raises Invalid(OVERSIZE | CID_MISMATCH | BAD_DAG | BAD_CID)."""
+        """Verify and parse the block at `position`. Raises Invalid(OVERSIZE | CID_MISMATCH | BAD_DAG | BAD_CID)."""
         if len(block) > MAX_BLOCK_BYTES:
             raise Invalid(Reason.OVERSIZE, "block is too large", cid=position.block_id.cid, length=len(block))
         self._count_bytes(block)
@@ -153,7 +153,7 @@ class Walk:
         return Opened(node.data, node.size, self._place_children(position, node))
 
     def _count_bytes(self, block: bytes) -> None:
-        """Refuse DAGs whose blocks are mostly padding: 4096 such blocks would cost 8 GB for a file of one byte."""
+        """Reject DAGs whose blocks are mostly padding: 4096 such blocks would cost 8 GB for a one-byte file."""
         self._block_bytes += len(block)
         limit = self._max_bytes + MAX_BLOCK_BYTES
         if self._block_bytes > limit:
@@ -186,26 +186,26 @@ class Walk:
 
 
 class FileReader:
-    """Assembles one file from blocks that arrive in any order; the caller does the I/O.
+    """Assembles a file from blocks that arrive in any order. The caller does the I/O.
 
-    Call `wanted()`, fetch those blocks and `supply()` each, until nothing is wanted; then call `content()`. Blocks that
-    are wanted at the same time may be fetched at the same time. Nothing larger than `max_bytes` is allocated.
+    Call `wanted()`, fetch those blocks (concurrently if you like) and `supply()` each one. Repeat until nothing is
+    wanted, then call `content()`. No allocation exceeds `max_bytes`.
     """
 
     def __init__(self, root: BlockId, *, max_bytes: int, keeps_content: bool = True) -> None:
-        """Without `keeps_content` it only checks the blocks, and holds none."""
-        self.size = 0  # of the file, once its root is here
+        """If `keeps_content` is false, the reader only verifies blocks and discards their content."""
+        self.size = 0  # file size, known once the root block is supplied
         self._keeps_content = keeps_content
         self._walk = Walk(root, max_bytes=max_bytes)
         self._waiting: dict[BlockId, list[Position]] = {root: [self._walk.root]}
-        self._buffer = io.BytesIO()  # gives its bytes away without a copy: a model has up to 256 MiB
+        self._buffer = io.BytesIO()  # `getvalue` avoids a copy, and a model can be 256 MiB
 
     def wanted(self) -> tuple[BlockId, ...]:
-        """Return the blocks that are known to be missing, each once; empty when the file is complete."""
+        """Return the distinct blocks to fetch next, or an empty tuple when the file is complete."""
         return tuple(self._waiting)
 
     def supply(self, block_id: BlockId, block: bytes) -> None:
-        """Use a wanted block. Raises as `Walk.open`; after an error the file cannot be read."""
+        """Add a block listed by `wanted`. Raises like `Walk.open`, after which the reader is unusable."""
         for position in self._waiting.pop(block_id):
             opened = self._walk.open(position, block)
             if position.size is None:
@@ -216,7 +216,7 @@ class FileReader:
                 self._waiting.setdefault(child.block_id, []).append(child)
 
     def content(self) -> bytes:
-        """Return the file. Call it when nothing is wanted."""
+        """Return the assembled file. Call this only once `wanted` is empty."""
         if self._waiting:
             raise RuntimeError("file is not complete")
         return self._buffer.getvalue()
@@ -228,7 +228,7 @@ class FileReader:
 
 
 def iter_file(root: BlockId, get: BlockGetter, *, max_bytes: int) -> Iterator[bytes]:
-    """Yield the file's bytes in order, in pieces, holding one block at a time. Raises as `Walk.open` and as `get`."""
+    """Stream a file's bytes in order, holding one block in memory at a time. Raises like `Walk.open` and `get`."""
     walk = Walk(root, max_bytes=max_bytes)
     stack = [walk.root]
     while stack:

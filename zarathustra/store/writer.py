@@ -1,10 +1,11 @@
-"""Keep artefacts on the operator's own IPFS node, which is Kubo or the content store.
+"""Adds and pins artefacts on the operator's own IPFS node (Kubo or the built-in content store).
 
-The calls of ipfshttpclient block, so each runs in a thread. Three of its faults are avoided here: `connect()` refuses
-every daemon since 0.8, `get()` can write outside its target folder, and `add()` gives a CIDv0 unless two options are
-set. The node is not trusted: the CID that it gives is compared with the one computed from the bytes.
+ipfshttpclient is blocking, so each call runs in a thread. This module works around three of its problems: `connect()`
+rejects every daemon since 0.8, `get()` can write outside its target folder, and `add()` returns a CIDv0 unless two
+options are set. The node is not trusted, so the CID it reports is compared with one computed locally.
 
-`pin` before `fetch` costs only one download: pinning copies the blocks to the own node, which the fetcher asks first.
+Calling `pin` before `fetch` downloads a file only once, because pinning copies the blocks to our own node, which the
+fetcher tries first.
 """
 
 import asyncio
@@ -27,43 +28,46 @@ from zarathustra.store.port import BlockReader
 from zarathustra.store.unixfs import CHUNK_BYTES, LINKS_PER_NODE, FileReader, compute_cid
 
 if TYPE_CHECKING:
-    import ipfshttpclient  # loaded by the first call: most processes only read
+    import ipfshttpclient  # imported lazily, because most processes only read
 
 CONNECT_SECONDS = 5.0
-ANSWER_SECONDS = 60.0  # the longest silence, while the node hashes and syncs 256 MiB
-# ipfshttpclient passes urllib3 a parameter that urllib3 3 refuses; `pyproject.toml` keeps urllib3 below 3.
+ANSWER_SECONDS = 60.0  # read timeout: long enough for the node to hash and sync 256 MiB
+# ipfshttpclient passes a parameter that urllib3 3 rejects, so `pyproject.toml` keeps urllib3 below 3.
 warnings.filterwarnings("ignore", message="The 'strict' parameter is no longer needed", category=FutureWarning)
 
 BAD_REQUEST, INSUFFICIENT_STORAGE = 400, 507
-CONTENT_STORE: Final = "zarathustra-store"  # how `services/store` names itself
+CONTENT_STORE: Final = "zarathustra-store"  # the `System` that `services/store` reports in its version response
 UPLOAD_PIECE_BYTES = 1 << 18  # the client's default of 8 KiB needs 32,768 writes for 256 MiB
 
-# How a file is cut and linked decides its CID, and a node's settings may say otherwise: Kubo recommends other values.
+# Chunking and linking determine a file's CID, so we set them explicitly. Kubo recommends other node settings.
 LAYOUT: Final = {"chunker": f"size-{CHUNK_BYTES}", "hash": "sha2-256"}
-# For files of more than 45 MB. Earlier releases of the content store refuse the name, and need it for none.
+# Matters only for files over 45 MB. Older releases of the content store reject this option and never need it.
 FAN_OUT: Final = {"max-file-links": str(LINKS_PER_NODE)}
 
-# What the client raises when an answer does not have the expected shape: it asserts and indexes.
+# The client asserts on and indexes into responses, so a malformed one raises these.
 _MALFORMED_ANSWER = (AssertionError, AttributeError, LookupError, TypeError)
 
 T = TypeVar("T")
 
 
 class Writer:
-    """Adds and pins on one node. Implements `port.ArtefactWriter`. Safe for concurrent use; keeps no connection."""
+    """Adds and pins files on one IPFS node. Implements `port.ArtefactWriter`.
+
+    Safe for concurrent use. Keeps no connection open.
+    """
 
     def __init__(self, api_url: str, *, source: BlockReader, answer_seconds: float = ANSWER_SECONDS) -> None:
         self._address = format_multiaddr(api_url)
         self._source = source
         self._timeout = (CONNECT_SECONDS, answer_seconds)
-        self._naming = asyncio.Lock()  # a pin's name is read, then changed: two tasks may need one file
+        self._pin_lock = asyncio.Lock()  # renaming a pin is a read-modify-write, and two tasks may share a file
         self._pinned = PinnedSize()
 
     async def add(self, data: bytes, *, is_pinned: bool = True) -> Cid:
         """Store `data` as CIDv1 with raw leaves, and pin it; see `port.ArtefactWriter`.
 
-        Raises Retry(UNAVAILABLE) when the node does not answer, Retry(STORE_FULL) when it has no room,
-        Retry(CID_MISMATCH) when it built another DAG: check its settings.
+        Raises Retry(UNAVAILABLE) if the node does not respond, Retry(STORE_FULL) if it is out of space, and
+        Retry(CID_MISMATCH) if it built a different DAG (check its settings).
         """
         if len(data) > MAX_ARTEFACT_BYTES:
             raise Invalid(Reason.OVERSIZE, "larger than any artefact", length=len(data), limit=MAX_ARTEFACT_BYTES)
@@ -76,7 +80,7 @@ class Writer:
         return expected
 
     async def pin(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES, end: PinEnd | None = None) -> None:
-        """Pin a file, copying from the source what the node lacks; see `port.ArtefactWriter`."""
+        """Pin a file, copying missing blocks from the source; see `port.ArtefactWriter`."""
         pin = partial(_pin, cid=parse_cid(cid).cid, end=end)
         try:
             await self._change_pin(pin)  # succeeds only if the node has the whole file, so nothing else has to be done
@@ -85,30 +89,30 @@ class Writer:
             await self._change_pin(pin)
 
     async def release(self, head: PinEnd) -> int:
-        """Remove the pins that have ended; see `port.ArtefactWriter`."""
+        """Remove expired pins; see `port.ArtefactWriter`."""
         pins = await self._call(_list_names)
         ended = [partial(_unpin, cid=cid, head=head) for cid, name in pins.items() if has_ended(name, head)]
         return sum([await self._change_pin(unpin) for unpin in ended])
 
     async def copy(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES) -> None:
-        """Copy from the source what the node lacks of a file; see `port.ArtefactWriter`."""
+        """Copy a file's missing blocks from the source to the node; see `port.ArtefactWriter`."""
         reader = FileReader(parse_cid(cid), max_bytes=max_bytes, keeps_content=False)
         while wanted := reader.wanted():
             for block_id in wanted:
                 reader.supply(block_id, await self._ensure_block(block_id))
 
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
-        """Ask the node whether it has room for a file; see `port.ArtefactWriter`."""
-        free = await self._call(lambda client: self._find_room(client, length, is_pinned))
+        """Check that the node has space for a file; see `port.ArtefactWriter`."""
+        free = await self._call(lambda client: self._fetch_free_space(client, length, is_pinned))
         if free is not None and length > free:
             raise Retry(Reason.STORE_FULL, "node has no room", node=self._address, length=length, free=free)
 
-    def _find_room(self, client: "ipfshttpclient.Client", length: int, is_pinned: bool) -> int | None:
-        """Return the bytes that are left of the node's quota; None if Kubo is to take more than its `StorageMax`."""
+    def _fetch_free_space(self, client: "ipfshttpclient.Client", length: int, is_pinned: bool) -> int | None:
+        """Return the node's remaining quota in bytes, or None for unpinned files on Kubo, which may exceed it."""
         is_kubo = client.version().get("System") != CONTENT_STORE
         if is_kubo and not is_pinned:
             return None
-        # Kubo would count its blocks, and an earlier content store refuses the option.
+        # Without size-only, Kubo counts all its blocks. Older content stores reject the option.
         space = client.repo.stat(opts={"size-only": "true"} if is_kubo else {})
         quota, used = int(space["StorageMax"]), int(space["RepoSize"])
         if is_pinned and used + length > quota:  # only then does it matter how much of that is garbage
@@ -117,15 +121,15 @@ class Writer:
         return quota - used
 
     async def _change_pin(self, change: "Callable[[ipfshttpclient.Client], T]") -> T:
-        async with self._naming:
+        async with self._pin_lock:
             return await self._call(change)
 
     async def _ensure_block(self, block_id: BlockId) -> bytes:
-        """Return the block, which is on the node when this returns."""
+        """Copy a block to the node unless it already has an intact copy, and return the block."""
         try:
             block = await self._call(lambda client: bytes(client.block.get(block_id.cid, offline=True)))
             validate_block(block_id, block)
-        except (Retry, Invalid):  # missing, or damaged on the node: either way a good copy has to come from elsewhere
+        except (Retry, Invalid):  # missing or corrupt on the node, so fetch a good copy
             block = await self._source.fetch_block(block_id)
             validate_block(block_id, block)
             await self._call(lambda client: _put_block(client, block_id.codec, block))
@@ -140,7 +144,9 @@ class Writer:
         except (ipfs_errors.Error, OSError) as error:  # `requests` raises OSErrors, and the client maps only some
             if _get_status(error) == INSUFFICIENT_STORAGE:
                 raise Retry(Reason.STORE_FULL, "node has no room", node=self._address) from error
-            raise Retry(Reason.UNAVAILABLE, "ask IPFS node", node=self._address, error=type(error).__name__) from error
+            raise Retry(
+                Reason.UNAVAILABLE, "IPFS request failed", node=self._address, error=type(error).__name__
+            ) from error
         except _MALFORMED_ANSWER as error:
             raise Retry(Reason.UNAVAILABLE, "IPFS node's answer is malformed", node=self._address) from error
 
@@ -148,13 +154,13 @@ class Writer:
         import ipfshttpclient
 
         client = ipfshttpclient.Client(self._address, timeout=self._timeout, chunk_size=UPLOAD_PIECE_BYTES)
-        # Docker can give every container its user's proxy, which does not know the own node. There is no option for it.
+        # Bypass proxies: Docker can inject one that cannot reach our node. The client has no option for this.
         client._client._request_proxies = {"no_proxy": "*"}
         return client
 
 
 def _get_status(error: Exception) -> int | None:
-    """Return the HTTP status that made the client raise `error`, or None if no answer came."""
+    """Return the HTTP status behind a client error, or None if there was no response."""
     from ipfshttpclient import exceptions as ipfs_errors
 
     if not isinstance(error, ipfs_errors.ErrorResponse | ipfs_errors.StatusError):
@@ -163,26 +169,30 @@ def _get_status(error: Exception) -> int | None:
 
 
 def _add(client: "ipfshttpclient.Client", data: bytes, is_pinned: bool, layout: Mapping[str, str]) -> str:
-    # Without both keywords Kubo answers a CIDv0 with dag-pb leaves.
+    # Without both keywords, Kubo returns a CIDv0 with dag-pb leaves.
     added = client.add(io.BytesIO(data), pin=is_pinned, raw_leaves=True, cid_version=1, opts=dict(layout))
     return str(added["Hash"])
 
 
 def _pin(client: "ipfshttpclient.Client", cid: str, end: PinEnd | None) -> None:
-    """Pin a file that the node has whole: until `end`, or for good if the node keeps no names."""
+    """Pin a file that the node already has, until `end`, or permanently if the node does not support pin names."""
     from ipfshttpclient.exceptions import ErrorResponse
 
     try:
         if end is not None and _pin_until(client, cid, end):
             return
     except ErrorResponse as error:
-        if _get_status(error) != BAD_REQUEST:  # the answer of earlier content stores
+        if _get_status(error) != BAD_REQUEST:  # older content stores respond with 400
             raise
     client.pin.add(cid, offline=True)
 
 
 def _pin_until(client: "ipfshttpclient.Client", cid: str, end: PinEnd) -> bool:
-    """Return False if the node does not tell the name, as Kubo before 0.38: then nobody could move the end."""
+    """Pin a file until at least `end`.
+
+    Returns False if the node does not report pin names (Kubo before 0.38), because the expiry could then never be
+    extended.
+    """
     held = _list_names(client, cid).get(cid)
     name = choose_name(held, end)
     if name != held:
@@ -191,7 +201,7 @@ def _pin_until(client: "ipfshttpclient.Client", cid: str, end: PinEnd) -> bool:
 
 
 def _unpin(client: "ipfshttpclient.Client", cid: str, head: PinEnd) -> bool:
-    """Remove a pin, unless another performer moved its end or removed it meanwhile."""
+    """Remove an expired pin, unless another performer has extended or removed it in the meantime."""
     is_over = has_ended(_list_names(client, cid).get(cid, ""), head)
     if is_over:
         client.pin.rm(cid)
@@ -199,7 +209,7 @@ def _unpin(client: "ipfshttpclient.Client", cid: str, head: PinEnd) -> bool:
 
 
 def _list_names(client: "ipfshttpclient.Client", *cids: str) -> dict[str, str]:
-    """Return the names of all pins, or of one file's if it is pinned."""
+    """Return pin names by CID, for the given `cids` or else for all pins."""
     from ipfshttpclient.exceptions import ErrorResponse
 
     try:
@@ -212,13 +222,13 @@ def _list_names(client: "ipfshttpclient.Client", *cids: str) -> dict[str, str]:
 
 
 def _fetch_size(client: "ipfshttpclient.Client", cid: str) -> int:
-    """Return the size of a pinned file; 0 for another program's pin that is no file."""
+    """Return the size of a pinned file, or 0 if the pin (made by another program) is not a file."""
     from ipfshttpclient.exceptions import ErrorResponse
 
     try:
         if parse_cid(cid).codec is Codec.RAW:
             return int(client.block.stat(cid, offline=True)["Size"])
-        return parse_node(bytes(client.block.get(cid, offline=True))).size  # unlike the links' sizes, this was verified
+        return parse_node(bytes(client.block.get(cid, offline=True))).size  # verified, unlike the sizes in links
     except (Invalid, ErrorResponse):
         return 0
 

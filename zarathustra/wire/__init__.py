@@ -1,1 +1,1 @@
-"""Bytes to core values and back; the only package that imports the generated messages."""
+"""Serialization of core values. This is the only package that imports the generated protobuf messages."""

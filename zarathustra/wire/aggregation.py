@@ -1,7 +1,7 @@
-"""An aggregator's state of one task ↔ bytes. Equal states have equal bytes. No other service reads them.
+"""Deterministic protobuf encoding of the aggregator's per-task state. No other service reads this format.
 
-The operators are left out: with 128 of them they would be most of what a task's first votes write to the changelog.
-The chain has them, and the loop reads the task there before each change.
+The operator set is not stored, because 128 operators would dominate what a task's first votes write to the changelog.
+The aggregator reads the set from the chain, together with the task, before each state change.
 """
 
 from contextlib import suppress
@@ -33,11 +33,11 @@ from zarathustra.wire.serialize import serialize
 T = TypeVar("T", bound=IntEnum)
 
 VERSION: Final = 0  # see `aggregation.proto`
-TASK_FIELDS: Final = tuple(pb.AggregationTask.DESCRIPTOR.fields_by_name)  # those of a task and of its input
+TASK_FIELDS: Final = tuple(pb.AggregationTask.DESCRIPTOR.fields_by_name)  # fields of Task and TaskInput
 
 
 def encode_state(state: TaskState) -> bytes:
-    """Return the state's bytes."""
+    """Serialize the aggregation state of one task."""
     message = pb.AggregationState(
         version=VERSION,
         task=_encode_task(state.task),
@@ -60,9 +60,9 @@ def encode_state(state: TaskState) -> bytes:
 
 
 def decode_state(data: bytes) -> TaskState:
-    """Return the state in `data`; its operators are missing until a `TaskRead` comes.
+    """Parse a task's aggregation state. Its operator set is empty until the next `TaskRead`.
 
-    Raises Invalid: UNPARSABLE, and BAD_SETTING for a later release's format.
+    Raises Invalid(UNPARSABLE), or Invalid(BAD_SETTING) if a newer release wrote it in a newer format.
     """
     try:
         message = pb.AggregationState.FromString(data)
@@ -82,7 +82,7 @@ def _decode_state(message: pb.AggregationState) -> TaskState:
     task = _decode_task(message)
     proposals = list[EvaluationProposed]()
     for data in message.evaluations:
-        with suppress(Unknown):  # a later release's code
+        with suppress(Unknown):  # a result code from a newer release
             proposals.append(decode_as(EvaluationProposed, data))
     return TaskState(
         task=task,
@@ -139,5 +139,8 @@ def _decode_ballot(task_id: TaskId, message: pb.AggregationBallot) -> tuple[Vote
 
 
 def _read_member(kind: type[T], number: int) -> T:
-    """Return the member; the first one for a later release's: then the task is read, or a signature verified, again."""
+    """Return the enum member for `number`, or the first member if it comes from a newer release.
+
+    The fallback makes the aggregator read the task, or verify the signature, again.
+    """
     return kind(number) if number in set(kind) else kind(0)

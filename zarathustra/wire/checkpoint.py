@@ -1,6 +1,7 @@
-"""The indexer's checkpoint ↔ protobuf bytes, in one piece or in parts.
+"""Protobuf encoding of the indexer's checkpoint, either whole or split into parts.
 
-Number and parent hash are stored for the anchor and after gaps only: elsewhere they follow from the block before.
+A block's number and parent hash are stored only for the anchor and after gaps. Elsewhere they follow from the previous
+block.
 """
 
 from collections.abc import Iterable, Sequence
@@ -23,7 +24,7 @@ PART_KEY_LENGTH: Final = 16
 
 
 def encode_checkpoint(checkpoint: Checkpoint) -> bytes:
-    """Return the checkpoint's bytes; equal checkpoints give equal bytes."""
+    """Serialize the indexer's checkpoint deterministically."""
     anchor = checkpoint.view.anchor
     message = checkpoint_pb2.Checkpoint(
         version=VERSION,
@@ -39,7 +40,7 @@ def encode_checkpoint(checkpoint: Checkpoint) -> bytes:
 
 
 def decode_checkpoint(data: bytes) -> Checkpoint:
-    """Return the checkpoint in a record's value. Raises Invalid(UNPARSABLE), and Unknown for a later format."""
+    """Parse a serialized checkpoint. Raises Invalid(UNPARSABLE), or Unknown for a newer format."""
     message = _parse(data)
     if message.version > VERSION:
         raise Unknown(Reason.UNKNOWN_TYPE, "read checkpoint", version=message.version, known=VERSION)
@@ -58,9 +59,10 @@ def decode_checkpoint(data: bytes) -> Checkpoint:
 
 
 def split_checkpoint(data: bytes, *, part_bytes: int) -> tuple[bytes, dict[bytes, bytes]]:
-    """Return what stands for a long checkpoint, and its parts by their keys.
+    """Split a large checkpoint. Return a manifest that lists the parts, and the parts by key.
 
-    A key is its part's digest. While a chain finalises nothing, a checkpoint grows at its end, so most parts stay.
+    Each key is a digest of its part. While finality stalls, a checkpoint only grows at the end, so most parts are
+    unchanged.
     """
     pieces = [data[start : start + part_bytes] for start in range(0, len(data), part_bytes)]
     keys = [sha256(piece).digest()[:PART_KEY_LENGTH] for piece in pieces]
@@ -69,7 +71,7 @@ def split_checkpoint(data: bytes, *, part_bytes: int) -> tuple[bytes, dict[bytes
 
 
 def list_part_keys(data: bytes) -> tuple[bytes, ...]:
-    """Return the keys of the parts that `data` stands for; none when it is a whole checkpoint itself."""
+    """Return the part keys listed in a checkpoint manifest, or an empty tuple if `data` is a whole checkpoint."""
     return tuple(_parse(data).part_keys)
 
 

@@ -1,7 +1,7 @@
-"""Core values ↔ protobuf bytes, by name: a dataclass and its message share their name and their fields' names.
+"""Generic protobuf codec for core dataclasses, which match their messages by class name and field names.
 
-One codec serves all messages. A field that is added to both sides needs no other change, and a field that only one
-side has fails the golden test. Integers over 64 bits are big-endian bytes.
+A field added to both the dataclass and the message needs no other change. A field on only one side fails the golden
+test. Integers over 64 bits are encoded as big-endian bytes.
 """
 
 import dataclasses
@@ -23,22 +23,22 @@ from zarathustra.wire.serialize import serialize
 
 _MODULES = (chain_events_pb2, evaluations_pb2, attestations_pb2, certificates_pb2)
 
-# The contracts' widest integer. A stranger can send a longer one, and Python raises ValueError when it formats an
-# integer of thousands of digits: one log line with it would end the service.
+# The size of uint256. An attacker could send a longer integer, and Python raises ValueError when it formats one with
+# thousands of digits, so logging it would crash the service.
 MAX_INTEGER_BYTES = 32
 
 T = TypeVar("T")
 
 
 def encode(value: object) -> bytes:
-    """Return the value's bytes; equal values give equal bytes."""
+    """Serialize a core value to protobuf deterministically."""
     return serialize(_to_message(value))
 
 
 def decode(record_type: str, data: bytes) -> events.ChainEvent | events.Retracted | messages.Message:
-    """Return the core value in a record. Raises Unknown(UNKNOWN_TYPE) or Invalid(UNPARSABLE).
+    """Parse the payload of a bus record, given its `type` header. Raises Invalid(UNPARSABLE) if it is malformed.
 
-    A fact or a member of an enum that a later release added is Unknown(UNKNOWN_TYPE) too.
+    Raises Unknown(UNKNOWN_TYPE) for a record type, event kind or enum member that a newer release added.
     """
     value_class = RECORD_TYPES.get(record_type)
     if value_class is None:
@@ -48,7 +48,7 @@ def decode(record_type: str, data: bytes) -> events.ChainEvent | events.Retracte
 
 
 def decode_as(value_class: type[T], data: bytes) -> T:
-    """Return the value of a known class. Raises Invalid(UNPARSABLE)."""
+    """Parse protobuf bytes into an instance of `value_class`. Raises Invalid(UNPARSABLE)."""
     message = _message_class(value_class.__name__)()
     try:
         message.ParseFromString(data)
@@ -58,7 +58,7 @@ def decode_as(value_class: type[T], data: bytes) -> T:
 
 
 def decode_event(data: bytes) -> events.ChainEvent:
-    """Return a stored event, with a `LaterFact` for what only a later release knows; `encode` gives its bytes again."""
+    """Parse a stored chain event. A kind from a newer release becomes a `LaterFact`, which `encode` round-trips."""
     try:
         return decode_as(events.ChainEvent, data)
     except Unknown:
@@ -68,7 +68,7 @@ def decode_event(data: bytes) -> events.ChainEvent:
 
 
 def record_type(value: object) -> str:
-    """Return the `type` header of a value's record."""
+    """Return the `type` header for the bus record that carries `value`."""
     return type(value).__name__
 
 
@@ -102,7 +102,7 @@ def _field_writers(value_class: type) -> tuple[tuple[str, Callable[[Message, Any
 
 
 def _writer(descriptor: Any, name: str) -> Callable[[Message, Any], None]:
-    """Return what writes one field of a value; a union in the dataclass is a oneof in the message."""
+    """Return a function that sets one message field. A union in the dataclass maps to a oneof in the message."""
     oneof = descriptor.oneofs_by_name.get(name)
     if oneof is not None:
         choices = {field.message_type.name: field.name for field in oneof.fields if field.message_type is not None}
@@ -180,7 +180,7 @@ def _read_int(value: int | bytes) -> int:
 
 
 def _plain_type(hint: Any) -> Any:
-    """Return the runtime type below any NewType."""
+    """Unwrap NewType aliases to get the underlying runtime type."""
     while hasattr(hint, "__supertype__"):
         hint = hint.__supertype__
     return hint

@@ -1,4 +1,4 @@
-"""The request and the result of the evaluator service, and their bytes."""
+"""Request and result types of the evaluator service, and their protobuf encoding."""
 
 import re
 from dataclasses import asdict, dataclass, field, fields
@@ -16,41 +16,41 @@ from zarathustra.v1 import evaluator_pb2
 from zarathustra.wire.serialize import serialize
 from zarathustra.wire.varint import encode_varint
 
-WORKERS_HEADER = "X-Workers"  # of an answer: how many models are scored at one time
-SLOTS_HEADER = "X-Slots"  # of an answer: how many requests of one priority a client may have open
-PRIORITY_HEADER = "X-Priority"  # of a request: a `Priority`. Not in the body, which is the key of the cache
-MAX_RESULT_BYTES = 64 * 1024  # two scores per round (at most 128 rounds) and a few words need far less
-MAX_DETAIL_LENGTH = 200  # the report has 4 KiB for it and the rounds
+WORKERS_HEADER = "X-Workers"  # response header: how many models are scored concurrently
+SLOTS_HEADER = "X-Slots"  # response header: how many requests per priority a client may have open
+PRIORITY_HEADER = "X-Priority"  # request header: a `Priority`. Kept out of the body, which is the cache key
+MAX_RESULT_BYTES = 64 * 1024  # far more than two scores per round (at most 128 rounds) and a short text
+MAX_DETAIL_LENGTH = 200  # shares the report's 4 KiB with the round scores
 _CODE = re.compile("[a-z][a-z0-9_]{0,63}")
 LENGTH_DELIMITED = 2  # protobuf's wire type of bytes
-# Two models, a data set and a base, with 2 MiB for the rest.
+# Two models, a data set and a base model, plus 2 MiB for the rest.
 MAX_REQUEST_BYTES = 2 * MAX_ARTEFACT_BYTES + 2 * MAX_DATA_BYTES + 2 * 1024 * 1024
 
 
 class Priority(IntEnum):
-    """The order in which an operator's evaluations are served: lower numbers first."""
+    """Scheduling priority of an evaluation. Lower numbers are served first."""
 
     PROPOSAL = 0  # the whole network waits for the performer
     VOTE = 1  # also the default
     EARLY = 2  # started at the seed block, before there is a proposal
-    LOW = 3  # of a deprioritized project
+    LOW = 3  # for a deprioritized project
 
 
 @dataclass(frozen=True)
 class EvaluateRequest:
-    """All that one evaluation depends on. The artefacts are strangers' bytes, and their content is not checked here."""
+    """All inputs of one evaluation. The artefacts are untrusted bytes and are not validated here."""
 
-    input_hash: bytes  # 32 bytes; names the evaluation in logs
+    input_hash: bytes  # 32 bytes; identifies the evaluation in logs
     architecture: bytes
     evaluator: bytes
     champion: bytes
     challenger: bytes
     seed: Seed
     rounds: int
-    k: int  # how many challengers of the project were evaluated before: the bound gets stricter with each
+    k: int  # number of the project's earlier evaluated challengers; each one makes the confidence bound stricter
     alpha_ppm: Ppm
     data: bytes = b""  # the data set that the evaluator names
-    base: bytes = b""  # the base that the architecture names
+    base: bytes = b""  # the base model that the architecture names
     formats: tuple[str, ...] = ()  # the opt-in formats that the caller knows; only the evaluator service reads this
 
     def __post_init__(self) -> None:
@@ -63,11 +63,12 @@ class EvaluateRequest:
 
 @dataclass(frozen=True)
 class EvaluateResult:
-    """The conclusion of one evaluation. VALID has both models' rounds and the gain; any other code has a reason.
+    """Outcome of one evaluation. VALID has both models' round scores and the gain; other codes have a reason.
 
-    INVALID has the champion's rounds if the challenger failed while it was scored, because the champion runs first.
-    `engine` names what computed the rounds. `detail` says where a Python evaluator failed: a stranger's words, made
-    fit for reports. `losses_digest` is the secret behind an attester's evaluation proof; earlier evaluators send none.
+    If the challenger failed during scoring, INVALID still has the champion's scores, because the champion runs first.
+    `engine` identifies the engine that computed the scores. `detail` says where a Python evaluator failed; it is
+    untrusted text, sanitized for reports. `losses_digest` is the secret behind an attester's evaluation proof; older
+    evaluators omit it.
     """
 
     code: Code
@@ -93,10 +94,10 @@ class EvaluateResult:
 
 
 def encode_request_pieces(request: EvaluateRequest) -> tuple[bytes, ...]:
-    """Return the request's bytes in pieces that hold the models without a copy: each may have 256 MiB.
+    """Serialize a request as a sequence of byte strings, to avoid copying models of up to 256 MiB each.
 
-    Equal requests give equal bytes, so that their hash can name a result. They are those of protobuf's deterministic
-    encoder.
+    Joined, they equal the output of protobuf's deterministic encoder, so their hash can serve as the result's cache
+    key.
     """
     before = evaluator_pb2.EvaluateRequest(
         input_hash=request.input_hash, architecture=request.architecture, evaluator=request.evaluator
@@ -116,7 +117,7 @@ def encode_request_pieces(request: EvaluateRequest) -> tuple[bytes, ...]:
 
 
 def _encode_bytes_field(name: str, value: bytes) -> tuple[bytes, ...]:
-    """Encode one field: tag, length, and the value itself; nothing for an empty value, as proto3 says."""
+    """Encode a protobuf bytes field as its header and its value. As in proto3, an empty value is omitted."""
     if not value:
         return ()
     number = evaluator_pb2.EvaluateRequest.DESCRIPTOR.fields_by_name[name].number
@@ -124,7 +125,7 @@ def _encode_bytes_field(name: str, value: bytes) -> tuple[bytes, ...]:
 
 
 def decode_request(data: bytes | bytearray) -> EvaluateRequest:
-    """Return the request in `data`. Raises Invalid(UNPARSABLE)."""
+    """Parse a serialized evaluation request. Raises Invalid(UNPARSABLE)."""
     message = evaluator_pb2.EvaluateRequest()
     try:
         message.ParseFromString(data)  # type: ignore[arg-type]  # takes any buffer; its stubs say bytes
@@ -150,7 +151,7 @@ def encode_result(result: EvaluateResult) -> bytes:
 
 
 def decode_result(data: bytes) -> EvaluateResult:
-    """Return the result in `data`. Raises Invalid(UNPARSABLE)."""
+    """Parse a serialized evaluation result. Raises Invalid(UNPARSABLE)."""
     message = evaluator_pb2.EvaluateResult()
     try:
         message.ParseFromString(data)
@@ -171,9 +172,9 @@ def decode_result(data: bytes) -> EvaluateResult:
 
 
 def _read_reason(code: str) -> Reason | LaterReason:
-    """Return the reason; one of a later release's evaluator is kept as text. Raises ValueError for what is no code."""
+    """Parse a reason code, keeping one from a newer release as text. Raises ValueError if it is malformed."""
     if not _CODE.fullmatch(code):
-        raise ValueError("the reason is no code")
+        raise ValueError("malformed reason code")
     try:
         return Reason.from_code(code)
     except KeyError:

@@ -1,4 +1,4 @@
-"""Core values as JSON: hex for bytes, names for enums, decimal text for integers that JavaScript would round."""
+"""JSON form of core values: bytes as hex, enums by name, and integers too large for JavaScript as strings."""
 
 import dataclasses
 from collections.abc import Mapping
@@ -9,7 +9,7 @@ MAX_SAFE_INTEGER = 2**53 - 1  # JavaScript readers lose digits of larger integer
 
 
 def to_json_value(value: Any) -> Any:
-    """Return a copy of a core value that JSON can hold."""
+    """Convert a core value into JSON-serializable dicts, lists and scalars."""
     if dataclasses.is_dataclass(value):
         return {field.name: to_json_value(getattr(value, field.name)) for field in dataclasses.fields(value)}
     if isinstance(value, Mapping):

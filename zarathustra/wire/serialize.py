@@ -1,8 +1,8 @@
-"""The one way from protobuf's messages to bytes."""
+"""Deterministic protobuf serialization, used for every message."""
 
 from google.protobuf.message import Message
 
 
 def serialize(message: Message) -> bytes:
-    """Return the message's bytes; equal messages give equal bytes, also if one has a map some day."""
+    """Serialize a protobuf message so that equal messages give equal bytes, even if they contain maps."""
     return message.SerializeToString(deterministic=True)

@@ -1,8 +1,8 @@
-"""Protobuf's integers of variable length, for code that writes fields without the runtime."""
+"""Protobuf varint encoding, for code that writes fields without the protobuf runtime."""
 
 
 def encode_varint(value: int) -> bytes:
-    """Encode a number that is not negative: seven bits a byte, the lowest first; the top bit says that more follow."""
+    """Encode a non-negative integer as a varint: seven bits per byte, lowest first, with a continuation bit."""
     encoded = bytearray()
     while value > 0x7F:
         encoded.append(value & 0x7F | 0x80)

@@ -1,4 +1,4 @@
-"""A vote and its input hash as bytes of fixed length: in requests to a signer, and for those that sign after it.
+"""Fixed-length encoding of a vote and its input hash, for signer requests and slashing-protection records.
 
 key     task id (32 bytes) ‖ attempt (1) ‖ input hash (32)      there is one vote for each key
 choice  evaluation hash (32) ‖ approved (1)
@@ -17,7 +17,7 @@ _APPROVED: Final = {b"\x00": False, b"\x01": True}
 
 
 def encode_key(task_id: TaskId, attempt: Attempt, input_hash: bytes) -> bytes:
-    """Return the key's bytes. Raises Invalid(UNPARSABLE) for a hash of another length: it would name another vote."""
+    """Encode the key that identifies a vote. Raises Invalid(UNPARSABLE) if a hash is not 32 bytes long."""
     validate_length("task_id", task_id, 32)
     validate_length("input_hash", input_hash, 32)
     return task_id + bytes([attempt]) + input_hash
@@ -28,13 +28,13 @@ def encode_choice(vote: Vote) -> bytes:
 
 
 def decode_key(key: bytes) -> tuple[TaskId, Attempt, bytes]:
-    """Return task id, attempt and input hash. Raises Invalid(UNPARSABLE)."""
+    """Split a vote key into task id, attempt and input hash. Raises Invalid(UNPARSABLE)."""
     validate_length("key", key, KEY_BYTES)
     return TaskId(key[:32]), Attempt(key[32]), key[33:]
 
 
 def decode_vote(key: bytes, choice: bytes) -> tuple[Vote, bytes]:
-    """Return the vote and its input hash, without what a later release appended. Raises Invalid(UNPARSABLE)."""
+    """Decode a vote and its input hash, ignoring bytes that a newer release appended. Raises Invalid(UNPARSABLE)."""
     task_id, attempt, input_hash = decode_key(key)
     approved = _APPROVED.get(choice[32:CHOICE_BYTES])
     if approved is None:  # also when the choice is too short

@@ -114,7 +114,7 @@ def test_jail__root_that_may_not_change_its_user__refuses() -> None:
         assert ctypes.CDLL(None).capset(struct.pack("=Ii", version, 0), no_rights) == 0
         isolation.enter(LIMITS, parent=os.getppid())
 
-    assert run_in_fork(enter).report.startswith(f"{UNAVAILABLE}: drop root")
+    assert run_in_fork(enter).report.startswith(f"{UNAVAILABLE}: cannot drop root")
 
 
 @pytest.mark.parametrize(
@@ -192,9 +192,9 @@ def test_jail__process_with_threads__refuses() -> None:
             isolation.LANDLOCK_CREATE_RULESET_VERSION,
             "Landlock is not enabled",
         ),
-        (isolation.SYS_LANDLOCK_CREATE_RULESET, 2, 0, "create Landlock ruleset"),
-        (isolation.SYS_LANDLOCK_RESTRICT_SELF, 1, 0, "enforce Landlock ruleset"),
-        (isolation.SYS_SECCOMP[MACHINE], 0, isolation.SECCOMP_SET_MODE_FILTER, "load seccomp filter"),
+        (isolation.SYS_LANDLOCK_CREATE_RULESET, 2, 0, "cannot create Landlock ruleset"),
+        (isolation.SYS_LANDLOCK_RESTRICT_SELF, 1, 0, "cannot enforce Landlock ruleset"),
+        (isolation.SYS_SECCOMP[MACHINE], 0, isolation.SECCOMP_SET_MODE_FILTER, "cannot load seccomp filter"),
         (SYS_PRCTL[MACHINE], 0, isolation.PR_SET_DUMPABLE, "call prctl"),
     ],
     ids=["no_landlock", "ruleset", "landlock", "seccomp", "prctl"],

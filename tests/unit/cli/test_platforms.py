@@ -34,7 +34,7 @@ def test_import__modules_of_unix_are_missing__clients_load() -> None:
 
 async def test_start_jailed__no_linux__says_so(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sys, "platform", "darwin")
-    with pytest.raises(ZarathustraError, match="only Linux has") as caught:
+    with pytest.raises(ZarathustraError, match="requires Linux") as caught:
         await start_jailed("zarathustra.scoring.worker", {})
     assert caught.value.reason is Reason.SANDBOX_UNAVAILABLE
 

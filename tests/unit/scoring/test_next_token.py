@@ -54,7 +54,7 @@ def test_losses__a_token_that_the_model_excludes__costs_no_more_than_the_most() 
         (np.full_like(TOKENS, -1), Reason.BAD_SCORE),
         (TOKENS[:, :4], Reason.BAD_SHAPE),
     ],
-    ids=["no token", "no integer", "no position", "other length"],
+    ids=["not a token", "no integer", "every position", "other length"],
 )
 def test_losses__targets_that_do_not_fit__are_refused(tokens: np.ndarray, reason: Reason) -> None:
     with pytest.raises(Invalid, match=f"^{reason.code}:"):

@@ -1,5 +1,5 @@
-"""The float32 engine: every sum has one fixed order, so every machine computes the same bits.
+"""The float32 inference engine. Every sum has a fixed order, so all machines compute bit-identical results.
 
-`reference` defines the arithmetic in numpy, `kernels/` implements it in C, and `native` calls that. `ops` builds each
-op from either, and `graph` runs a model.
+`reference` defines the arithmetic in NumPy, `kernels/` implements it in C, and `native` wraps the C code. `ops` builds
+each op from either implementation, and `graph` runs a model.
 """

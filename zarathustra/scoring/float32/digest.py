@@ -1,4 +1,4 @@
-"""The float32 engine's self-test: a CPU or compiler that rounds differently is found at startup, and never votes."""
+"""Startup self-test of the float32 engine. Stops a CPU or compiler that rounds differently from ever voting."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial
@@ -14,7 +14,7 @@ from zarathustra.scoring.float32.ops import Layer, prepare_input
 from zarathustra.scoring.float32.reference import Kernels
 from zarathustra.scoring.self_test import ALL_OPS, Case, Setup, digest_array, draw, iter_cases, validate_digests
 
-ENGINE: Final = "float32/1"  # reports name it; any other digest needs another engine
+ENGINE: Final = "float32/1"  # appears in reports; changing any digest requires a new name
 
 # Shapes that take other paths through the C kernels than those of ALL_OPS.
 WIDE_CASES: Final[Mapping[str, Setup]] = {
@@ -30,7 +30,7 @@ OPEN_CASES: Final[Mapping[str, Setup | None]] = {
 
 
 def name_engine(kernels: Kernels | None = None) -> str:
-    """Return the engine's name for reports. Raises Retry(SANDBOX_UNAVAILABLE) if the kernels compute other bits."""
+    """Run the self-test and return the engine's name for reports. Raises Retry(SANDBOX_UNAVAILABLE) on a mismatch."""
     validate_digests(compute_digests(kernels or load_kernels()), DIGESTS)
     return ENGINE
 
@@ -59,7 +59,7 @@ def _run_case(kernels: Kernels, case: Case) -> Any:
 
 
 def _build_forest_case(kinds: Sequence[int]) -> Case:
-    """Return 40 complete trees of depth 2 with splits of these kinds, and rows with codes, fractions and NaN."""
+    """Build a test case of 40 depth-2 trees with these split kinds, and rows with categories, fractions and NaN."""
     random = np.random.Generator(np.random.Philox(3))
     splits = np.resize(np.array(kinds, np.uint8), (40, 3))
     sets = int(np.count_nonzero(splits & CATEGORICAL))

@@ -1,4 +1,4 @@
-"""Runs a model with the float32 engine, a batch at a time. No bit of a result depends on the batch."""
+"""Runs a model with the float32 engine, one batch at a time. Results do not depend on the batch size."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -32,7 +32,7 @@ Tokens = NDArray[np.int64]
 
 @dataclass(frozen=True)
 class Step:
-    """A node that is ready to run, and the values that no later node reads."""
+    """One node of the graph, ready to run, and the values that can be freed after it."""
 
     node: Node
     run: Run
@@ -40,7 +40,7 @@ class Step:
 
 
 class Graph:
-    """An architecture with one model's tensors. By default it uses the fastest kernels of this machine."""
+    """A model ready to run on the float32 engine. By default it uses the fastest kernels for this CPU."""
 
     def __init__(self, architecture: Architecture, tensors: Tensors, kernels: Kernels | None = None) -> None:
         self._architecture = architecture
@@ -63,7 +63,7 @@ class Graph:
         return {name: np.concatenate([batch[name] for batch in batches]) for name in self._architecture.outputs}
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, Columns]]]:
-        """Yield the samples of each batch, and their outputs as `run` returns them. Raises Invalid(NOT_FINITE)."""
+        """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""
         for batch, inputs in self._split(samples, choose_batch_size(self._architecture)):
             outputs = self.compute(inputs).items()
             yield batch, {name: _require_finite(x).reshape(len(x), -1).astype(np.float64) for name, x in outputs}
@@ -74,10 +74,10 @@ class Graph:
         return {name: values[name] for name in self._architecture.outputs}
 
     def iter_token_losses(self, samples: Samples, vocabulary: int) -> Iterator[tuple[slice, Callable[..., Columns]]]:
-        """Yield the samples of each batch, and a function from their next tokens to each position's cross entropy.
+        """Yield each batch's slice of the samples, and a function from its next tokens to per-position cross entropy.
 
-        The only output holds the logits. Tokens are flat, and in range. Raises Invalid(BAD_SHAPE) if a final Linear
-        has another vocabulary, and the function raises Invalid(NOT_FINITE).
+        The model's only output must be logits, and the tokens must be flat and in range. Raises Invalid(BAD_SHAPE) if a
+        final Linear has a different vocabulary size. The yielded function raises Invalid(NOT_FINITE).
         """
         last = self._steps[-1].node
         if self._architecture.is_late and last.cost.shape[1] != vocabulary:  # its logits may not fit into memory
@@ -109,8 +109,8 @@ class Graph:
             yield batch, {name: values[batch] for name, values in inputs.items()}
 
     def _compute_values(self, samples: Samples, steps: Sequence[Step]) -> Mapping[str, Array]:
-        """Return the values that no step drops."""
-        with np.errstate(all="ignore"):  # infinity and NaN are found in the outputs
+        """Run `steps` on a batch, and return the values that have not been freed."""
+        with np.errstate(all="ignore"):  # infinity and NaN are detected in the outputs
             values = {item.id: prepare_input(self._kernels, samples[item.id]) for item in self._architecture.inputs}
             for step in steps:
                 values[step.node.id] = step.run(*[values[source] for source in step.node.sources])
@@ -135,13 +135,13 @@ def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array
         parts.append(kernels.sum_exponentials(logits).T)
     maxima, sums = np.stack(parts, axis=1).astype(np.float64)
     largest = maxima.max(axis=0)
-    total = np.cumsum(sums * functions.exp(np, maxima - largest), axis=0)[-1]  # unlike sum, it adds in one order
+    total = np.cumsum(sums * functions.exp(np, maxima - largest), axis=0)[-1]  # cumsum has a fixed order
     losses: Columns = functions.log(np, total) + (largest - chosen)
     return losses
 
 
 def choose_batch_size(architecture: Architecture, *, holds_outputs: bool = True) -> int:
-    """Let a large model's batch fill 32 MiB, so that each weight is read for more samples than its price assumes."""
+    """Choose the batch size. Large models get 32 MiB batches, reusing each weight more than the cost model assumes."""
     elements = min(architecture.parameters, 2 * BATCH_ELEMENTS)
     size = max(architecture.batch_size, elements // architecture.live_elements)
     if not holds_outputs:
@@ -151,7 +151,7 @@ def choose_batch_size(architecture: Architecture, *, holds_outputs: bool = True)
 
 
 def _align(tensor: NDArray[Any]) -> NDArray[Any]:
-    """Copy a tensor that lies at an odd offset of its file: numpy would copy it in every batch."""
+    """Copy a tensor once if it is misaligned in its file. Otherwise NumPy would copy it for every batch."""
     return tensor if tensor.flags.aligned else tensor.copy()
 
 

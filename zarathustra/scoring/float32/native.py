@@ -1,7 +1,7 @@
-"""The C kernels behind the interface of `reference.Kernels`, and the choice of a library for this CPU.
+"""ctypes wrapper that exposes the C kernels as `reference.Kernels`, and picks the best library for this CPU.
 
-The C code trusts its arguments. So every size that it gets is read from the shape of an array that this module passes,
-after a check that the shapes fit together. A mismatch is a bug in the caller, and raises ValueError.
+The C code does not check its arguments. Every size passed to it is therefore read from the shape of an array passed
+with it, after checking that the shapes are consistent. A mismatch is a bug in the caller and raises ValueError.
 """
 
 import ctypes
@@ -33,8 +33,8 @@ LIBRARIES: Final = Path(__file__).with_name("lib")
 TARGETS: Final = {"avx512": ("AVX512_SKX",), "avx2": ("AVX2", "FMA3", "F16C"), "neon": ("ASIMD",)}
 FLOAT_BYTES: Final = 4
 CACHE_LINE_BYTES: Final = 64
-WALKERS: Final = 8  # rows that walk a tree side by side
-WALKED_ELEMENTS: Final = 2**15  # of the rows and sums that all trees pass over before the next rows come
+WALKERS: Final = 8  # rows that traverse a tree at the same time
+WALKED_ELEMENTS: Final = 2**15  # elements of rows and sums per chunk; all trees process a chunk before the next
 
 _ACTIVATIONS: Final = {name: number for number, name in enumerate(ACTIVATIONS)}
 _COMBINATIONS: Final = {name: number for number, name in enumerate(COMBINATIONS)}
@@ -60,7 +60,7 @@ _SIGNATURES: Final = {
 
 @cache
 def load_kernels() -> Kernels:
-    """Return the fastest kernels that run here: a compiled library, or else the numpy twin, which is far slower."""
+    """Return the fastest available kernels: a compiled library, or else the far slower NumPy reference."""
     libraries = find_libraries()
     return NativeKernels(libraries[0]) if libraries else Kernels()
 
@@ -74,7 +74,7 @@ def find_libraries() -> list[Path]:
 
 
 class NativeKernels(Kernels):
-    """The kernels of one compiled library."""
+    """The float32 kernels, implemented by a compiled C library."""
 
     def __init__(self, library: Path) -> None:
         self.name = library.stem.removeprefix("kernels-")
@@ -222,7 +222,7 @@ def _contiguous_along(windows: Windows, axis: int) -> Windows:
 
 
 def _describe(windows: Windows) -> "ctypes.Array[ctypes.c_int64]":
-    """Return the C struct Layout."""
+    """Return the shape and strides of `windows` as the C struct `Layout`."""
     return (ctypes.c_int64 * 14)(*windows.shape, *[stride // FLOAT_BYTES for stride in windows.strides])
 
 
@@ -231,7 +231,7 @@ def _allocate(*shape: int) -> Array:
 
 
 def _allocate_padded(count: int) -> Array:
-    """Return `count` zeros that start at a cache line, and the LANES more that a vector load may read past them."""
+    """Allocate `count` cache-line-aligned zeros, plus LANES of padding that a vector load may read past the end."""
     buffer = np.zeros(count + LANES + CACHE_LINE_BYTES // FLOAT_BYTES, np.float32)
     start = -buffer.ctypes.data % CACHE_LINE_BYTES // FLOAT_BYTES
     return buffer[start : start + count + LANES]

@@ -1,4 +1,4 @@
-"""The additional ops of open-architecture projects, in float32. The rules of `ops` hold for them too."""
+"""Float32 implementations of the extra ops for open-architecture projects. They follow the rules in `ops`."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import replace
@@ -13,7 +13,7 @@ from zarathustra.formats.ops.trees import read_forest
 from zarathustra.scoring.float32.ops import BUILDERS, Layer, Run, build_activation, map_elements
 from zarathustra.scoring.float32.reference import MAX_EXPONENT, Array, flush
 
-SERIES_ELEMENTS: Final = 8192  # at one time: a series makes many passes, which should stay in the cache
+SERIES_ELEMENTS: Final = 8192  # block size: a series makes many passes, which should stay in the cache
 OVERFLOW_EXPONENT: Final = 89.0  # exp(89) is infinite in float32
 
 
@@ -78,12 +78,12 @@ def _get_number(layer: Layer, name: str) -> Array:
 
 
 def build_ieee_function(function: Run, layer: Layer) -> Run:
-    """Build a function that IEEE 754 defines to the last bit."""
+    """Build an elementwise op whose result IEEE 754 defines exactly, such as division or square root."""
     return lambda *inputs: layer.flush(function(*inputs))
 
 
 def build_series(function: Callable[[Any], Any], layer: Layer) -> Run:
-    """Build a function that is computed in float64, and then rounded."""
+    """Build an elementwise op that is computed in float64 and then rounded to float32."""
 
     def compute(x: Array) -> Array:
         given, y = x.ravel(), np.empty(x.size, np.float32)

@@ -1,8 +1,8 @@
-"""The ops of `architecture/1` in float32, built from kernels. `docs/reference/ops.md` says what they mean.
+"""Float32 implementations of the `architecture/1` ops, built from kernels. See `docs/reference/ops.md`.
 
-Numpy only moves values here, or applies single IEEE operations. Every op returns flushed values, leaves its inputs
-unchanged, and keeps samples apart. Shapes start with the samples. Convolutions and pools return views whose channels
-come last in memory, and elementwise ops keep that layout.
+NumPy is used here only to move values or apply single IEEE operations. Every op flushes tiny results to zero, leaves
+its inputs unchanged, and treats samples independently. The first axis is the batch. Convolution and pooling return
+views with a channels-last memory layout, which elementwise ops preserve.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -27,7 +27,7 @@ Run = Callable[..., Array]
 
 @dataclass(frozen=True)
 class Layer:
-    """What an op is built from. With `rectify`, one of RECTIFYING_OPS also applies the ReLU that follows it."""
+    """Everything needed to build one op. With `rectify`, an op in RECTIFYING_OPS fuses the ReLU that follows it."""
 
     kernels: Kernels
     op: str
@@ -63,7 +63,7 @@ def map_rows(kernel: Run, axis: int, x: Array) -> Array:
 def cut_image(
     x: Array, *, groups: int, kernel: int, stride: int, padding: int, dilation: int = 1, fill: float = 0.0
 ) -> Windows:
-    """Return the windows of (samples, channels, *space). A sequence counts as an image of height 1."""
+    """Return sliding windows over (samples, channels, *space). A sequence is treated as an image of height 1."""
     image = _pad(_to_channels_last(x), padding, fill)
     image = image.reshape(len(x), -1, image.shape[-2], groups, image.shape[-1] // groups)
     reach = dilation * (kernel - 1) + 1
@@ -72,7 +72,7 @@ def cut_image(
 
 
 def _pad(image: Array, padding: int, fill: float) -> Array:
-    """Return a contiguous (samples, *space, channels) with a border around the space."""
+    """Pad the spatial axes of (samples, *space, channels), and return a contiguous array."""
     if padding == 0:
         return np.ascontiguousarray(image)
     space = image.shape[1:-1]
@@ -100,7 +100,7 @@ def build_linear(layer: Layer) -> Run:
 
 
 def build_dense(kernels: Kernels, weight: Array, bias: Array | None, *, rectify: bool = False) -> Run:
-    """Return x · weightᵀ + bias, over the last axis."""
+    """Build a dense layer that computes x · weightᵀ + bias over the last axis."""
     product = kernels.build_product(weight[None], _get_bias(bias, len(weight))[None], rectify=rectify)
     return lambda x: product(x.reshape(1, 1, -1, 1, 1, 1, x.shape[-1])).reshape(*x.shape[:-1], -1)
 
@@ -118,7 +118,7 @@ def build_convolution(layer: Layer) -> Run:
 
 
 def _build_sliding(layer: Layer, reduce: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0) -> Run:
-    """Return an op that reduces each window. By default, each channel is a group."""
+    """Build an op that reduces each sliding window. By default, each channel is its own group."""
     cut = partial(cut_image, kernel=layer["kernel_size"], stride=layer["stride"], padding=layer["padding"])
 
     def run(x: Array) -> Array:
@@ -154,7 +154,7 @@ def build_transposed_convolution(layer: Layer) -> Run:
 
 
 def _crop(x: Array, start: int, stops: Sequence[int]) -> Array:
-    """Return a view of a part of the space of (samples, channels, *space)."""
+    """Crop the spatial axes of (samples, channels, *space), as a view."""
     index = (slice(None), slice(None), *(slice(start, stop) for stop in stops))
     return x[index]
 
@@ -206,7 +206,7 @@ def build_gru(layer: Layer) -> Run:
 
 
 def _build_recurrence(layer: Layer, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]) -> Run:
-    """Return a layer that starts from zeros. `step` gets the input's and the state's part of each gate."""
+    """Build a recurrent layer with a zero initial state. `step` gets the gates' input and hidden projections."""
     tensors, size = layer.tensors, layer["hidden_size"]
     enter = build_dense(layer.kernels, tensors["weight_ih_l0"], tensors.get("bias_ih_l0"))
     recall = build_dense(layer.kernels, tensors["weight_hh_l0"], tensors.get("bias_hh_l0"))
@@ -255,7 +255,7 @@ def build_batch_norm(layer: Layer) -> Run:
 
 
 def _build_affine(layer: Layer, scale: Array, shift: Array) -> Run:
-    """Return x · scale + shift, with one scale and shift for each channel."""
+    """Build an op that computes x · scale + shift, with one scale and shift per channel."""
     product = layer.kernels.build_product(scale[:, None, None], shift[:, None], rectify=layer.rectify)
 
     def run(x: Array) -> Array:
@@ -334,7 +334,7 @@ def build_mean_pool(layer: Layer) -> Run:
 
 
 def _average(x: Array) -> Array:
-    """Return the mean over the first axis. It adds the second half to the first until one element is left."""
+    """Return the mean over the first axis, using pairwise summation in a fixed order."""
     count = np.float32(len(x))
     while len(x) > 1:
         half = len(x) // 2
@@ -384,7 +384,7 @@ def build_concatenation(layer: Layer) -> Run:
 
 
 def prepare_input(kernels: Kernels, values: NDArray[Any]) -> NDArray[Any]:
-    """Return an input as ops take it. Raises IndexError for a negative index, which numpy would count from the end."""
+    """Convert a model input for the ops. Raises IndexError for a negative index, which NumPy would wrap around."""
     if values.dtype != np.int64:
         return kernels.activate("Identity", values.astype(np.float32, copy=False))
     if values.min() < 0:

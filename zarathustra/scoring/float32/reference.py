@@ -1,4 +1,4 @@
-"""The definition of the float32 engine's arithmetic, in numpy. The C kernels must return the same bits.
+"""NumPy reference implementation that defines the float32 engine's arithmetic. The C kernels must match it exactly.
 
 Three rules make the result independent of the CPU:
 
@@ -29,7 +29,7 @@ ONE: Final = np.float32(1)
 TINY: Final = 2.0**-40
 LANES: Final = 16
 NO_CATEGORY: Final = 2**32 - 1
-LEAF_ELEMENTS: Final = 2**18  # that the twin holds at one time
+LEAF_ELEMENTS: Final = 2**18  # leaf values held in memory at once
 MAX_EXPONENT: Final = 30.0  # exp(-30) is flushed to zero
 ROUNDER: Final = 1.5 * 2.0**23  # adding it rounds to an integer, which the lowest bits of the sum then hold
 # Minimax polynomials, highest power first: (exp(x) - 1) / x for |x| ≤ ½ log 2, and (Φ(x) - ½) / x as a quotient in x².
@@ -40,15 +40,19 @@ MAX_DEVIATION: Final = 5.7  # beyond it, Φ is 0 or 1 in float32
 
 
 class Kernels:
-    """The kernels that ops are built from. Arguments are float32 and never modified; all but weights are flushed.
+    """NumPy reference implementation of the float32 kernels from which ops are built.
 
-    `rectify` applies ReLU to the result.
+    Arguments are float32 and never modified. All arguments except weights must already have tiny values flushed to
+    zero. `rectify` applies ReLU to the result.
     """
 
     name = "numpy"
 
     def build_product(self, weight: Array, bias: Array, *, rectify: bool = False) -> Product:
-        """Prepare weights (groups, outputs, terms) and biases (groups, outputs). A row has groups · outputs results."""
+        """Build a grouped matrix product from weights (groups, outputs, terms) and biases (groups, outputs).
+
+        Each row of its result has groups · outputs values.
+        """
         weight, bias = flush(weight).swapaxes(1, 2), flush(bias)[:, None]
 
         def run(windows: Windows) -> Array:
@@ -62,7 +66,7 @@ class Kernels:
         return flush(multiply(left, right, 0))
 
     def find_maxima(self, windows: Windows) -> Array:
-        """Return the maximum of each window of one channel, as rows × groups."""
+        """Max pooling: return the maximum of each single-channel window, as rows × groups."""
         maxima: Array = windows.max(axis=(4, 5, 6)).reshape(-1, windows.shape[3])
         return maxima
 
@@ -113,7 +117,7 @@ class Kernels:
         return flush(COMBINATIONS[op](first, second), rectify=rectify)
 
     def sum_trees(self, forest: Forest, rows: Array) -> Array:
-        """Return rows × outputs: the sums of the leaves that each row reaches. The forest's values are flushed."""
+        """Run a tree ensemble: sum the leaves that each row reaches, as rows × outputs. Leaf values must be flushed."""
         step = max(1, LEAF_ELEMENTS // (len(forest.roots) * forest.values.shape[1]))
         sums = []
         for start in range(0, len(rows), step):
@@ -124,7 +128,7 @@ class Kernels:
 
 
 def find_leaves(forest: Forest, rows: Array) -> NDArray[np.int32]:
-    """Return rows × trees: the number of the leaf that each row reaches in each tree."""
+    """Return the index of the leaf that each row reaches in each tree, as rows × trees."""
     reached = np.tile(forest.roots, (len(rows), 1))
     for level in range(forest.depths.max()):
         is_open = forest.depths > level
@@ -140,7 +144,7 @@ def find_leaves(forest: Forest, rows: Array) -> NDArray[np.int32]:
 
 
 def to_category_codes(x: Array) -> NDArray[np.uint32]:
-    """Return the integers from 0 to 2²⁴ as they are, and NO_CATEGORY for all other values."""
+    """Convert floats to category codes: integers from 0 to 2²⁴ are kept, and all else becomes NO_CATEGORY."""
     codes = np.where((x >= 0) & (x <= 2**24), x, 0).astype(np.uint32)
     return np.where(codes.astype(np.float32) == x, codes, np.uint32(NO_CATEGORY))
 
@@ -150,7 +154,7 @@ def flush(x: Array, *, rectify: bool = False) -> Array:
 
 
 def fma(a: Any, b: Any, c: Any) -> Array:
-    """Return a · b + c with a single rounding. Rounding the float64 sum to odd makes the second rounding harmless."""
+    """Fused multiply-add: a · b + c with one rounding. Rounding the float64 sum to odd avoids double rounding."""
     a, b, c = (np.asarray(operand, np.float32).astype(np.float64) for operand in (a, b, c))
     product = a * b  # exact
     total = product + c

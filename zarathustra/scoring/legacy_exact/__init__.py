@@ -1,1 +1,1 @@
-"""Models computed to the same bits on every machine: the engines `exact` and `exact-large`."""
+"""The legacy engines `exact` and `exact-large`: bit-identical inference using exact float64 sums."""

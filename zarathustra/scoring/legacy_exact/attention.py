@@ -1,6 +1,6 @@
-"""Attention of sequences, a few queries at one time: its weights, length × length, are never held as a whole.
+"""Deterministic attention, computed a few queries at a time so that the length × length matrix is never stored.
 
-Whatever is computed at one time, the bits are the same: a query's weights depend on no other query.
+The block size does not affect the result, because each query's weights are independent of the other queries.
 """
 
 import math
@@ -16,13 +16,13 @@ from zarathustra.exact.grids import (
 )
 from zarathustra.exact.rows import compute_shares
 
-SHARE_BITS: Final = 26  # shares add up to 1, so that they and the values they weigh can both have these
-QUERIES: Final = 64  # at one time
-BLOCK: Final = 2**17  # weights at one time, or those of so many queries in one head: they stay in the cache
+SHARE_BITS: Final = 26  # softmax weights sum to 1, so both they and the values can have this many bits
+QUERIES: Final = 64  # queries per block
+BLOCK: Final = 2**17  # attention weights per block (at least one head's QUERIES), to fit in the cache
 
 
 def attend(xp: Namespace, query: Array, key: Array, value: Array, *, heads: int, is_causal: bool) -> Array:
-    """Return samples × length × width, as `query` is. Where key and value are narrower, several heads share theirs."""
+    """Compute multi-head attention, shaped like `query`. Narrower keys and values are shared by several heads."""
     samples, length, width = query.shape
     size = width // heads
     bits = count_bits(size)
@@ -41,18 +41,18 @@ def attend(xp: Namespace, query: Array, key: Array, value: Array, *, heads: int,
             seen = now.stop if is_causal else key.shape[1]
             weights = xp.matmul(keys[some, None, :seen], queries[some, :, :, now])  # a column for each query
             if is_causal:
-                weights[..., start:, :] += _hide_future(xp, now.stop - start, query)
+                weights[..., start:, :] += _build_causal_mask(xp, now.stop - start, query)
             shares = round_in_place(compute_shares(xp, weights, 2, terms=key.shape[1]), find_anchor(SHARE_BITS))
             mixed[some, :, :, now] = xp.matmul(values[some, None, :, :seen], shares)
     return xp.permute_dims(xp.reshape(mixed, (samples, width, length)), (0, 2, 1))
 
 
 def _split_heads(xp: Namespace, x: Array, size: int) -> Array:
-    """Return the heads of all samples, one after the other, each with its features first."""
+    """Reshape (samples, length, width) into (samples · heads, head size, length)."""
     return xp.reshape(xp.permute_dims(x, (0, 2, 1)), (-1, size, x.shape[1]))
 
 
-def _hide_future(xp: Namespace, length: int, like: Array) -> Array:
-    """Return what to add to the weights of the newest keys, so that no query sees a later one."""
+def _build_causal_mask(xp: Namespace, length: int, like: Array) -> Array:
+    """Return the additive causal mask for the newest `length` keys."""
     positions = xp.arange(length, device=like.device)
     return xp.where(positions[:, None] > positions, -math.inf, 0.0)

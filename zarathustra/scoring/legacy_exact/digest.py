@@ -1,7 +1,7 @@
-"""What a worker checks before it scores: whether this machine computes the bits that all others compute.
+"""Startup self-test of the `exact` engine: checks that this machine computes the same bits as all others.
 
-Every op, function and metric gets known inputs. What it gives is compared with a digest in this file, so a processor, a
-library or a release that rounds in another way says so at its start, and never votes.
+Every op, function and metric runs on known inputs, and its result is compared with a digest in this file. A CPU,
+library or release that rounds differently fails at startup and never votes.
 """
 
 from collections.abc import Iterator, Mapping
@@ -17,19 +17,19 @@ from zarathustra.scoring.legacy_exact.ops import BUILDERS
 from zarathustra.scoring.metrics import EXACT_LOSSES, REGRESSION, score_round
 from zarathustra.scoring.self_test import ALL_OPS, SCALES, digest_array, draw, iter_cases, validate_digests
 
-ENGINE = "exact/1"  # another number if any digest changes: reports name it
+ENGINE = "exact/1"  # appears in reports; changing any digest requires a new number
 
 FUNCTIONS = ("exp", "log", "sin", "cos", "tanh", "erf", "sigmoid", "sqrt")
 
 
 def name_engine(xp: Namespace = np) -> str:
-    """Return the engine's name for reports. Raises Retry(SANDBOX_UNAVAILABLE) if this machine computes other bits."""
+    """Run the self-test and return the engine's name for reports. Raises Retry(SANDBOX_UNAVAILABLE) on a mismatch."""
     validate_digests(compute_digests(xp), DIGESTS)
     return ENGINE
 
 
 def compute_digests(xp: Namespace = np) -> dict[str, str]:
-    """Return a digest of what each op, function, draw and metric gives for its known inputs, by name."""
+    """Run each op, function, random sampler and metric on known inputs, and return the results' digests by name."""
     with np.errstate(all="ignore"):
         results = {**dict(_run_ops(xp)), **dict(_run_functions(xp)), **dict(_run_draws()), **dict(_run_metrics())}
     return {name: digest_array(values) for name, values in results.items()}

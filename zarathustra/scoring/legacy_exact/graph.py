@@ -1,4 +1,4 @@
-"""A model's nodes with their tensors, ready to compute: the same bits on every machine, whatever the batch."""
+"""Runs a model with the `exact` engine. Results are bit-identical on every machine and for any batch size."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
@@ -18,7 +18,7 @@ from zarathustra.scoring.legacy_exact.ops import BUILDERS, Run
 
 @dataclass(frozen=True)
 class Step:
-    """A node that is ready to run, and the values that no later one reads."""
+    """One node of the graph, ready to run, and the values that can be freed after it."""
 
     node: Node
     run: Run
@@ -26,7 +26,7 @@ class Step:
 
 
 class Graph:
-    """Computes an architecture with one model's tensors. `xp` is numpy, or `array_api_compat.torch`."""
+    """A model ready to run on the `exact` engine. `xp` is numpy or `array_api_compat.torch`."""
 
     def __init__(self, architecture: Architecture, tensors: Tensors, xp: Namespace = np) -> None:
         self._architecture = architecture
@@ -47,19 +47,20 @@ class Graph:
         return {name: np.concatenate([batch[name] for batch in batches]) for name in self._architecture.outputs}
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, NDArray[np.float64]]]]:
-        """Yield which samples are next, and their outputs as `run` returns them. Raises Invalid(NOT_FINITE)."""
-        for batch, inputs in self._cut(samples):
+        """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""
+        for batch, inputs in self._split(samples):
             values = self._compute(inputs, self._steps)
             yield batch, {name: self._finish(values[name]) for name in self._architecture.outputs}
 
     def iter_late(self, samples: Samples) -> Iterator[tuple[slice, Callable[[slice], NDArray[np.float64]]]]:
-        """Yield which samples are next, and what computes the late output of some of their positions.
+        """Yield each batch's slice of the samples, and a function that computes the final layer for some positions.
 
-        The positions are counted over all samples of the batch. It raises Invalid(NOT_FINITE).
+        This avoids holding all logits of a language model at once. Positions are numbered across all samples of the
+        batch. The function raises Invalid(NOT_FINITE).
         """
         last = self._steps[-1]
         (source,) = last.node.sources
-        for batch, inputs in self._cut(samples):
+        for batch, inputs in self._split(samples):
             given = self._compute(inputs, self._steps[:-1])[source]
             rows = self._xp.reshape(given, (-1, given.shape[-1]))
 
@@ -69,7 +70,7 @@ class Graph:
 
             yield batch, read
 
-    def _cut(self, samples: Samples) -> Iterator[tuple[slice, dict[str, NDArray[Any]]]]:
+    def _split(self, samples: Samples) -> Iterator[tuple[slice, dict[str, NDArray[Any]]]]:
         inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
         count, size = len(next(iter(inputs.values()))), self._architecture.batch_size
         for start in range(0, count, size):
@@ -77,8 +78,8 @@ class Graph:
             yield batch, {name: values[batch] for name, values in inputs.items()}
 
     def _compute(self, inputs: Mapping[str, NDArray[Any]], steps: Sequence[Step]) -> dict[str, Array]:
-        """Return the values that no step drops."""
-        with np.errstate(all="ignore"):  # infinity and NaN are found in the outputs
+        """Run `steps` on a batch, and return the values that have not been freed."""
+        with np.errstate(all="ignore"):  # infinity and NaN are detected in the outputs
             values = {name: self._prepare(value) for name, value in inputs.items()}
             for step in steps:
                 values[step.node.id] = step.run(*(values[source] for source in step.node.sources))
@@ -91,11 +92,11 @@ class Graph:
         if values.dtype != np.int64:
             return round_to(given, TINY_ANCHOR)
         if values.min() < 0:
-            raise IndexError("no row has a negative number")  # numpy would count from the end
+            raise IndexError("an embedding index is negative")  # numpy would count from the end
         return given
 
     def _finish(self, output: Array) -> NDArray[np.float64]:
-        """Return an output as samples × columns. A zero has no sign: that of a sum of zeros depends on the kernel."""
+        """Flatten an output to samples × columns, and turn -0 into +0, as the sign of a zero sum varies by kernel."""
         columns = self._xp.reshape(output, (output.shape[0], -1)) + 0.0
         finished = np.asarray(self._xp.asarray(columns, device="cpu"))
         if not np.isfinite(finished).all():

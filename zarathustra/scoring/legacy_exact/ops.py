@@ -1,10 +1,10 @@
-"""What each op of `architecture/1` computes, over numpy or another namespace of arrays, with the same bits everywhere.
+"""The `exact` engine's implementations of the `architecture/1` ops, for NumPy or another array namespace.
 
-`docs/ops.md` says what the ops mean. Every sum and product here is exact, see `exact.grids`; all else is single IEEE
-operations. No op writes into its inputs, or lets a sample depend on another one.
+`docs/reference/ops.md` specifies the ops. Every sum and product is exact (see `exact.grids`), and everything else is a
+single IEEE operation. No op modifies its inputs or lets one sample affect another.
 
-Shapes are those of the table, behind the samples. In memory, a product's features or channels come first: a batch is
-then one matrix, and the largest value of each sample is found for many at one time.
+Shapes are as specified, with the batch axis first. In memory, however, a product's features or channels come first. A
+batch is then one matrix, and the per-sample maxima can be vectorized.
 """
 
 import math
@@ -57,7 +57,7 @@ def _build_product(xp: Namespace, weight: Array, bias: Array | None) -> Run:
 
 
 def _add_bias(xp: Namespace, sums: Array, bias: Array | None) -> Array:
-    """Add a bias to each row of exact sums: inside them, it would be on no grid."""
+    """Add the bias after the exact sums. It is not rounded to their grid, so adding it inside would be inexact."""
     if bias is not None:
         sums += xp.reshape(bias, (-1, *[1] * (sums.ndim - 1)))
     return sums
@@ -71,11 +71,11 @@ def build_convolution(xp: Namespace, arguments: Arguments, tensors: Tensors) -> 
     rounded = xp.reshape(rounded, (groups, weight.shape[0] // groups, -1))
 
     def run(x: Array) -> Array:
-        values = pad(xp, _exchange(xp, _round_samples(xp, x)), len(kernel), padding)
+        values = pad(xp, _swap_axes(xp, _round_samples(xp, x)), len(kernel), padding)
         parts = list(cut_windows(values, kernel, strides, dilation))
         columns = xp.reshape(xp.stack(parts, axis=1), (groups, rounded.shape[2], -1))
         sums = xp.reshape(xp.matmul(rounded, columns), (-1, *parts[0].shape[1:]))
-        return _exchange(xp, _add_bias(xp, sums, tensors.get("bias")))
+        return _swap_axes(xp, _add_bias(xp, sums, tensors.get("bias")))
 
     return run
 
@@ -92,7 +92,7 @@ def build_transposed_convolution(xp: Namespace, arguments: Arguments, tensors: T
     rounded = xp.reshape(xp.matrix_transpose(rounded), (groups, weight.shape[1] * places, -1))
 
     def run(x: Array) -> Array:
-        values = _exchange(xp, _round_samples(xp, x))
+        values = _swap_axes(xp, _round_samples(xp, x))
         samples, *space = values.shape[1:]
         sums = xp.matmul(rounded, xp.reshape(values, (groups, rounded.shape[2], -1)))
         parts = xp.reshape(sums, (outputs, places, samples, *space))
@@ -103,13 +103,13 @@ def build_transposed_convolution(xp: Namespace, arguments: Arguments, tensors: T
         for index, window in enumerate(windows):
             window[...] += parts[:, index]
         total = total[(..., *(slice(padding, one + extra - padding) for one in size))]
-        return _exchange(xp, _add_bias(xp, total, tensors.get("bias")))
+        return _swap_axes(xp, _add_bias(xp, total, tensors.get("bias")))
 
     return run
 
 
-def _exchange(xp: Namespace, x: Array) -> Array:
-    """Exchange samples and channels."""
+def _swap_axes(xp: Namespace, x: Array) -> Array:
+    """Swap the batch and channel axes."""
     return xp.permute_dims(x, (1, 0, *range(2, x.ndim)))
 
 
@@ -122,7 +122,7 @@ def build_matrix_product(xp: Namespace, arguments: Arguments, tensors: Tensors) 
 
 
 def _multiply(xp: Namespace, first: Array, second: Array) -> Array:
-    """Return the matrix products of values, which share the bits equally."""
+    """Exactly multiply two batches of activation matrices, splitting the available bits equally between them."""
     bits = count_bits(first.shape[-1])
     return xp.matmul(round_groups(xp, first, -1, bits // 2), round_groups(xp, second, -2, bits - bits // 2))
 
@@ -175,12 +175,12 @@ def build_gru(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
 def _build_recurrence(
     xp: Namespace, tensors: Tensors, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]
 ) -> Run:
-    """Return a layer that starts from zeros and returns its state, which stays within ±1, after each position."""
+    """Build a recurrent layer with a zero initial state. It outputs each position's hidden state (within ±1)."""
     enter = _build_product(xp, tensors["weight_ih_l0"], tensors.get("bias_ih_l0"))
     recall = round_weights(xp, tensors["weight_hh_l0"])
 
     def run(x: Array) -> Array:
-        given = xp.permute_dims(enter(_exchange(xp, x)), (0, 2, 1))  # positions × gates × samples
+        given = xp.permute_dims(enter(_swap_axes(xp, x)), (0, 2, 1))  # positions × gates × samples
         state = cell = xp.zeros((recall.shape[1], x.shape[0]), dtype=xp.float64, device=x.device)
         states = []
         for position in range(x.shape[1]):
@@ -226,11 +226,11 @@ def build_rotation(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run
 
 
 def compute_turns(xp: Namespace, length: int, size: int, base: float, like: Array) -> tuple[Array, Array]:
-    """Return the cosine and the sine of the angle by which a position turns each pair: pairs × 1 × length."""
+    """Return the cosine and sine tables for rotary embeddings, each as pairs × 1 × length."""
     pairs = xp.arange(size // 2, dtype=xp.float64, device=like.device)
     logarithm = functions.log(xp, xp.full((1,), base, dtype=xp.float64, device=like.device))
-    slowness = functions.exp(xp, -2 / size * pairs * logarithm)
-    angles = xp.arange(length, dtype=xp.float64, device=like.device) * slowness[:, None, None]
+    frequencies = functions.exp(xp, -2 / size * pairs * logarithm)
+    angles = xp.arange(length, dtype=xp.float64, device=like.device) * frequencies[:, None, None]
     return functions.cos(xp, angles), functions.sin(xp, angles)
 
 
@@ -271,7 +271,7 @@ def build_group_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> R
 
 
 def _scale(xp: Namespace, scale: Array, shift: Array, axis: int, x: Array) -> Array:
-    """Return x · scale + shift, with one of both for each element of a dimension."""
+    """Return x · scale + shift, with `scale` and `shift` broadcast along `axis`."""
     shape = [1] * x.ndim
     shape[axis] = -1
     values = x * xp.reshape(scale, shape)
@@ -298,7 +298,7 @@ def build_average_pool(xp: Namespace, arguments: Arguments, tensors: Tensors) ->
 
 
 def _pool(combine: Callable[[Array, Array], Array], x: Array, arguments: Arguments) -> Array:
-    """Combine the values of each window: those of its rows, then the results."""
+    """Reduce each pooling window with `combine`, first along its rows and then along its columns."""
     size, stride = get_integer(arguments, "kernel_size"), get_integer(arguments, "stride")
     for kernel, strides in (((1, size), (1, stride)), ((size, 1), (stride, 1))):
         x, *others = cut_windows(x, kernel, strides)
@@ -320,7 +320,7 @@ def build_adaptive_average_pool(xp: Namespace, arguments: Arguments, tensors: Te
 
 
 def _choose_windows(xp: Namespace, size: int, count: int, x: Array) -> Array:
-    """Return a matrix, windows × size, with 1 where an element is in the window."""
+    """Return the 0/1 membership matrix (windows × size) for adaptive pooling."""
     windows = xp.arange(count, device=x.device)[:, None]
     places = xp.arange(size, device=x.device)
     return _to_float64(xp, (windows * size // count <= places) & (places < -(-(windows + 1) * size // count)))
@@ -351,7 +351,7 @@ def _build_function(function: Callable[[Namespace, Array], Array]) -> Build:
     return lambda xp, arguments, tensors: partial(apply_in_blocks, xp, function)
 
 
-# --- what moves or combines values ---
+# --- ops that move or combine values ---
 
 
 def build_reshape(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:

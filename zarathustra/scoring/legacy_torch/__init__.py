@@ -1,4 +1,4 @@
-"""The engines `cpu` and `cuda`: torch on one pinned code path, and a guard against scores that rounding decides.
+"""The legacy PyTorch engines `cpu` and `cuda`, with fixed kernel selection and a numerical stability check.
 
-Only projects that name no exact engine need this folder.
+Only projects that do not use an exact engine need this package.
 """

@@ -1,9 +1,8 @@
-"""The jailed worker of an operator with a GPU. It computes the models of both engines, those of `cpu` as `worker` does.
+"""Sandboxed worker for operators with a GPU. Runs `cuda` models, and runs `cpu` models the same way as `worker`.
 
-`scorer` starts it as `python -m zarathustra.scoring.legacy_torch.cuda_worker <socket fd> <parent pid>`.
-Its environment is `pins.CUDA_PINS` and nothing else. All that the GPU's driver needs is opened before the jail closes:
-kernels, memory and descriptors. The jail leaves these descriptors open, and the process can control the driver through
-them.
+`scorer` starts it as `python -m zarathustra.scoring.legacy_torch.cuda_worker <socket fd> <parent pid>`, with
+`worker_environment.CUDA_PINS` as its entire environment. The kernels, memory and descriptors that the GPU driver needs
+are acquired before entering the sandbox. Those descriptors stay open, so the process can still control the driver.
 """
 
 import sys
@@ -18,13 +17,13 @@ from zarathustra.scoring.legacy_torch import warmup
 from zarathustra.scoring.legacy_torch.engine import configure_torch, name_engine
 from zarathustra.scoring.legacy_torch.worker import ENGINE, LIMITS
 
-# Reserved on the GPU: the largest model and its guard in float64, and activations.
+# GPU memory to reserve: the largest model and its noisy copy in float64, plus activations.
 LARGE_BLOCK_BYTES = 4 * 1024**3
-SMALL_BLOCKS, SMALL_BLOCK_BYTES = 512, 1024**2  # torch keeps blocks of up to 1 MiB apart
+SMALL_BLOCKS, SMALL_BLOCK_BYTES = 512, 1024**2  # torch has a separate pool for blocks of up to 1 MiB
 
 
 def main(descriptor: int, parent: int) -> None:
-    """Prepare and jail this process, then score the jobs from the socket `descriptor` until it closes.
+    """Warm up and sandbox this process, then serve scoring jobs on the socket `descriptor` until it closes.
 
     Raises RuntimeError if there is no GPU.
     """
@@ -45,14 +44,14 @@ def main(descriptor: int, parent: int) -> None:
 
 
 def configure_gpu() -> None:
-    """Load the driver, and use only what computes the same bits each time. cuDNN chooses and loads kernels by shape."""
+    """Initialize CUDA for deterministic results. Disables cuDNN, which picks and loads kernels by tensor shape."""
     torch.cuda.init()  # type: ignore[no-untyped-call]  # torch's
     torch.backends.cudnn.enabled = False
     torch.set_deterministic_debug_mode("error")
 
 
 def reserve_memory() -> None:
-    """Make torch ask the driver for memory. It keeps what is freed here, and takes from it what models need."""
+    """Preallocate GPU memory. PyTorch's caching allocator keeps it after it is freed, and reuses it for models."""
     blocks = [torch.empty(LARGE_BLOCK_BYTES, dtype=torch.uint8, device=CUDA)]
     blocks += [torch.empty(SMALL_BLOCK_BYTES, dtype=torch.uint8, device=CUDA) for _ in range(SMALL_BLOCKS)]
 

@@ -1,7 +1,7 @@
-"""The engine: what computes scores, pinned to one code path on every x86-64 processor.
+"""Configures PyTorch to use the same code path on every x86-64 CPU, and verifies that it does.
 
-Libraries choose their kernels by processor, and kernels differ in the last bits. `pins.PINS`, the environment of
-every worker, takes that choice from them. This module checks that it did.
+Numerical libraries pick kernels by CPU, and those kernels differ in the last bits. The workers' environment,
+`worker_environment.PINS`, fixes the choice. This module checks that each library obeyed.
 """
 
 import ctypes
@@ -19,10 +19,10 @@ MKL_COMPATIBLE = 3
 
 
 def configure_torch() -> None:
-    """Use one thread and torch's own kernels: oneDNN and NNPACK choose kernels by processor and generate code.
+    """Use one thread and PyTorch's own kernels, because oneDNN and NNPACK pick kernels by CPU and generate code.
 
-    Numbers too small for float64's full precision become zero: with them a matrix product takes 100 times as long, so
-    a model could be built to exceed every price.
+    Also flushes subnormal numbers to zero. They slow a matrix product down 100-fold, so an attacker could build a model
+    that far exceeds its cost estimate.
     """
     torch.set_num_threads(1)
     torch.set_flush_denormal(True)
@@ -31,10 +31,10 @@ def configure_torch() -> None:
 
 
 def name_engine(probe: str) -> str:
-    """Return what reports say of this process. Operators whose engines have one name compute the same bits.
+    """Return the engine name for reports. Operators with the same engine name compute bit-identical results.
 
-    `probe` is a digest of what this process computed for known inputs. Raises Retry(SANDBOX_UNAVAILABLE) if a library
-    does not follow its pin.
+    `probe` is a digest of this process's results on known inputs. Raises Retry(SANDBOX_UNAVAILABLE) if a library still
+    picks CPU-specific kernels.
     """
     loose = find_loose_libraries() if platform.machine() == "x86_64" else []
     if loose:
@@ -43,19 +43,19 @@ def name_engine(probe: str) -> str:
 
 
 def has_gpu() -> bool:
-    """Return whether this process has loaded a GPU's driver. Only `cuda_worker` does."""
+    """Return whether this process has initialized CUDA. Only `cuda_worker` does."""
     return bool(torch.cuda.is_initialized())  # type: ignore[no-untyped-call]  # torch's
 
 
 def find_loose_libraries() -> list[str]:
-    """Return the libraries that do not follow their pin in this process."""
+    """Return the libraries that still pick CPU-specific kernels in this process."""
     dispatch = np._core._multiarray_umath  # type: ignore[attr-defined]  # numpy has no public way to ask
     features = [dispatch.__cpu_features__[name] for name in dispatch.__cpu_dispatch__]
     return judge_libraries(torch.backends.cpu.get_cpu_capability(), features, _get_mkl_branch())
 
 
 def judge_libraries(torch_kernels: str, numpy_features: Sequence[bool], mkl_branch: int | None) -> list[str]:
-    """Return the libraries that do not follow their pin, from what they say: numpy, which features it uses."""
+    """Return the libraries that pick CPU-specific kernels, given the settings that torch, NumPy and MKL report."""
     followed = {
         "torch": torch_kernels == "DEFAULT",
         "numpy": not any(numpy_features),
@@ -65,7 +65,7 @@ def judge_libraries(torch_kernels: str, numpy_features: Sequence[bool], mkl_bran
 
 
 def _get_mkl_branch() -> int | None:
-    """Return the branch that MKL takes for reproducible results; None if torch was built without MKL."""
+    """Return MKL's reproducibility (CBWR) branch, or None if PyTorch was built without MKL."""
     library = ctypes.CDLL(str(Path(torch.__file__).parent / "lib" / "libtorch_cpu.so"))
     ask = getattr(library, "mkl_serv_cbwr_get", None)
     return None if ask is None else int(ask(1))

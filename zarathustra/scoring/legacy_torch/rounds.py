@@ -1,9 +1,8 @@
-"""What scoring one model gives: float64, one thread, exact sums, and a guard against scores that rounding decides.
+"""Scores a model with PyTorch, using float64, one thread, exact sums and a numerical stability check.
 
-The guard scores the same model again, with each weight and what flows between the ops changed by a factor of 1 ± 2⁻⁴⁶.
-An honest model's score does not feel that. Where sums cancel and what remains is amplified, the score is a coin that
-each processor tosses in its own way: such a model is refused as unstable. The signs follow from the seed, so nobody can
-prepare a model for them.
+The check (`Guard`) scores the model again with every weight and activation multiplied by 1 ± 2⁻⁴⁶. This does not affect
+an honest model's score. A model that amplifies cancellation errors would score differently on each CPU, and is rejected
+as unstable. The signs of the noise come from the seed, so nobody can tune a model against them.
 """
 
 from collections.abc import Sequence
@@ -26,16 +25,16 @@ from zarathustra.scoring.model import GraphModule, build_with, name_tensors
 from zarathustra.scoring.owner_code.answers import Compute
 from zarathustra.scoring.rounds import Part, iter_parts, join_samples
 
-NOISE = 2.0**-46  # 128 times float64's own rounding
+NOISE = 2.0**-46  # 128 times float64's rounding error
 FACTORS = np.array([1 - NOISE, 1 + NOISE])
 NOISE_ROUND = 2**32  # no round of a task has this number
-PART = 2**20  # elements that get their noise at one time: it takes several times their memory
+PART = 2**20  # elements perturbed per step, since generating noise takes several times their memory
 
-# Ops that hand on what they get, or a part of it.
+# Ops that pass on their input, or a part of it.
 MOVING_OPS = frozenset({"ReLU", "LeakyReLU", "MaxPool2d", "Flatten", "Reshape", "Transpose", "Slice", "Concat"})
 
-# Ops whose inputs need no noise of their own: the first are exact, or get noise where terms cancel. The last multiply
-# each input by a weight, which has its noise.
+# Ops whose inputs need no extra noise. The first two groups are exact or get noise where terms cancel. The last
+# multiplies each input by a weight, which is already noisy.
 QUIET_OPS = MOVING_OPS | {"Add", "Sub", "Mul"} | {"Embedding", "PosEmbedding", "Linear", "Conv1d", "Conv2d"}
 
 # Ops that subtract saturated values inside, as a GRU does with 1 − z. Their result can be as small as its own rounding
@@ -46,9 +45,9 @@ SUBTRACTING_OPS = frozenset({"GELU", "LogSoftmax", "LSTM", "GRU"})
 def score_model(
     architecture: Architecture, evaluator: Evaluator, tensors: Tensors, *, seed: Seed, rounds: int
 ) -> ModelRun:
-    """Score a model in each round. Raises Invalid with the reason why there is no score.
+    """Score a model on all rounds with PyTorch. Raises Invalid with the reason if it cannot be scored.
 
-    The guard compares all rounds at once, so they cannot be split over workers.
+    The stability check covers all rounds at once, so they cannot be split across workers.
     """
     official = build_official(architecture, tensors)
     guard = Guard(official, seed)
@@ -66,15 +65,15 @@ def score_model(
 
 
 def build_official(architecture: Architecture, tensors: Tensors) -> GraphModule:
-    """Build the module whose scores count."""
+    """Build the noise-free float64 module that produces the official scores."""
     loaded = {name: torch.from_numpy(values.astype(np.float64)) for name, values in tensors.items()}
     return build_with(architecture, loaded, torch.float64)
 
 
 def load_model(architecture: Architecture, tensors: Tensors, seed: Seed) -> Compute:
-    """Return what answers a Python evaluator, which runs first on the model, then on the model under noise.
+    """Return the model function for a Python evaluator, which runs once without noise and then once with noise.
 
-    All calls of one such run get the same noise.
+    All calls within one noisy run get the same noise.
     """
     official = build_official(architecture, tensors)
     guard = Guard(official, seed)
@@ -89,10 +88,10 @@ def load_model(architecture: Architecture, tensors: Tensors, seed: Seed) -> Comp
 
 
 class Guard:
-    """The same model under noise that the seed draws anew for each round.
+    """Stability check: a copy of the model with tiny noise, resampled from the seed for each round.
 
-    All samples of a round get the same noise, in whatever batch they are: what is equal, as a saturated output, stays
-    equal.
+    All samples of a round get the same noise regardless of their batch, so equal values, such as saturated outputs,
+    stay equal.
     """
 
     def __init__(self, official: GraphModule, seed: Seed) -> None:
@@ -103,7 +102,7 @@ class Guard:
         self._noisy = torch.empty_like(self._original)
         self._module = build_with(official.architecture, _split_like(self._noisy, official), torch.float64)
         self._module.register_forward_pre_hook(self._repeat_noise)
-        shown = _find_shown(official.architecture)
+        shown = _find_exposed_nodes(official.architecture)
         for node, layer in zip(official.architecture.nodes, self._module.layers, strict=True):
             if node.op not in QUIET_OPS:
                 layer.register_forward_pre_hook(self._disturb_inputs)
@@ -113,7 +112,7 @@ class Guard:
                 layer.register_forward_hook(self._disturb_output)
 
     def score(self, evaluator: Evaluator, part: Part) -> list[Round]:
-        """Score rounds, each under its own noise. Raises Invalid(UNSTABLE) if there is no score."""
+        """Score rounds, each with its own noise. Raises Invalid(UNSTABLE) if the noisy model cannot be scored."""
         try:
             outputs = join_samples([run_module(self.renew(), samples) for samples in part.drawn])
             return score_rounds(evaluator.goals, outputs, part.targets, rounds=len(part.drawn))
@@ -121,7 +120,7 @@ class Guard:
             raise Invalid(Reason.UNSTABLE, "score under noise", cause=error.reason.code) from error
 
     def renew(self) -> GraphModule:
-        """Draw new noise, and return the module under it."""
+        """Sample new noise and return the perturbed module."""
         for start in range(0, self._original.numel(), PART):
             original = self._original[start : start + PART]
             torch.mul(original, self._draw(original.shape), out=self._noisy[start : start + PART])
@@ -129,7 +128,7 @@ class Guard:
         return self._module
 
     def _repeat_noise(self, *_: object) -> None:
-        """Give each batch the noise of the round's first one."""
+        """Rewind the random generator so that every batch of a round gets the same noise."""
         self._random.bit_generator.state = self._start
 
     def _disturb_inputs(self, _: nn.Module, inputs: tuple[Tensor, ...]) -> tuple[Tensor, ...]:
@@ -139,7 +138,7 @@ class Guard:
         return output + (self._draw(output.shape[1:]) - 1)
 
     def _disturb_remainder(self, _module: nn.Module, inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
-        """Add noise where terms cancel. Elsewhere it would part the ties of saturated voters."""
+        """Add noise to a sum only where its terms cancel. Elsewhere it would break ties between saturated values."""
         largest = reduce(torch.maximum, (value.abs() for value in inputs))
         noise = largest * (self._draw(output.shape[1:]) - 1)
         return torch.where(2 * output.abs() < largest, output + noise, output)
@@ -149,8 +148,8 @@ class Guard:
         return torch.from_numpy(noise).to(self._original.device)
 
 
-def _find_shown(architecture: Architecture) -> set[str]:
-    """Return the nodes whose values a metric sees as they are: nothing amplifies them, and noise would part ties."""
+def _find_exposed_nodes(architecture: Architecture) -> set[str]:
+    """Return the nodes whose values reach the metric unchanged. Noise there would only break ties."""
     shown = set(architecture.outputs)
     for node in reversed(architecture.nodes):
         if node.id in shown and node.op in MOVING_OPS:
@@ -159,7 +158,7 @@ def _find_shown(architecture: Architecture) -> set[str]:
 
 
 def _join_tensors(module: GraphModule) -> Tensor:
-    """Return all tensors of a module as one, and let the module use that: large models have no room for two copies."""
+    """Move a module's tensors into one flat tensor and return it. The module keeps views, to avoid a second copy."""
     named = name_tensors(module)
     none = torch.empty(0, dtype=torch.float64, device=module.architecture.engine)
     joined = torch.cat([none, *(tensor.data.flatten() for tensor in named.values())])
@@ -169,7 +168,7 @@ def _join_tensors(module: GraphModule) -> Tensor:
 
 
 def _split_like(joined: Tensor, module: GraphModule) -> dict[str, Tensor]:
-    """Return the parts of `joined` that stand for the module's tensors, by name. They share its memory."""
+    """Split a flat tensor into views with the names and shapes of the module's tensors."""
     views: dict[str, Tensor] = {}
     start = 0
     for name, tensor in name_tensors(module).items():

@@ -1,6 +1,6 @@
-"""A small architecture with every op. The worker runs it before it is jailed; tests run it inside the jail.
+"""A small warm-up model that uses every op. The worker runs it before entering the sandbox; tests run it inside.
 
-The first call of an op, in either dtype, may load code or read files. The jail forbids both.
+The first call of an op, in either dtype, may load code or read files, and the sandbox forbids both.
 """
 
 import hashlib
@@ -21,7 +21,7 @@ from zarathustra.scoring.model import validate_count
 
 
 def build_every_op(engine: str = CPU) -> bytes:
-    """Build an architecture with every op of the table: tokens, an image and a vector become one number."""
+    """Build an architecture that uses every op, mapping tokens, an image and a vector to one number."""
     parts = (_build_sequence_part, _build_recurrent_part, _build_image_part, _build_vector_part, _build_head)
     nodes = [node for build in parts for node in build()]
     inputs = [
@@ -36,7 +36,7 @@ def build_every_op(engine: str = CPU) -> bytes:
 
 
 def build_every_op_evaluator() -> bytes:
-    """Build an evaluator that fits it, with three of the generators and every function of a target."""
+    """Build an evaluator for the warm-up architecture, using three generators and every target function."""
     document = {
         "format": "evaluator/1",
         "inputs": {
@@ -53,14 +53,15 @@ def build_every_op_evaluator() -> bytes:
 
 
 def build_tensors(architecture: Architecture) -> Tensors:
-    """Build small fixed parameters for any architecture."""
+    """Build small, fixed weights for any architecture."""
     return {name: _fill(spec) for name, spec in architecture.tensors.items()}
 
 
 def run_every_op(engine: str = CPU) -> str:
-    """Score the architecture with every op for one round, and compute every metric.
+    """Score the warm-up model for one round, and compute every metric.
 
-    Returns a digest of the bits of outputs and targets. Two processes that round in different ways hardly ever agree.
+    Returns a digest of its outputs and targets, which almost certainly differs between processes that round
+    differently.
     """
     architecture = validate_count(parse_architecture(build_every_op(engine)))
     evaluator, tensors = parse_evaluator(build_every_op_evaluator()), build_tensors(architecture)

@@ -1,8 +1,8 @@
-"""The jailed worker of the engine `cpu`: it computes with torch, on one code path, and each round twice for the guard.
+"""Sandboxed worker for the legacy `cpu` engine. Scores with PyTorch, and repeats each round with noise.
 
-`scorer` starts it as `python -m zarathustra.scoring.legacy_torch.worker <socket fd> <parent pid>`. Its environment is
-`pins.PINS` and nothing else. The worker imports torch and runs every op once before `sandbox.worker` jails it: nothing
-can be loaded inside the jail.
+`scorer` starts it as `python -m zarathustra.scoring.legacy_torch.worker <socket fd> <parent pid>`, with
+`worker_environment.PINS` as its entire environment. The worker imports torch and runs every op once before entering the
+sandbox, where nothing more can be loaded.
 """
 
 import sys
@@ -18,12 +18,12 @@ from zarathustra.scoring.legacy_torch.engine import configure_torch, has_gpu, na
 from zarathustra.scoring.legacy_torch.rounds import load_model, score_model
 from zarathustra.scoring.model import validate_count
 
-# Beyond what is loaded: a file with 50 million parameters, its tensors and the guard's in float64, and activations.
+# Memory beyond startup: a file of 50 million weights, float64 tensors of the model and its noisy copy, and activations.
 LIMITS = isolation.Limits(memory_bytes=1536 * 1024 * 1024)
 
 
 def main(descriptor: int, parent: int) -> None:
-    """Prepare and jail this process, then score the jobs from the socket `descriptor` until it closes."""
+    """Warm up and sandbox this process, then serve scoring jobs on the socket `descriptor` until it closes."""
     isolation.die_with(parent)
     configure_torch()
     engine = name_engine(warmup.run_every_op())
@@ -37,7 +37,7 @@ def main(descriptor: int, parent: int) -> None:
 
 
 def validate_engine(architecture: Architecture) -> Architecture:
-    """Return the architecture. Raises Invalid unless this worker computes it, as the closed form says."""
+    """Return the architecture. Raises Invalid if this worker cannot run it or PyTorch builds unexpected tensors."""
     if architecture.is_exact:
         raise Invalid(Reason.BAD_ARGUMENT, "another engine computes this architecture", engine=EXACT)
     if architecture.engine == CUDA and not has_gpu():
@@ -46,7 +46,7 @@ def validate_engine(architecture: Architecture) -> Architecture:
 
 
 def explain(error: Exception) -> Reason:
-    """As `find_reason`. torch raises RuntimeError for all else, its lack of memory included."""
+    """Like `find_reason`, but also maps RuntimeError, which PyTorch raises for out-of-memory and other failures."""
     if not isinstance(error, RuntimeError):
         return find_reason(error)
     if has_gpu():

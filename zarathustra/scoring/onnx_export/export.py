@@ -20,6 +20,7 @@ from zarathustra.formats.preprocessing import (
     Column,
     ImagePreprocessing,
     NumberColumn,
+    Preprocessing,
     RawColumn,
     Supervised,
     Tabular,
@@ -35,6 +36,13 @@ ORIGIN_SECONDS: Final = np.array(np.datetime64(DATE_ORIGIN, "s"), np.float64)
 # RE2 syntax for what `clean_text` treats as white space: separators, controls and changes of direction.
 SPACE: Final = r"[\p{Z}\p{Cc}\x{202a}-\x{202e}\x{2066}-\x{2069}]"
 PATTERN_CATEGORIES: Final = 64  # RE2 limits the size of a compiled pattern
+
+
+def export_model(architecture: Architecture, tensors: Tensors, preprocessing: Preprocessing | None) -> bytes:
+    """Return a model as an ONNX file, with the preprocessing inside if it is that of a table or of images."""
+    if isinstance(preprocessing, Supervised):
+        return export_pipeline(architecture, tensors, preprocessing)
+    return export_network(architecture, tensors)
 
 
 def export_network(architecture: Architecture, tensors: Tensors) -> bytes:

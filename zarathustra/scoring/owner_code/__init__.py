@@ -1,1 +1,1 @@
-"""A project's Python evaluator: the owner's code in a jailed child, which may ask the model and nothing else."""
+"""Runs a project owner's Python evaluator in a sandboxed process that can only call the model."""

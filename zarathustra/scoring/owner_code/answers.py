@@ -1,4 +1,4 @@
-"""The model as a Python evaluator sees it: arrays in, arrays out. Runs in the jailed worker."""
+"""Serves a Python evaluator's calls to the model: arrays in, arrays out. Runs in the sandboxed worker."""
 
 import math
 from collections.abc import Callable
@@ -13,13 +13,13 @@ from zarathustra.scoring.metrics import Outputs
 from zarathustra.scoring.owner_code.arrays import Array, encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import MAX_MESSAGE_BYTES, Kind
 
-Compute = Callable[[Samples, bool], Outputs]  # `True` asks for the model under the guard's noise, if its engine has one
+Compute = Callable[[Samples, bool], Outputs]  # `True` requests the stability check's noise, if the engine has it
 
 
 class AskedModel:
-    """A model that answers calls, as it is and under the guard's noise.
+    """Serves a Python evaluator's calls to a model, with or without the noise of the stability check.
 
-    It computes at most `samples` samples for each of the two: the price of the scoring job was computed with them.
+    Each of the two variants computes at most `samples` samples, the number on which the job's cost estimate is based.
     """
 
     def __init__(self, architecture: Architecture, compute: Compute, *, samples: int) -> None:
@@ -28,7 +28,7 @@ class AskedModel:
         self._left = [samples, samples]
 
     def answer(self, call: bytes) -> bytes:
-        """Answer a CALL with an OUTPUT. Raises Invalid with the reason why there is none."""
+        """Handle a CALL message and return the OUTPUT message. Raises Invalid with the reason if the call fails."""
         is_noisy = call[1] == 1
         samples = self._read_samples(parse_arrays(call, 2))
         count = len(next(iter(samples.values())))
@@ -44,7 +44,7 @@ class AskedModel:
         return encode_arrays(bytes([Kind.OUTPUT]), shaped)
 
     def _read_samples(self, arrays: list[Array]) -> Samples:
-        """Name the arrays by the architecture's inputs, in their order. Raises Invalid(BAD_SHAPE)."""
+        """Validate the arrays and key them by the architecture's input ids, in order. Raises Invalid(BAD_SHAPE)."""
         inputs = self._architecture.inputs
         if len(arrays) != len(inputs) or len({array.shape[:1] for array in arrays}) != 1:
             raise Invalid(Reason.BAD_SHAPE, "the model takes one array for each input, with as many samples")

@@ -1,4 +1,4 @@
-"""Arrays as bytes, between an evaluator's code and the model's worker. Little-endian; no pickle, no padding.
+"""Array encoding between a Python evaluator and the model's worker. Little-endian, with no pickle or padding.
 
 arrays   count u8 | array, …
 array    type u8 (0: float64, 1: int64) | rank u8 | shape u32 × rank | data
@@ -17,14 +17,14 @@ from zarathustra.core.reasons import Reason
 
 ARRAY_HEADER = struct.Struct("<BB")
 TYPES = (np.dtype("<f8"), np.dtype("<i8"))
-MAX_ARRAYS = 8  # as many as an architecture has inputs
-MAX_RANK = 6  # with the samples
+MAX_ARRAYS = 8  # an architecture's maximum number of inputs
+MAX_RANK = 6  # including the batch dimension
 
 Array = NDArray[Any]
 
 
 def encode_arrays(prefix: bytes, arrays: Sequence[Array]) -> bytes:
-    """Return `prefix` and arrays of float64 or int64 as one message: they can fill much of a child's memory."""
+    """Encode `prefix` and float64 or int64 arrays as one message. They are joined only once to save memory."""
     parts = [prefix, bytes([len(arrays)])]
     for array in arrays:
         parts.append(ARRAY_HEADER.pack(TYPES.index(array.dtype), array.ndim))
@@ -34,9 +34,9 @@ def encode_arrays(prefix: bytes, arrays: Sequence[Array]) -> bytes:
 
 
 def parse_arrays(body: bytes, start: int) -> list[Array]:
-    """Parse the arrays after `start` bytes: read-only views of `body`.
+    """Parse the arrays that begin at offset `start`, as read-only views of `body`.
 
-    Raises Invalid(BAD_SHAPE) unless every byte belongs to them.
+    Raises Invalid(BAD_SHAPE) if they are malformed or followed by extra bytes.
     """
     try:
         return _parse(body, start)

@@ -1,16 +1,16 @@
-"""What the jailed child that runs an evaluator, its parent and the model's worker say to each other. Little-endian.
+"""Binary protocol between a Python evaluator's sandboxed process (the child), its parent and the model's worker.
 
-to the child          job: key of the generator 16 B | samples u32 | loss range f64, 0 for none |
-                               key of the deal 16 B | round u16 | rounds u16, 0 for no deal |
-                               length of the evaluator's file u32 | the file | its data set, if it has one
-child → worker        CALL     noise u8 | arrays       noise is 1 for the guard's model
-worker → child        OUTPUT   arrays
-                      REFUSAL  reason code, ASCII      the model gives no output
-child → parent        RESULT   score i64 | score under noise i64 | losses, n × i64
-                      FAILURE  reason code, ASCII | line feed | what the owner should know, UTF-8
+    parent → child   job: random generator key 16 B | samples u32 | loss range f64, 0 for none |
+                          row assignment key 16 B | round u16 | rounds u16, 0 for no assignment |
+                          length of the evaluator's file u32 | the file | its data set, if it has one
+    child → worker   CALL     noise u8 | arrays       noise is 1 for the stability check
+    worker → child   OUTPUT   arrays
+                     REFUSAL  reason code, ASCII      the model produced no output
+    child → parent   RESULT   score i64 | score under noise i64 | losses, n × i64
+                     FAILURE  reason code, ASCII | line feed | error text for the owner, UTF-8
 
-Each message is the body of an answer (`sandbox.frames`) and starts with its kind, u8. The parent passes calls and
-outputs on without reading them: both their ends are in a jail, and use `arrays`.
+Numbers are little-endian. Each message is the body of a frame (`sandbox.frames`) and starts with its kind as a u8. The
+parent forwards calls and outputs without parsing them. Both ends are sandboxed and use the `arrays` encoding.
 """
 
 import struct
@@ -31,7 +31,7 @@ MAX_MESSAGE_BYTES = 64 * 1024 * 1024  # a quarter of the child's memory
 
 
 class Kind(IntEnum):
-    """The first byte of a message."""
+    """Message type in the Python evaluator protocol, stored in a message's first byte."""
 
     REFUSAL = 0  # as `jobs.REFUSAL`
     CALL = 1
@@ -42,7 +42,7 @@ class Kind(IntEnum):
 
 @dataclass(frozen=True)
 class Deal:
-    """Which rows of a data set are a round's: those that the key deals to it, among all rounds of the task."""
+    """Identifies a round's data rows: `key` seeds the split of rows among all `rounds`, and `number` picks one."""
 
     key: bytes
     number: int
@@ -51,9 +51,10 @@ class Deal:
 
 @dataclass(frozen=True)
 class RoundJob:
-    """One round of an evaluator. `loss_range` is None if it returns a score.
+    """One round of a Python evaluator. `loss_range` is None if it returns a score instead of per-sample losses.
 
-    `deal` is None if the model's engine is not exact. The evaluator then runs again, under the guard's noise.
+    `deal` is None if the model's engine is not exact. The evaluator then runs a second time with noise, as a stability
+    check.
     """
 
     key: bytes
@@ -62,7 +63,7 @@ class RoundJob:
     source: bytes
     data: bytes = b""
     deal: Deal | None = None
-    calls: int = MAX_CALLS  # of the model, which the parent counts
+    calls: int = MAX_CALLS  # maximum number of model calls, enforced by the parent
 
 
 NO_DEAL = Deal(bytes(16), 0, 0)
@@ -89,7 +90,7 @@ def encode_result(official: Round, noisy: Micro) -> bytes:
 
 
 def parse_result(body: bytes, job: RoundJob) -> tuple[Round, Micro]:
-    """Parse a RESULT: the round, and its score under noise. Raises Invalid(CRASH) if it is not of this job's form."""
+    """Parse a RESULT message into the round and its score under noise. Raises Invalid(CRASH) if malformed."""
     count = 0 if job.loss_range is None else job.samples
     if len(body) != 1 + INTEGER.itemsize * (2 + count):
         raise Invalid(Reason.CRASH, "the evaluator's result is malformed")

@@ -1,6 +1,7 @@
-"""Runs the owner's `evaluate(model, rng)` for one round, inside the jail, and says what came of it.
+"""Runs the project owner's `evaluate(model, rng)` for one round inside the sandbox, and reports the result.
 
-The code may do to this process what it likes: the process serves one round, and its parent trusts no answer.
+The owner's code has full control of this process. The process serves only one round, and its parent treats every
+response as untrusted. Error messages raised here end up in evaluation reports.
 """
 
 from collections.abc import Callable
@@ -28,11 +29,11 @@ Model = Callable[..., Array | tuple[Array, ...]]
 
 
 class ModelRefusedError(BaseException):
-    """The model gives no output. Not an `Exception`: the owner's code should not catch it by accident."""
+    """A model call failed. Derives from BaseException so that the owner's code does not catch it by accident."""
 
 
 def serve(descriptor: int) -> None:
-    """Run the job that arrives on `descriptor`. Answer with its result, or with the reason why it has none."""
+    """Run the job that arrives on `descriptor`, and respond with its result or the reason why it failed."""
     rehearse()
     job = parse_round_job(read_answer(descriptor))
     try:
@@ -49,14 +50,14 @@ def serve(descriptor: int) -> None:
 
 
 def rehearse() -> None:
-    """Run a small evaluator: the process then owns the memory pages that the job will need."""
+    """Warm up by running a tiny evaluator, so that the memory pages the real job needs are already faulted in."""
     source = b"def evaluate(model, rng): return rng.random() + model(rng.standard_normal(3)).sum()"
     run(RoundJob(bytes(16), samples=1, loss_range=None, source=source), np.exp)
 
 
 def run(job: RoundJob, model: Model) -> Round:
-    """Run the evaluator with a generator that depends only on the job's key. Raises what the evaluator raises."""
-    np.random.seed(np.frombuffer(job.key, "<u4"))  # numpy's global generator was loaded with the system's random bytes
+    """Run the owner's evaluator with a random generator seeded only by the job's key. Its exceptions propagate."""
+    np.random.seed(np.frombuffer(job.key, "<u4"))  # NumPy's global generator was seeded by the OS at import
     names: dict[str, Any] = {"__name__": "evaluator"}
     exec(compile_source(job.source), names)  # noqa: S102  (this process is jailed for it)
     if "GRID" in names:
@@ -66,7 +67,7 @@ def run(job: RoundJob, model: Model) -> Round:
 
 
 def round_both_ways(model: Model, grid: float) -> Model:
-    """Return the model with what it gets and gives rounded: small differences between machines then seldom grow."""
+    """Wrap a model to round its inputs and outputs to `grid`, so small differences between machines rarely grow."""
 
     def call(*inputs: Any) -> Array | tuple[Array, ...]:
         outputs = model(*(snap(one, grid) if np.asarray(one).dtype.kind == "f" else one for one in inputs))
@@ -76,7 +77,7 @@ def round_both_ways(model: Model, grid: float) -> Model:
 
 
 class Data(dict[str, Array]):
-    """The arrays of the data set, by their names."""
+    """The `data` argument of a Python evaluator: the data set's arrays by name."""
 
     def __init__(self, job: RoundJob) -> None:
         super().__init__(read_arrays(job.data))
@@ -84,9 +85,9 @@ class Data(dict[str, Array]):
 
     @property
     def rows(self) -> Array:
-        """The numbers of this round's rows, SAMPLES of them. No round of the task has one of them again.
+        """The indices of this round's SAMPLES rows. No other round of the task uses any of them.
 
-        Raises ValueError if there are too few for all rounds, and for a model whose engine is not exact.
+        Raises ValueError if the data set has too few rows for all rounds, or if the model's engine is not exact.
         """
         deal, samples = self._job.deal, self._job.samples
         if deal is None:
@@ -100,21 +101,21 @@ class Data(dict[str, Array]):
 
 @cache
 def compile_source(source: bytes) -> CodeType:
-    """Compile the evaluator: once, although it runs twice."""
+    """Compile the evaluator's source. Cached, because the stability check runs it a second time."""
     return compile(source.decode(), FILE_NAME, "exec")
 
 
 def round_values(values: object) -> object:
-    """Round what a model gets to float32: the code's own last bits may differ between machines, and no score should."""
+    """Round model inputs to float32, so that last-bit differences in the owner's code do not affect the score."""
     array = np.asarray(values)
     if array.dtype.kind != "f":
         return array
-    with np.errstate(over="ignore"):  # the model's output is then infinite, and refused
+    with np.errstate(over="ignore"):  # the model's output is then infinite and gets rejected
         return array.astype(np.float32)
 
 
 def run_noisy(job: RoundJob, model: Model) -> Micro:
-    """Return the score for the guard's model. Raises Invalid(UNSTABLE) if there is none."""
+    """Run the evaluator on the noisy model for the stability check. Raises Invalid(UNSTABLE) if that fails."""
     try:
         return run(job, model).score
     except Exception as error:
@@ -122,7 +123,7 @@ def run_noisy(job: RoundJob, model: Model) -> Micro:
 
 
 def measure(result: object, job: RoundJob) -> Round:
-    """Turn what `evaluate` returned into a round. Raises Invalid(BAD_SCORE) if it is no score and no losses."""
+    """Convert the return value of `evaluate` to a `Round`. Raises Invalid(BAD_SCORE) unless a score or losses."""
     values = np.asarray(result)
     if values.dtype.kind not in "fiu" or not np.isfinite(values).all():
         raise Invalid(Reason.BAD_SCORE, "evaluate must return finite numbers")
@@ -137,7 +138,7 @@ def measure(result: object, job: RoundJob) -> Round:
 
 
 def build_philox(key: bytes) -> np.random.Philox:
-    """Return `np.random.Philox(key=int.from_bytes(key, "big"))`, which would first ask the system for random bytes."""
+    """Equivalent of `np.random.Philox(key=int.from_bytes(key, "big"))` that does not ask the OS for entropy."""
     philox = np.random.Philox(0)
     words = np.array([int.from_bytes(key[8:], "big"), int.from_bytes(key[:8], "big")], np.uint64)
     philox.state = {**philox.state, "state": {"counter": np.zeros(4, np.uint64), "key": words}}
@@ -145,7 +146,7 @@ def build_philox(key: bytes) -> np.random.Philox:
 
 
 def call_model(descriptor: int, is_noisy: bool, *inputs: object) -> Array | tuple[Array, ...]:
-    """Return the model's output for arrays of samples, one for each input: float64, samples × the output's shape.
+    """Call the model in the worker with one batch per input. Returns float64 of shape samples × output shape.
 
     If there are several outputs, returns a tuple in the architecture's order.
     """
@@ -159,7 +160,7 @@ def call_model(descriptor: int, is_noisy: bool, *inputs: object) -> Array | tupl
 
 
 def encode_failure(error: BaseException) -> bytes:
-    """Encode the reason of a failure, with the last line of its traceback."""
+    """Encode an exception as a FAILURE message with its reason code, evaluator line number and text."""
     reason, text = Reason.EVALUATOR_ERROR, f"{type(error).__name__}: {error}"
     if isinstance(error, Invalid):
         reason, text = error.reason, error.message
@@ -169,7 +170,7 @@ def encode_failure(error: BaseException) -> bytes:
 
 
 def find_line(error: BaseException) -> int:
-    """Return the last line of the evaluator's file that an error passed, or 0 if it arose outside."""
+    """Return the innermost line number of the evaluator's file in the traceback, or 0 if there is none."""
     line, traceback = 0, error.__traceback__
     while traceback is not None:
         if traceback.tb_frame.f_code.co_filename == FILE_NAME:

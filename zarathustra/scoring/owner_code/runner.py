@@ -1,4 +1,4 @@
-"""The parent's side: runs each round of a Python evaluator in a jailed child, and passes its calls on to the model."""
+"""Runs each round of a Python evaluator in a sandboxed child process, and forwards its calls to the model."""
 
 import asyncio
 import platform
@@ -30,14 +30,14 @@ from zarathustra.scoring.worker_environment import PINS
 from zarathustra.wire.evaluator import MAX_DETAIL_LENGTH
 
 ZYGOTE_MODULE = "zarathustra.scoring.owner_code.zygote"
-SOLVER_MODULE = "zarathustra.scoring.owner_code.solver_zygote"  # the same with scipy
+SOLVER_MODULE = "zarathustra.scoring.owner_code.solver_zygote"  # also preloads SciPy
 ENVIRONMENT: Mapping[str, str] = {
     **PINS,
     "OPENBLAS_CORETYPE": "ARMV8" if platform.machine() == "aarch64" else "Nehalem",  # numpy's matrix products
-    "PYTHONHASHSEED": "0",  # sets of text have one order
+    "PYTHONHASHSEED": "0",  # makes the iteration order of string sets deterministic
 }
-ROUND_SECONDS = 10.0  # wall-clock time of one round, the model's part included
-CALL_SECONDS = 0.05  # more for each call that the evaluator declares beyond the usual number
+ROUND_SECONDS = 10.0  # wall-clock limit for one round, including the model's time
+CALL_SECONDS = 0.05  # extra time for each call that the evaluator declares beyond the default number
 
 MODEL_REASONS = frozenset(
     {Reason.BAD_SHAPE, Reason.NOT_FINITE, Reason.OUT_OF_RANGE, Reason.TOO_EXPENSIVE, Reason.MEMORY, Reason.CRASH}
@@ -48,13 +48,16 @@ CODE_REASONS = frozenset(
 # Memory depends on the machine, and the sample budget on how the rounds are sliced.
 UNSKIPPABLE_REASONS = frozenset({Reason.MEMORY, Reason.TOO_EXPENSIVE})
 
-ENDED = (OSError, asyncio.IncompleteReadError)  # what a link raises when its child has ended: `conclude` says why
+ENDED = (OSError, asyncio.IncompleteReadError)  # raised by a link once its child has exited; see `conclude`
 
 CallModel = Callable[[bytes], Awaitable[bytes]]  # CALL in, OUTPUT or REFUSAL out; raises no OSError
 
 
 class OwnerCode:
-    """Runs evaluators, one round at a time. Use as an async context manager. Not safe for concurrent use."""
+    """Runs Python evaluators in the sandbox, one round at a time.
+
+    Use it as an async context manager. Not safe for concurrent use.
+    """
 
     def __init__(
         self,
@@ -67,7 +70,7 @@ class OwnerCode:
         self._environment = environment
         self._round_seconds = round_seconds
         self._zygote: JailedProcess | None = None
-        self._next: Link | None = None  # of the next round's child: it enters its jail while this round runs
+        self._next: Link | None = None  # the next round's child, which starts up while this round runs
 
     async def __aenter__(self) -> "OwnerCode":
         return self
@@ -76,7 +79,7 @@ class OwnerCode:
         await self.stop()
 
     async def start(self) -> JailedProcess:
-        """Start a zygote unless one runs. Raises Retry(SANDBOX_UNAVAILABLE)."""
+        """Start the zygote (fork server) if it is not running. Raises Retry(SANDBOX_UNAVAILABLE)."""
         if self._zygote is not None and not self._zygote.is_usable:
             await self.stop()
         if self._zygote is None:
@@ -84,7 +87,7 @@ class OwnerCode:
         return self._zygote
 
     async def stop(self) -> None:
-        """End the zygote, and with it its children. Idempotent."""
+        """Kill the zygote and its children. Idempotent."""
         if self._next is not None:
             self._next.close()
         zygote, self._zygote, self._next = self._zygote, None, None
@@ -100,7 +103,7 @@ class OwnerCode:
         is_exact: bool = False,
         rounds: range | None = None,
     ) -> ModelRun:
-        """Score `rounds`, by default all. Raises as `run_round`, and Invalid(UNSTABLE) if rounding decides."""
+        """Score `rounds` (default: all). Raises like `run_round`, or Invalid(UNSTABLE) if the stability check fails."""
         results: list[Round] = []
         failures: list[Invalid] = []
         shift = 0
@@ -129,10 +132,12 @@ class OwnerCode:
         )
 
     async def run_round(self, job: RoundJob, call_model: CallModel) -> tuple[Round, Micro]:
-        """Run the evaluator on the model, and again under the guard's noise unless the model is exact, in one child.
+        """Run one round of the evaluator in a new child.
 
-        Raises Invalid with the reason why there is no result; its `detail` names the owner's line. Raises Retry with
-        one of `MACHINE_REASONS` if this machine does not finish the round, and what `call_model` raises.
+        Unless the engine is exact, the child repeats it with noise.
+
+        Raises Invalid with the reason if the round fails; its `detail` gives the line in the owner's code. Raises Retry
+        with one of `MACHINE_REASONS` if this machine cannot finish the round. Exceptions from `call_model` propagate.
         """
         zygote = await self.start()
         conversation = Conversation(job, call_model)
@@ -151,45 +156,45 @@ class OwnerCode:
         except ENDED as error:
             raise Retry(Reason.SANDBOX_UNAVAILABLE, "the zygote has ended") from error
         finally:
-            if not has_ended:  # the zygote's end is the child's too
+            if not has_ended:  # killing the zygote kills the child too
                 await self.stop()
         return conversation.conclude(signal_number)
 
 
 class Conversation:
-    """What one child says: calls of the model, then its result."""
+    """The message exchange with one evaluator process: its job, its calls to the model, then its result."""
 
     def __init__(self, job: RoundJob, call_model: CallModel) -> None:
         self._job = job
         self._call_model = call_model
         self._calls = 0
-        self._refusal: Reason | None = None  # the model's; it decides, whatever the owner's code makes of it
+        self._refusal: Reason | None = None  # a model error overrides whatever the owner's code reports
         self._last = b""
 
     async def begin(self, link: Link) -> None:
-        """Send the job."""
+        """Check that the child is sandboxed, then send it the job."""
         with suppress(*ENDED):
             _validate_greeting(await link.read_answer(max_bytes=MAX_GREETING_BYTES))
             await link.answer(*encode_round_job(self._job))
 
     async def hold(self, link: Link) -> None:
-        """Answer calls until the child has sent its result or has ended."""
+        """Serve the child's model calls until it sends its result or exits."""
         with suppress(*ENDED):
             while (message := await link.read_answer(max_bytes=MAX_MESSAGE_BYTES))[:1] == bytes([Kind.CALL]):
                 await link.answer(await self._answer(message))
             self._last = message
 
     async def end_child(self, zygote: JailedProcess) -> int:
-        """End the child if it has sent its result: nobody waits for that. Return the signal that ended it before."""
+        """Kill the child if it has sent its result. Otherwise wait for it, and return the signal that killed it."""
         if not self._last:
             return await zygote.wait_for_child()
         await zygote.end_child()
         return 0
 
     async def _answer(self, call: bytes) -> bytes:
-        """Ask the model, unless it has refused before."""
+        """Forward a call to the model, unless an earlier call failed or the call limit is exceeded."""
         self._calls += 1
-        if self._refusal is None and self._calls > 2 * self._job.calls:  # in both runs
+        if self._refusal is None and self._calls > 2 * self._job.calls:  # the run with noise counts too
             self._refusal = Reason.TOO_EXPENSIVE
         if self._refusal is None:
             answer = await self._call_model(call)
@@ -200,28 +205,28 @@ class Conversation:
         return encode_refusal(self._refusal)
 
     def conclude(self, signal_number: int) -> tuple[Round, Micro]:
-        """Return the result. Raises Invalid with the reason why there is none, Retry after a signal."""
+        """Return the child's result. Raises Invalid with the reason if it failed, or Retry if a signal killed it."""
         if not self._last:
-            raise self._blame(signal_number)
+            raise self._explain_exit(signal_number)
         if self._last[0] == Kind.RESULT and self._refusal is None:
             return parse_result(self._last, self._job)
         reason, _, detail = self._last[1:].partition(b"\n") if self._last[0] == Kind.FAILURE else (b"", b"", b"")
         cause = self._refusal or _find_reason(reason, CODE_REASONS)
         raise Invalid(cause, "run the evaluator", detail=clean_detail(detail))
 
-    def _blame(self, signal_number: int) -> Invalid | Retry:
-        """Return why the child ended without a result."""
-        if signal_number == signal.SIGKILL:  # not sent by this class: the kernel or a person killed it
+    def _explain_exit(self, signal_number: int) -> Invalid | Retry:
+        """Return the error for a child that exited without sending a result."""
+        if signal_number == signal.SIGKILL:  # we did not send this: the kernel or an administrator did
             return Retry(Reason.MEMORY, "the evaluator was killed from outside; give it more memory")
         if signal_number == signal.SIGXCPU:
-            return Retry(Reason.TIMEOUT, "the evaluator used up its processor time")
+            return Retry(Reason.TIMEOUT, "the evaluator used up its CPU time")
         if signal_number:
             return Retry(Reason.CRASH, "a signal ended the evaluator", signal=signal_number)
-        return Invalid(self._refusal or Reason.CRASH, "the evaluator ended itself without a result")
+        return Invalid(self._refusal or Reason.CRASH, "the evaluator exited without a result")
 
 
 def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, is_exact: bool = False) -> RoundJob:
-    """Build round `number` of a scoring job."""
+    """Build the Python evaluator's job for round `number` of a scoring job."""
     return RoundJob(
         key=sub_seed(job.seed, number)[:16],
         samples=declared.samples,
@@ -234,7 +239,7 @@ def build_round_job(job: ScoringJob, declared: PythonEvaluator, number: int, *, 
 
 
 def clean_detail(text: bytes) -> str:
-    """Make a stranger's text fit for reports, logs and terminals: printable ASCII, and short."""
+    """Sanitize untrusted text for reports, logs and terminals: truncate it and keep only printable ASCII."""
     letters = text.decode("utf-8", "replace")[:MAX_DETAIL_LENGTH]
     return "".join(letter if " " <= letter <= "~" else "?" for letter in letters)
 
@@ -244,7 +249,7 @@ def _find_reason(code: bytes, allowed: frozenset[Reason]) -> Reason:
 
 
 def _validate_greeting(greeting: bytes) -> None:
-    """Raise Retry unless the child is jailed."""
+    """Raise Retry if the child's greeting reports that sandboxing failed."""
     cause = parse_object(greeting, max_bytes=MAX_GREETING_BYTES).get("message")
     if cause is not None:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, str(cause)[:MAX_DETAIL_LENGTH])

@@ -1,6 +1,6 @@
-"""The zygote for evaluators that import scipy, which takes seconds to load and is not on every machine.
+"""Zygote for Python evaluators that import SciPy, which takes seconds to load and may not be installed.
 
-`runner` starts it as it does `zygote`. What a solver loads only when it is first used must be loaded here, too.
+`runner` starts it the same way as `zygote`. Modules that SciPy imports lazily must be loaded here too.
 """
 
 import sys
@@ -17,7 +17,7 @@ def main(descriptor: int, parent: int) -> None:
 
 
 def warm_up() -> None:
-    """Use each of `python_evaluator.SOLVERS`: the jail lets no child open a file."""
+    """Exercise each module in `python_evaluator.SOLVERS` to trigger lazy imports, which the sandbox would block."""
     x = np.linspace(0.0, 1.0, 9)
     for method in ("RK45", "Radau", "BDF", "LSODA"):
         integrate.solve_ivp(lambda _, y: -y, (0.0, 1.0), [1.0], method=method)

@@ -1,7 +1,7 @@
-"""The process that forks a jailed child for each round of a Python evaluator. It has numpy, and no torch.
+"""Zygote (fork server) that forks a sandboxed child for each round of a Python evaluator. Loads NumPy, not torch.
 
-`runner` starts it as `python -m zarathustra.scoring.owner_code.zygote <socket fd> <parent pid>`. Its environment is
-`runner.ENVIRONMENT` and nothing else.
+`runner` starts it as `python -m zarathustra.scoring.owner_code.zygote <socket fd> <parent pid>`, with
+`runner.ENVIRONMENT` as its entire environment.
 """
 
 import os
@@ -18,8 +18,8 @@ LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024, cpu_seconds=5, has_ran
 
 
 def main(descriptor: int, parent: int) -> None:
-    """Load everything that an evaluator may use, then serve. Exits if numpy does not follow the pins."""
-    is_pinned = os.environ.get("NPY_DISABLE_CPU_FEATURES") != ""  # `project check` lifts the pins
+    """Preload everything that an evaluator may use, then serve. Exits if NumPy still uses CPU-specific kernels."""
+    is_pinned = os.environ.get("NPY_DISABLE_CPU_FEATURES") != ""  # `project check` enables all CPU features
     if is_pinned and any(__cpu_features__[name] for name in __cpu_dispatch__):
         raise SystemExit("numpy chooses its kernels by processor")
     warm_up()
@@ -27,7 +27,7 @@ def main(descriptor: int, parent: int) -> None:
 
 
 def warm_up() -> None:
-    """Use what numpy loads only when it is first asked for: the jail lets no child open a file."""
+    """Trigger NumPy's lazy imports now, because a sandboxed child cannot open files."""
     square = np.eye(2)
     np.linalg.inv(square @ square)
     np.fft.fft(square[0])

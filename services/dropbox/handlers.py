@@ -3,6 +3,7 @@
     GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that length would be taken now
     POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
     POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's released test set
+    POST /v1/projects/{project}/metadata      201 {"cid": "…"}; the body is a new metadata file
 
 In a competition, the claimant whose turn it is may add `?cid=…&salt=0x…` to any of them. If the two open its
 commitment, limits that other people can exhaust do not apply to it.
@@ -29,6 +30,8 @@ from zarathustra.core.project import MAX_PROJECT, Project
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Cid, ProjectId
 from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
+from zarathustra.formats.metadata import parse_metadata
 from zarathustra.formats.model_file import validate_submission
 from zarathustra.formats.open_architecture import AnyArchitecture, parse_any_architecture
 from zarathustra.formats.parameters import compute_max_parameters_bytes
@@ -104,12 +107,13 @@ class DropBox:
         self._checking = asyncio.Lock()  # a file can have 288 MiB, and only one is in memory
 
     def build_routes(self) -> list[web.RouteDef]:
-        """Build the three routes."""
+        """Build the routes."""
         project = "/v1/projects/{project}"
         return [
             web.get(project, self.on_project),
             web.post(f"{project}/submissions", self.on_submission),
             web.post(f"{project}/test-set", self.on_test_set),
+            web.post(f"{project}/metadata", self.on_metadata),
         ]
 
     async def on_project(self, request: web.Request) -> web.Response:
@@ -146,6 +150,15 @@ class DropBox:
             if await asyncio.to_thread(compute_cid, content) != cid:
                 raise Invalid(Reason.WRONG_TEST_SET, f"the file is not the released test set, {cid}")
             await self._pin_test_set(cid, content, self._competitions.name_pin_end(caller.project))
+        return web.json_response({"cid": cid}, status=201)
+
+    async def on_metadata(self, request: web.Request) -> web.Response:
+        """Take a metadata file from an owner who has no IPFS node at hand. It is pinned once the chain names it."""
+        caller = await self._admit(request)
+        length = validate_length(request.content_length, MAX_METADATA_BYTES, name="metadata files")
+        async with self._receive(request, caller, length) as content:
+            parse_metadata(content)
+            cid = await self._writer.add(content, is_pinned=False)
         return web.json_response({"cid": cid}, status=201)
 
     async def _admit(self, request: web.Request) -> Caller:

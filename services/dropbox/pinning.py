@@ -1,6 +1,6 @@
-"""Pins the parameters that contributors revealed, until four weeks after their project's end.
+"""Pins revealed models until four weeks after their project's end, and the metadata that owners set for good.
 
-What is not revealed is left to the store's removal of garbage.
+Uploads that the chain never names are left to the store's garbage collection.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -8,10 +8,11 @@ from typing import Final
 
 from zarathustra.chain.stored import StoredProject
 from zarathustra.core.errors import Invalid, Retry
-from zarathustra.core.facts.events import SubmissionRevealed
+from zarathustra.core.facts.events import MetadataChanged, SubmissionRevealed
 from zarathustra.core.facts.timeline import Seen
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, ProjectId
+from zarathustra.formats.metadata import MAX_BYTES as MAX_METADATA_BYTES
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 from zarathustra.store.cid import BlockId
@@ -26,10 +27,11 @@ LAST_PASSES: Final = 1_024
 KEPT_BLOCKS: Final = 201_600  # four weeks at 12 s: by then the last entries are evaluated, and the owner has the best
 
 FindReveals = Callable[[BlockNumber], Awaitable[Sequence[Seen]]]
-"""Return the reveals from a block on. Raises Retry when no node answers."""
+"""Return the reveals and metadata changes from a block on. Raises Retry when no node answers."""
 
 FetchProject = Callable[[ProjectId], Awaitable[StoredProject]]
-Reveal = tuple[ProjectId, str]  # a model may be in several projects, and is needed until the last one's end
+# A model's project and CID: it may be in several projects, and is needed until the last one ends. Metadata has None.
+Reveal = tuple[ProjectId | None, str]
 
 
 class NoSource:
@@ -64,7 +66,7 @@ class Pinner:
         self._chain_id = chain_id
         self._probe_store = probe_store
         self._first = first
-        self._done: set[Reveal] = set()  # each of them cost its contributor a bond
+        self._done: set[Reveal] = set()  # each of them cost a bond, or an owner's transaction
         self._missing: dict[Reveal, int] = {}  # and the pass in which it was missed first
         self._passes = 0
         self._next_release = BlockNumber(0)
@@ -85,7 +87,8 @@ class Pinner:
         await self._probe_store()  # else every file would seem to be missing
         head = await self._fetch_head()
         facts = [seen.fact for seen in await self._find_reveals(self._first)]
-        revealed = [(fact.project_id, fact.parameters_cid) for fact in facts if isinstance(fact, SubmissionRevealed)]
+        revealed: list[Reveal] = [(None, fact.metadata_cid) for fact in facts if isinstance(fact, MetadataChanged)]
+        revealed += [(fact.project_id, fact.parameters_cid) for fact in facts if isinstance(fact, SubmissionRevealed)]
         self._passes += 1
         for reveal in dict.fromkeys([*revealed, *self._list_due()]):
             if reveal not in self._done:
@@ -105,10 +108,13 @@ class Pinner:
     async def _pin(self, reveal: Reveal) -> None:
         project_id, cid = reveal
         try:
-            project = await self._fetch_project(project_id)
-            await self._writer.pin(cid, end=name_end(self._chain_id, project.open_until + KEPT_BLOCKS))
+            if project_id is None:
+                await self._writer.pin(cid, max_bytes=MAX_METADATA_BYTES)
+            else:
+                project = await self._fetch_project(project_id)
+                await self._writer.pin(cid, end=name_end(self._chain_id, project.open_until + KEPT_BLOCKS))
         except Invalid:
-            pass  # the contributor revealed something that is no file
+            pass  # not a CID, or too large
         except Retry:
             self._missing.setdefault(reveal, self._passes)  # the contributor has another node, or sends it later
             return

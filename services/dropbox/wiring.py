@@ -38,7 +38,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         )
         tasks = ChainTaskReader(rpc, deployment)
         pinner = Pinner(
-            EventSearch(rpc, deployment).find_reveals,
+            EventSearch(rpc, deployment).find_named_files,
             writer,
             runtime,
             fetch_head=tasks.fetch_block_number,

@@ -130,15 +130,16 @@ def find_upload_service(reader: Reader, project_id: ProjectId) -> DropBox:
 
 
 async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:
-    """Return the drop box that a project's metadata names.
+    """Return the upload service that a project's metadata names, or else the network's.
 
-    Raises Invalid(NO_DROP_BOX) when it names none, and as `load_metadata`: what no node serves now may name one.
+    Raises Invalid(NO_DROP_BOX) if there is neither, and as `load_metadata`: unavailable metadata might name one.
     """
     project = await reader.market.fetch_project(project_id)
     metadata = await load_metadata(reader, await fetch_metadata_cid(reader, project_id, project))
-    if not metadata.drop_box:
-        raise Invalid(Reason.NO_DROP_BOX, "find a place for the parameters", project_id=project_id)
-    return DropBox(metadata.drop_box, project_id, may_be_local=reader.network.is_local)
+    address = metadata.drop_box or reader.network.upload_url
+    if not address:
+        raise Invalid(Reason.NO_DROP_BOX, "neither project nor network has an upload service", project_id=project_id)
+    return DropBox(address, project_id, may_be_local=reader.network.is_local)
 
 
 def validate_upload(length: int, reveal_blocks: int, block_seconds: float = BLOCK_SECONDS) -> None:

@@ -90,9 +90,9 @@ class EventSearch:
         logs = await self._scan_markets(OF_SUBMISSION[:1], first, topics)
         return [fact for fact in map(self._decode, logs) if isinstance(fact, SubmissionCommitted)]
 
-    async def find_reveals(self, first: BlockNumber) -> Sequence[Seen]:
-        """Return what all contributors revealed from block `first` on."""
-        return await self._read(await self._scan_markets(("SubmissionRevealed",), first))
+    async def find_named_files(self, first: BlockNumber) -> Sequence[Seen]:
+        """Return all reveals and metadata changes from block `first` on."""
+        return await self._read(await self._scan_markets(("SubmissionRevealed", "MetadataChanged"), first))
 
     async def find_metadata(self, project_id: ProjectId, first: BlockNumber) -> Cid | None:
         """Return what the owner last changed the metadata to, from block `first` on; None if it never did."""

@@ -4,6 +4,7 @@ from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
 from pathlib import Path
 
+import aiohttp
 import pytest
 import pytest_asyncio
 
@@ -24,6 +25,7 @@ from zarathustra.sdk.client import Client
 from zarathustra.sdk.contributing.contributor import commit, draw_ticket, prepare_parameters, reveal
 from zarathustra.sdk.contributing.tickets import TicketFolder
 from zarathustra.sdk.project.initial import build_random_parameters
+from zarathustra.sdk.upload_service import find_drop_box
 from zarathustra.store.memory import MemoryStore
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
@@ -43,7 +45,7 @@ class Place:
     def build_pinner(self) -> Pinner:
         reader = self.client.reader
         return Pinner(
-            EventSearch(reader.rpc, reader.deployment).find_reveals,
+            EventSearch(reader.rpc, reader.deployment).find_named_files,
             self.behind_box,
             Runtime("dropbox"),
             fetch_head=reader.tasks.fetch_block_number,
@@ -94,6 +96,32 @@ async def test_submit__no_own_node__parameters_arrive_after_the_commit(place: Pl
 
     tickets.finish(path)
     assert tickets.find_parameters(ticket) is None
+
+
+async def test_find_drop_box__project_names_none__is_the_networks(place: Place, market: TestMarket) -> None:
+    reader, bare = place.client.reader, await publish(market)
+    with pytest.raises(Invalid, match="neither project nor network"):
+        await find_drop_box(reader, bare)
+    reader = replace(reader, network=replace(reader.network, upload_url="http://127.0.0.1:1"))
+    assert (await find_drop_box(reader, bare)).address == reader.network.upload_url
+    assert (await find_drop_box(reader, place.project_id)).address != reader.network.upload_url
+
+
+async def test_metadata__uploaded__is_validated_and_pinned_once_the_owner_sets_it(
+    place: Place, market: TestMarket
+) -> None:
+    url = f"{(await find_drop_box(place.client.reader, place.project_id)).address}/v1/projects/1/metadata"
+    async with aiohttp.ClientSession() as session:
+        assert (await session.post(url, json={"format": "metadata/1", "title": ""})).status == 400
+        cid = (await (await session.post(url, json={"format": "metadata/1", "title": "New"})).json())["cid"]
+    pinner, model = place.build_pinner(), await place.shared.add(bytes(20_000), is_pinned=False)
+    await pinner.pin_revealed()
+    assert not place.shared.is_pinned(cid)
+    for named in (model, cid):
+        await market.owner_market.set_metadata(place.project_id, named)
+    await pinner.pin_revealed()
+    assert place.shared.is_pinned(cid)
+    assert not place.shared.is_pinned(model)  # too large for metadata
 
 
 async def test_submit__drop_box_is_away__nothing_is_paid(place: Place) -> None:

@@ -82,14 +82,14 @@ async def test_find_of_submission__reopened_twice__has_its_third_task() -> None:
     assert (await search.find_of_submission(PROJECT, INDEX, FIRST))[-1].fact == approved
 
 
-async def test_find_reveals__node_lacks_the_block_of_an_event__retry() -> None:
+async def test_find_named_files__node_lacks_the_block_of_an_event__retry() -> None:
     node, search = make_search((20, SubmissionRevealed(PROJECT, INDEX, "bafk")))
     find_block = node.rpc.answers["eth_getBlockByNumber"]
     node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: (
         None if name == hex(20) and node.count_calls("eth_getLogs") else find_block(name, full)
     )
     with pytest.raises(Retry, match="lacks a block"):
-        await search.find_reveals(FIRST)
+        await search.find_named_files(FIRST)
 
 
 async def test_find_metadata__changed_twice__is_the_last_one() -> None:

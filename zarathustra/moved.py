@@ -279,6 +279,15 @@ MOVED: Final[dict[str, str]] = {
 # A function, class or constant that was renamed or left its module: "module.old_name" -> "module.new_name".
 # If the module itself moved too, use its current path on the left.
 RENAMED: Final[dict[str, str]] = {
+    "services.portal.handlers.find_all": "services.portal.pages.home.find_all",
+    "services.portal.handlers.ADDRESS": "services.portal.pages.home.ADDRESS",
+    "services.portal.handlers.Find": "services.portal.pages.server.Find",
+    "services.portal.handlers.find_leaders": "services.portal.pages.leaderboard.find_leaders",
+    "services.portal.handlers.find_submissions": "services.portal.pages.leaderboard.find_submissions",
+    "services.portal.handlers.find_submission": "services.portal.pages.submission.find_submission",
+    "services.portal.handlers.find_operators": "services.portal.pages.network.find_operators",
+    "services.portal.handlers.find_conduct": "services.portal.pages.network.find_conduct",
+    "services.portal.pages.formatting.tell_verdict": "services.portal.pages.verdict.tell_verdict",
     "zarathustra.scoring.worker.Desk": "zarathustra.scoring.dispatcher.Dispatcher",
     "zarathustra.sdk.project.folder.create_project": "zarathustra.sdk.creating.folders.create_project",
     "zarathustra.sdk.project.folder.create_from_data": "zarathustra.sdk.creating.folders.create_from_data",
@@ -288,6 +297,7 @@ RENAMED: Final[dict[str, str]] = {
     "zarathustra.sdk.project.folder.fetch_files": "zarathustra.sdk.project.download.fetch_files",
     "zarathustra.sdk.project.folder.fetch_named": "zarathustra.sdk.project.download.fetch_named",
     "services.aggregator.early_records.Patience": "services.aggregator.early_records.EarlyRecordPolicy",
+    "zarathustra.chain.sealing.Backing": "zarathustra.chain.restaking.backings.Backing",
     "zarathustra.cli.contributor.session.Desk": "zarathustra.cli.contributor.session.Session",
     "zarathustra.core.bounded_dict.Newest": "zarathustra.core.bounded_dict.BoundedDict",
     "zarathustra.operator.chain_state.task_updates.ChainMovesReader": (

@@ -12,8 +12,6 @@ from services.portal.schemas import (
     Competition,
     DataSource,
     Project,
-    Submission,
-    SubmissionStory,
     Token,
 )
 from zarathustra.core.competition import ClaimStatus, Phase
@@ -174,53 +172,10 @@ def show_usual(score: int | None, project: Project, *, is_gain: bool = False) ->
 def describe_claim(claim: Claim, phase: str) -> str:
     """Return the state of a claim in a few words."""
     if claim.status == ClaimStatus.STANDING.name:
-        if Phase[phase].is_over:
-            return "not verified"
-        return "standing" if claim.submission_index is None else "being verified"
+        return "unverified" if claim.submission_index is None or Phase[phase].is_over else "being verified"
     if claim.status == ClaimStatus.WON.name:
-        return "won"
+        return "verified winner"
     return FAILURES.get(claim.outcome or "", show_status(claim.outcome or claim.status))
-
-
-def tell_verdict(story: SubmissionStory, project: Project) -> str:
-    """Return in one sentence what became of a submission."""
-    one = story.submission
-    if story.claim is not None and one.outcome not in (None, "UNAVAILABLE"):
-        return _tell_claim_verdict(one, story.claim)
-    cost = "the bond is lost" if one.bond_returned is None else "one fee is lost; the rest of the bond came back"
-    match one.outcome:
-        case None:
-            return f"Now: {story.timeline[-1].text}."
-        case "IMPROVED":
-            won = show_amount(one.reward, project.token, project.unit) if one.reward else "its reward"
-            return f"Better than the champion by at least {show_gain(one.gain_lower_bound).lstrip('+')}: it won {won}."
-        case "NOT_IMPROVED" if one.index == 0:
-            return "Accepted as the first champion."
-        case "NOT_IMPROVED":
-            needed = write_gain(Micro(project.terms.min_gain))
-            return f"Its gain is at least {show_gain(one.gain_lower_bound)}, and {needed} was needed to win."
-        case "WORSE":
-            limit = write_gain(Micro(project.terms.worse_tolerance))
-            return f"Worse than the champion by more than {limit}, so {cost}."
-        case "INVALID":
-            return "The operators could not score this model, so the bond is lost."
-        case "UNREVEALED":
-            return f"The model was not revealed, so {cost}."
-        case "UNAVAILABLE":
-            return "No operator could fetch the model."
-        case _:
-            return "Ended without a score, and the bond came back."
-
-
-def _tell_claim_verdict(submission: Submission, claim: Claim) -> str:
-    if submission.gain_lower_bound is None:
-        return f"Claim {claim.number} ended without a score."
-    proven, claimed = show_bound(submission.gain_lower_bound), show_bound(claim.gain)
-    if submission.reward_status == "RETURNED":
-        return f"A dispute overturned the verdict that its gain is at least {proven}."
-    if submission.gain_lower_bound < claim.gain:
-        return f"Its author claimed a gain of at least {claimed}, but the test set proves only {proven}."
-    return f"Its author claimed a gain of at least {claimed}, and the test set proves {proven}."
 
 
 def show_prose(text: str) -> Markup:
@@ -229,6 +184,11 @@ def show_prose(text: str) -> Markup:
     return Markup("").join(
         Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in enumerate(parts)
     )
+
+
+def capitalize(text: str) -> str:
+    """Capitalize the first letter. Unlike `str.capitalize`, this keeps acronyms."""
+    return text[:1].upper() + text[1:]
 
 
 def show_time(at: datetime) -> str:

@@ -1,49 +1,111 @@
-"""The start page: projects in which something can be won, and by what to choose among them."""
+"""The home page with its filters, the search results, and the catalogue of winning models."""
 
+import re
 from collections.abc import Mapping, Sequence
+from contextlib import suppress
 from dataclasses import replace
 from functools import partial
 from typing import Any, Final
 
+from aiohttp import web
 from sqlalchemy.ext.asyncio import AsyncConnection
 from yarl import URL
 
-from services.portal.api.endpoints import Question
+from services.portal.api.endpoints import WISHES, Question
 from services.portal.pages.formatting import COIN, shorten
+from services.portal.pages.server import PageServer
+from services.portal.projection.reads import queries, search
 from services.portal.projection.reads.offers import Wish, count_choices, list_others, read_open, sum_paid
+from services.portal.projection.tables import projects
 from services.portal.schemas import Project
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
+from zarathustra.store.cid import BlockId, parse_cid
 
-PER_PAGE: Final = 50  # projects
-MAX_OTHERS: Final = 20  # projects without a prize; all are in the list
+PER_PAGE: Final = 48  # projects; fills rows of two or three cards
+MAX_OTHERS: Final = 6  # projects on the home page that cannot be entered
 MAX_CHOICES: Final = 12  # tags
+ADDRESS: Final = re.compile(r"0x[0-9a-fA-F]{40}")
+HASH: Final = re.compile(r"(?:0x)?([0-9a-fA-F]{64})")
+
+
+def build_routes(server: PageServer) -> list[web.RouteDef]:
+    show_all = server.show("all_projects.html", find_all, has_parts=True)
+    show_offers = server.show("projects.html", find_offers, options=(*WISHES, "page"))
+    show_mentions = server.show("search.html", find_mentions, options=WISHES)
+
+    async def on_home(request: web.Request) -> web.Response:
+        text = request.query.get("text", "").strip()
+        if ADDRESS.fullmatch(text):
+            raise web.HTTPSeeOther(f"/accounts/{text.lower()}")
+        if HASH.fullmatch(text) or _parse_file(text):
+            return await show_mentions(request)
+        return await (show_all if "after" in request.query else show_offers)(request)
+
+    return [
+        web.get("/", on_home),
+        web.get("/projects", show_all),
+        web.get("/models", server.show("models.html", find_models, has_parts=True)),
+    ]
+
+
+async def find_all(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    return {"projects": await queries.list_projects(connection, asked.part)}
+
+
+async def find_models(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    return {"projects": await queries.list_projects(connection, asked.part, projects.c.has_winner)}
 
 
 async def find_offers(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
-    """Return what the start shows: the projects that fit a reader's wish, and by what else to choose."""
+    """Load the open projects, the highest prize first. A search or filter lists closed ones after them."""
     wish, page = read_wish(asked.options)
     candidates = await read_open(connection)
     offers = [project for project in candidates if not project.obstacle]
-    found = [project for project in offers if wish.fits(project)]
-    shown = found[page * PER_PAGE : (page + 1) * PER_PAGE]
-    is_start = not any(vars(wish).values()) and not page
+    is_filtered = any(vars(wish).values())
+    matches = await search.search_projects(connection, (wish.text, wish.tag)) if is_filtered else ()
+    found = list({project.project_id: project for project in (*offers, *matches) if wish.fits(project)}.values())
+    is_start = not is_filtered and not page
     closed = [project for project in candidates if project.obstacle]
-    others = [*closed, *await list_others(connection, MAX_OTHERS)][:MAX_OTHERS] if is_start else []
     return {
-        "projects": shown,
+        "projects": found[page * PER_PAGE : (page + 1) * PER_PAGE],
         "count": len(found),
-        "total": len(offers),
         "wish": vars(wish),
         "searched": wish.text,
         "is_start": is_start,
-        "choices": describe_choices(offers, wish),
+        "is_filtered": is_filtered,
+        "choices": describe_choices(found, wish),
         "more": address_wish(wish, page=str(page + 1)) if len(found) > (page + 1) * PER_PAGE else None,
         "wish_address": partial(address_choice, wish),
         "paid": await sum_paid(connection),
-        "others": others,
-        "newest": max((project.project_id for project in others), default=0),
+        "stats": await queries.read_stats(connection) if is_start else None,
+        "others": [*closed, *await list_others(connection, MAX_OTHERS)][:MAX_OTHERS] if is_start else [],
     }
+
+
+async def find_mentions(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    """Load the projects, submissions, operators and accounts that a transaction hash, task id or CID refers to."""
+    text = asked.options["text"].strip()
+    file, digits = _parse_file(text), text[-64:].lower()
+    if file is None:
+        mentions, users = await search.search_hash(connection, bytes.fromhex(digits)), []
+    else:
+        mentions, users = await search.search_cid(connection, file), await search.search_project_files(connection, file)
+    named = await search.read_projects(connection, [one.project_id for one in mentions if one.project_id])
+    return {
+        "searched": text,
+        "hash": None if file else f"0x{digits}",
+        "projects": {project.project_id: project for project in (*users[:PER_PAGE], *named)},
+        "submissions": sorted({one[:2] for one in mentions if one.submission_index is not None}),
+        "operators": sorted({f"0x{one.operator.hex()}" for one in mentions if one.operator and not one.project_id}),
+        "accounts": sorted({f"0x{one.account.hex()}" for one in mentions if one.account}),
+    }
+
+
+def _parse_file(text: str) -> BlockId | None:
+    with suppress(Invalid):
+        return parse_cid(text.removeprefix("ipfs://"))
+    return None
 
 
 def read_wish(options: Mapping[str, str]) -> tuple[Wish, int]:

@@ -1,30 +1,33 @@
-"""Pictures as numbers: where lines, dots and words of a plot go. The templates turn them into SVG."""
+"""Lays out the plot of a project's scores over time. The templates turn the coordinates into SVG."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
 from datetime import datetime
+from math import ceil, floor, log10
 from typing import Final, NamedTuple
 
-from services.portal.pages.formatting import show_score
+from services.portal.pages.metric import Metric
 from services.portal.schemas import Submission
 
-LEFT, RIGHT, TOP, BOTTOM = 62.0, 14.0, 14.0, 30.0  # room for the numbers at the axes
-STEPS: Final = (1, 2, 5, 10)  # what people count in
-MIN_SPAN: Final = 1_000  # of the scores at the axis: a first champion stands alone
+LEFT, RIGHT, TOP, BOTTOM = 66.0, 14.0, 26.0, 46.0  # margins for the axis labels and the off-scale markers
+OFF_SCALE: Final = 16.0  # the distance of an off-scale marker from the outermost grid line
+MAX_LABEL: Final = 9  # characters that fit in the left margin
+STEPS: Final = (1, 2, 5, 10)
+MIN_SPAN: Final = 1_000  # of on-chain scores: the axis needs a range even if there is only a baseline
+ON_CHAIN: Final = Metric()
 
 
 class Dot(NamedTuple):
-    """One scored submission. `low` and `high` bound its score, as far as the plot goes."""
+    """A scored submission. `off_scale` is 1 above the axis range, -1 below it, and 0 at its true position."""
 
     x: float
     y: float
-    low: float
-    high: float
+    off_scale: int
     submission: Submission
 
 
 class Mark(NamedTuple):
-    """A number or word at an axis."""
+    """A label on an axis."""
 
     at: float
     text: str
@@ -32,16 +35,16 @@ class Mark(NamedTuple):
 
 @dataclass(frozen=True)
 class Plot:
-    """The score of the champion over time, and the submissions that did not reach it."""
+    """The champion's score over time, and the submissions that did not win."""
 
     width: int
     height: int
-    line: str  # the path of the champion's score
+    line: str  # the SVG path of the champion's score
     champions: tuple[Dot, ...]
     others: tuple[Dot, ...]
     scores: tuple[Mark, ...]
     days: tuple[Mark, ...]
-    to_beat: Mark | None = None  # what the next winner has to reach
+    to_beat: Mark | None = None
     left: float = LEFT
     right: float = RIGHT
 
@@ -54,67 +57,69 @@ def build_plot(
     width: int,
     height: int,
     to_beat: int | None = None,
+    metric: Metric = ON_CHAIN,
 ) -> Plot | None:
-    """Place the champions, oldest first, and others; None while nothing is scored.
+    """Place the champions, oldest first, and the other submissions; None while nothing is scored.
 
-    The later half of the champions makes the scale: beside a first one that knew nothing, no race could be seen.
+    Every champion is drawn at its true value. Outliers among the others are marked as off the scale, because one
+    terrible model would otherwise flatten the whole plot.
     """
     scored = [one for one in champions if one.challenger_score is not None and one.settled_at is not None]
-    rest = [one for one in others if one.challenger_score is not None and one not in scored]
     if not scored:
         return None
+    winners = {one.index for one in scored}
+    rest = [one for one in others if one.challenger_score is not None and one.index not in winners]
     times = [one.settled_at for one in (*scored, *rest) if one.settled_at]
     start, end = min(times), max(*times, until)
-    race = scored[len(scored) // 2 :] if len(scored) > 2 else scored
-    wanted = [one.challenger_score or 0 for one in race] + ([] if to_beat is None else [to_beat])
-    marks = choose_marks(wanted)  # a submission far below stands at the edge
-    low, high = marks[0], marks[-1]
+    marks = choose_marks([metric.to_value(score) for score in _choose_range(scored, rest, to_beat)])
 
-    def place_x(at: datetime | None) -> float:
-        share = 0.0 if at is None or end == start else (at - start) / (end - start)
-        return round(LEFT + share * (width - LEFT - RIGHT), 1)
-
-    def place_y(score: float) -> float:
-        share = (min(max(score, low), high) - low) / (high - low)
-        return round(height - BOTTOM - share * (height - TOP - BOTTOM), 1)
+    def place_y(value: float) -> float:
+        return round(height - BOTTOM - (value - marks[0]) / (marks[-1] - marks[0]) * (height - TOP - BOTTOM), 1)
 
     def place(one: Submission) -> Dot:
-        score, half = one.challenger_score or 0, find_half_width(one)
-        return Dot(place_x(one.settled_at), place_y(score), place_y(score - half), place_y(score + half), one)
+        share = 0.0 if one.settled_at is None or end == start else (one.settled_at - start) / (end - start)
+        y = place_y(metric.to_value(one.challenger_score or 0))
+        side = (y < TOP) - (y > height - BOTTOM)
+        y = (y, TOP - OFF_SCALE, height - BOTTOM + OFF_SCALE)[side]
+        return Dot(round(LEFT + share * (width - LEFT - RIGHT), 1), y, side, one)
 
     dots = tuple(map(place, scored))
-    line = f"M{dots[0].x} {dots[0].y}" + "".join(f"H{dot.x}V{dot.y}" for dot in dots[1:]) + f"H{width - RIGHT}"
     return Plot(
         width=width,
         height=height,
-        line=line,
+        line=f"M{dots[0].x} {dots[0].y}" + "".join(f"H{dot.x}V{dot.y}" for dot in dots[1:]) + f"H{width - RIGHT}",
         champions=dots,
         others=tuple(map(place, rest)),
-        scores=tuple(Mark(place_y(mark), show_score(mark, count_decimals(marks))) for mark in marks),
-        to_beat=None if to_beat is None else Mark(place_y(to_beat), show_score(to_beat)),
-        days=(Mark(LEFT, f"{start:%-d %b %H:%M}"), Mark(width - RIGHT, f"{end:%-d %b %H:%M}")),
+        scores=tuple(Mark(place_y(mark), _label(mark, count_decimals(marks))) for mark in marks),
+        to_beat=None if to_beat is None else Mark(place_y(metric.to_value(to_beat)), metric.value(to_beat)),
+        days=(Mark(LEFT, f"{start:%-d %b, %H:%M}"), Mark(width - RIGHT, f"{end:%-d %b, %H:%M} UTC")),
     )
 
 
-def find_half_width(submission: Submission) -> int:
-    """Return how far the true gain may be from the measured one; 0 for a baseline, which is compared with itself."""
-    if submission.index == 0 or submission.gain_lower_bound is None:
-        return 0
-    return (submission.challenger_score or 0) - (submission.champion_score or 0) - submission.gain_lower_bound
+def _choose_range(champions: Iterable[Submission], others: Iterable[Submission], to_beat: int | None) -> list[int]:
+    """Return the scores that the axis must cover: all champions', and others that are at most as far away again."""
+    scores = [one.challenger_score or 0 for one in champions] + ([] if to_beat is None else [to_beat])
+    low = min(scores)
+    high = max(*scores, low + MIN_SPAN)
+    near = range(2 * low - high, 2 * high - low + 1)
+    return [low, high, *(score for one in others if (score := one.challenger_score or 0) in near)]
 
 
-def choose_marks(scores: Sequence[int]) -> list[int]:
-    """Return three to seven round numbers that enclose all scores, with some room below them."""
+def choose_marks(scores: Sequence[float]) -> list[float]:
+    """Return three to seven round numbers that enclose all values."""
     low, high = min(scores), max(scores)
-    span = max(high - low, MIN_SPAN)
-    low -= span // 4
-    power = 10 ** (len(str(span // 4)) - 1)
-    step = next(power * factor for factor in STEPS if power * factor * 5 >= span)
-    first, last = low // step, -(-max(high, low + 1) // step)
-    return [step * number for number in range(first, max(last, first + 2) + 1)]
+    span = high - low or abs(high) or 1
+    power = 10.0 ** floor(log10(span / 5))
+    step = next((power * factor for factor in STEPS if power * factor * 5 >= span), power * STEPS[-1])
+    first = floor(low / step)
+    return [step * number for number in range(first, max(ceil(high / step), first + 2) + 1)]
 
 
-def count_decimals(marks: Sequence[int]) -> int:
-    """Return how many decimals tell neighbours apart."""
-    step = marks[1] - marks[0]
-    return next((decimals for decimals in range(6) if step % 10 ** (6 - decimals) == 0), 6)
+def count_decimals(marks: Sequence[float]) -> int:
+    """Return how many decimals tell neighbouring labels apart."""
+    return max(0, -floor(log10((marks[1] - marks[0]) * 1.01)))  # a step of 0.1 may have been rounded down
+
+
+def _label(mark: float, decimals: int) -> str:
+    text = f"{mark:,.{decimals}f}"
+    return (text if len(text) <= MAX_LABEL else f"{mark:.3g}").replace("-", "−")

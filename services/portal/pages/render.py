@@ -14,12 +14,9 @@ from zarathustra.core.texts.competitions import OWNER_CAVEAT
 from zarathustra.kit.brief import write_gain
 
 HERE: Final = Path(__file__).parent
+CONTENT_TYPES: Final = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
 STATIC: Final = {
-    "portal.css": "text/css",
-    "project.css": "text/css",
-    "portal.js": "text/javascript",
-    "wallet.js": "text/javascript",
-    "icon.svg": "image/svg+xml",
+    file.name: CONTENT_TYPES[file.suffix] for file in (HERE / "static").iterdir() if file.suffix in CONTENT_TYPES
 }
 
 
@@ -42,6 +39,7 @@ class Renderer:
             duration=formatting.show_seconds,
             short=formatting.shorten,
             status=formatting.show_status,
+            sentence=formatting.capitalize,
             price=formatting.show_price,
             invite=formatting.invite,
             prose=formatting.show_prose,
@@ -53,6 +51,7 @@ class Renderer:
             test_data=formatting.describe_test_data,
             claim_state=formatting.describe_claim,
         )
+        self._templates.filters.setdefault("summary", lambda project: project.about.description if project.about else "")  # site removes
         self._templates.globals.update(
             static=address_static,
             metric_of=find_metric,
@@ -62,6 +61,10 @@ class Renderer:
             data_sources=formatting.TEST_DATA,
             owner_caveat=OWNER_CAVEAT,
         )
+
+    def share(self, **values: object) -> None:
+        """Make values available to every template."""
+        self._templates.globals.update(values)
 
     def render(self, template: str, **values: Any) -> bytes:
         """Return the page."""

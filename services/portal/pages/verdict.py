@@ -1,35 +1,37 @@
-"""A verdict as a picture: in which interval the gain lies, and the two limits that decide about reward and bond."""
+"""Explains a verdict: in one sentence, and as a diagram of the gain against the limits for reward and bond."""
 
 from dataclasses import dataclass
 from math import asinh
 from typing import Final
 
-from services.portal.pages.plot import Mark
-from services.portal.schemas import Submission, Terms
-from zarathustra.kit.brief import write_gain
+from services.portal.pages.formatting import show_amount
+from services.portal.pages.metric import Metric, find_metric
+from services.portal.pages.plot import ON_CHAIN, Mark
+from services.portal.schemas import Claim, Project, Submission, SubmissionStory, Terms
+from zarathustra.kit.measures import ONE
 
-MARGIN: Final = 64.0  # at both ends: the words beside the limits fit
+MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
 
 
 @dataclass(frozen=True)
 class VerdictPicture:
-    """Places from left to right. The champion's band is where a model counts as equally good."""
+    """Horizontal positions in the diagram. `low`, `middle` and `high` are the gain and its confidence interval."""
 
     width: int
-    loses: Mark  # below it the bond is lost
+    loses: Mark  # below this gain the bond is lost
     champion: float
-    wins: Mark  # from it on the model wins
+    wins: Mark  # from this gain on the model wins
     low: Mark
     middle: float
     high: Mark
 
 
 def build_verdict(
-    submission: Submission, terms: Terms, *, width: int, claimed: int | None = None
+    submission: Submission, terms: Terms, *, width: int, claimed: int | None = None, metric: Metric = ON_CHAIN
 ) -> VerdictPicture | None:
     """Place the gain's interval beside the limits; None without scores. A `claimed` gain is both limits at once.
 
-    Far values stand nearer than they are: an interval may be a thousand limits away, and both have to be seen.
+    The axis is compressed far from zero, because the interval can be a thousand times further away than the limits.
     """
     bound = submission.gain_lower_bound
     if submission.challenger_score is None or submission.champion_score is None or bound is None:
@@ -46,11 +48,62 @@ def build_verdict(
         return round(MARGIN + (width - 2 * MARGIN) * share, 1)
 
     def mark(value: int) -> Mark:
-        return Mark(place(value), show_signed(value))
+        return Mark(place(value), show_signed(value, metric))
 
     return VerdictPicture(width, mark(loses), place(0), mark(wins), mark(low), place(gain), mark(high))
 
 
-def show_signed(gain: int) -> str:
-    """Write a gain with its sign and as many decimals as it has."""
-    return f"{'−' if gain < 0 else '+'}{write_gain(abs(gain))}"  # type: ignore[arg-type]
+def show_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
+    """Format a gain with its sign."""
+    return f"{'' if gain < 0 else '+'}{metric.gain(gain)}"
+
+
+def tell_verdict(story: SubmissionStory, project: Project) -> str:
+    """Return a submission's result in one sentence."""
+    one, metric = story.submission, find_metric(project)
+    if one.reward_status == "RETURNED":
+        return "A dispute overturned the verdict that this model had won."
+    if one.outcome is None:
+        return "The model is not revealed yet." if one.status == "COMMITTED" else "The model is not scored yet."
+    if story.claim is not None and one.outcome != "UNAVAILABLE":
+        return _tell_claim_verdict(one, story.claim, metric)
+    return _tell_outcome(one, project, metric)
+
+
+def _tell_outcome(one: Submission, project: Project, metric: Metric) -> str:
+    cost = "the bond is lost" if one.bond_returned is None else "one fee is lost; the rest of the bond was refunded"
+    proven, needed = metric.gain(one.gain_lower_bound), metric.gain(project.terms.min_gain)
+    match one.outcome:
+        case "IMPROVED":
+            won = show_amount(one.reward, project.token, project.unit) if one.reward else "the reward"
+            return f"The model beat the champion's {metric.name} by at least {proven}, and it won {won}."
+        case "NOT_IMPROVED" if one.index == 0:
+            return "The owner's initial model, accepted as the first champion."
+        case "NOT_IMPROVED" if (one.gain_lower_bound or 0) > 0:
+            return f"The model beat the champion's {metric.name} by at least {proven}, but needed {needed} to win."
+        case "NOT_IMPROVED":
+            return f"The test did not prove the model better than the champion. It needed a gain of {needed} to win."
+        case "WORSE":
+            limit = metric.gain(project.terms.worse_tolerance)
+            return f"The model's {metric.name} is worse than the champion's by more than {limit}, so {cost}."
+        case "INVALID":
+            return "The operators could not score this model, so the bond is lost."
+        case "UNREVEALED":
+            return f"The model was not revealed, so {cost}."
+        case "UNAVAILABLE":
+            return "No operator could download the model."
+        case _:
+            return "The submission ended without a score, and the bond was refunded."
+
+
+def _tell_claim_verdict(submission: Submission, claim: Claim, metric: Metric) -> str:
+    bound = submission.gain_lower_bound
+    if bound is None:
+        return f"Claim {claim.number} ended without a score."
+    claimed, proven = metric.gain(claim.gain), metric.gain(bound)
+    if claimed == proven and bound != claim.gain:  # one millionth decides whether a claim is true
+        claimed, proven = (f"{abs(metric.factor) * gain / ONE:,.12g}" for gain in (claim.gain, bound))
+    opening = f"The entrant claimed a gain of at least {claimed} in {metric.name}"
+    if bound >= claim.gain:
+        return f"{opening}, and the test set proves {proven}."
+    return f"{opening}, but the test set proves {f'only {proven}' if bound > 0 else 'no gain'}."

@@ -46,15 +46,22 @@ async function refresh() {
   const answer = await fetch(location.href);
   if (!answer.ok) return;
   const current = new DOMParser().parseFromString(await answer.text(), "text/html").getElementById("main");
-  if (current.dataset.look !== main.dataset.look) return location.reload(); // the portal has a new release
+  if (current.dataset.look !== main.dataset.look) return reload(); // the portal has a new release
   const known = new Map(parts.map((part) => [part.id, part]));
   parts = [...current.querySelectorAll(":scope [id]")].map((part) => ({ id: part.id, html: part.innerHTML }));
   for (const part of parts) {
     const shown = document.getElementById(part.id);
-    if (!shown || !known.has(part.id)) return location.reload();
+    if (!shown || !known.has(part.id)) return reload();
     if (known.get(part.id).html !== part.html) shown.innerHTML = part.html;
   }
   decorate();
+}
+
+// A reload would interrupt a wallet transaction, so it waits until the dialog is closed.
+function reload() {
+  const dialog = document.querySelector("dialog[open]");
+  if (dialog) dialog.addEventListener("close", reload, { once: true });
+  else location.reload();
 }
 
 function decorate() {

@@ -9,6 +9,7 @@ from sqlalchemy import func, or_, select
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.reads.queries import Part, read_project, read_units, select_projects
+from services.portal.projection.reads.search import join_searched_text
 from services.portal.projection.tables import AMOUNT_DIGITS, projects, state
 from services.portal.schemas import Page, Paid, Project
 from zarathustra.core.project import ProjectStatus
@@ -33,14 +34,8 @@ class Wish:
             (not self.tag or self.tag in list_tags(project))
             and self.kind in {"", find_kind(project)}
             and self.token.lower() in {"", project.token}
-            and self.text.casefold() in describe(project).casefold()
+            and self.text.casefold() in join_searched_text(project.project_id, project.about)
         )
-
-
-def describe(project: Project) -> str:
-    """Return what people search in."""
-    about = project.about
-    return f"{project.project_id} " + ("" if about is None else " ".join((about.title, about.description, *about.tags)))
 
 
 def list_tags(project: Project) -> Sequence[str]:

@@ -100,10 +100,10 @@ class Part:
         return tuple(map(int, texts))
 
 
-async def list_projects(connection: AsyncConnection, part: Part) -> Page[Project]:
-    """Return projects, the newest first."""
+async def list_projects(connection: AsyncConnection, part: Part, *conditions: ColumnElement[bool]) -> Page[Project]:
+    """Return the projects that meet all conditions, the newest first."""
     place = part.parse(1)
-    query = select_projects().order_by(projects.c.project_id.desc()).limit(part.limit + 1)
+    query = select_projects().where(*conditions).order_by(projects.c.project_id.desc()).limit(part.limit + 1)
     if place:
         query = query.where(projects.c.project_id < place[0])
     found = [read_project(row) for row in (await connection.execute(query)).mappings()]
@@ -274,6 +274,15 @@ async def find_task(connection: AsyncConnection, task_id: bytes) -> Task:
     if row is None:
         raise Invalid(Reason.NOT_FOUND, "no such task", task=task_id.hex())
     return _read_task(row)
+
+
+async def read_latest_task(connection: AsyncConnection, submission: Submission) -> Task | None:
+    """Return a submission's latest task; None before its first."""
+    is_its = and_(facts.c.project_id == submission.project_id, facts.c.submission_index == submission.index)
+    is_opening = and_(facts.c.type == events.TaskOpened.__name__, facts.c.is_live)
+    query = select(facts, _task_status().label("status")).where(is_its, is_opening)
+    row = (await connection.execute(query.order_by(facts.c.block_number.desc()).limit(1))).mappings().first()
+    return None if row is None else _read_task(row)
 
 
 async def read_stats(connection: AsyncConnection) -> Stats:

@@ -1,0 +1,47 @@
+"""The page of one submission: its verdict, its task, the operators' votes and its history."""
+
+from typing import Any, Final
+
+from aiohttp import web
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.api.endpoints import Question
+from services.portal.pages.metric import find_metric
+from services.portal.pages.server import PageServer
+from services.portal.pages.verdict import build_verdict, tell_verdict
+from services.portal.projection.history import read_rotated_keys
+from services.portal.projection.money import find_lost
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.leaderboard import read_usages
+from services.portal.projection.reads.story import read_story
+
+WIDTHS: Final = {"wide": 760, "narrow": 320}  # of the diagram
+
+
+def build_routes(server: PageServer, *, has_receipts: bool) -> list[web.RouteDef]:
+    async def find(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+        return {**await find_submission(connection, asked), "has_receipt": has_receipts}
+
+    return [web.get("/projects/{project}/submissions/{submission}", server.show("submission.html", find))]
+
+
+async def find_submission(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    story = await read_story(connection, project.project_id, asked.get_number("submission"))
+    one, metric = story.submission, find_metric(project)
+    claimed = None if story.claim is None else story.claim.gain
+    keys = await read_rotated_keys(connection)
+    return {
+        "project": project,
+        "story": story,
+        "verdict": tell_verdict(story, project),
+        "pictures": {
+            name: picture
+            for name, width in WIDTHS.items()
+            if one.index and (picture := build_verdict(one, project.terms, width=width, claimed=claimed, metric=metric))
+        },
+        "lost": str(find_lost(one, project.terms, story.claim)),
+        "usage": (await read_usages(connection, project, [one])).get(one.index),
+        "task": await queries.read_latest_task(connection, one),
+        "operators": {f"0x{key.hex()}": f"0x{name.hex()}" for key, name in keys.items()},
+    }

@@ -106,6 +106,7 @@ def build_nightly_checks() -> list[Check]:
             "sandbox",
             (sys.executable, "-m", "benchmarks.models.ceilings"),
         ),
+        _pytest_whole("the tutorial", "tests/e2e/devnet/test_tutorial.py", {"TUTORIAL": "all"}),
         _pytest_whole("guides with torch", "tests/chain/docs/test_guides.py", {"GUIDES": "all"}),
         _pytest_whole(
             "all of ONNX's node tests, the slow exporters, and the rarer models of each library",

@@ -68,6 +68,11 @@ OPERATOR = Dashboard(
                 zero_for="performer",
             ),
             Panel(
+                "Pending slashes",
+                "Slashes of any operator's restaked stake that keepers have not finished. Usually 0.",
+                {"pending": "sum(max by (call) (zarathustra_performer_keeper_pending_slashes)) or vector(0)"},
+            ),
+            Panel(
                 "Claimed fees",
                 "All that the operator claimed, in the token's smallest unit. The token 0x00…00 is the chain's coin.",
                 {"{{token}}": "max by (token) (eigen_fees_earned_total)"},

@@ -88,6 +88,9 @@ HISTORIES: Mapping[str, History] = {
         {'zarathustra_performer_failures_total{instance="a", reason="low_fee"}': "0+9x90"},
     ),
     "KeeperFails": History({f'{KEEPER}"no_funds"}}': "0+1x90"}, {f'{KEEPER}"no_effect"}}': "0+1x90"}),
+    "SlashPending": count(
+        "zarathustra_performer_keeper_pending_slashes", 'call="slashBacking"', many="1x90", few="0x80 1x10"
+    ),
     "VotesNotFolded": count(
         "zarathustra_aggregator_fold_lag_records", 'topic="attestations.v1"', many="0x80 3x10", few="0 9 9 " * 30
     ),

@@ -28,6 +28,7 @@ MODEL_SUBMISSION: Final = "ModelSubmission"
 HOLDOUT: Final = "Holdout"  # releases before 0.3.0 do not have it
 ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
+EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
 PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission creates it, and runs its code
 CONTRACTS: Final = (
     GOVERNANCE,
@@ -280,7 +281,7 @@ def _error_entries() -> Mapping[bytes, Entry]:
     )
     entries = {entry.selector: entry for entry in builtin}
     folders = [entry.name for entry in _FOLDER.iterdir() if entry.is_dir()]
-    for name, folder in product(CONTRACTS, (*folders, NEWEST)):
+    for name, folder in product((*CONTRACTS, EIGENLAYER_ADAPTER), (*folders, NEWEST)):
         if _FOLDER.joinpath(folder, f"{name}.json").is_file():
             entries |= load_abi(name, folder).errors
     return entries

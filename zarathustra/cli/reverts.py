@@ -58,6 +58,10 @@ MEANINGS: Final[Mapping[str, str]] = MappingProxyType(
         "UnknownTask": "There is no task with this id.",
         "WithheldUntil": "The reward is withheld until the block in the argument, so that anyone can dispute it.",
         "WrongWiring": "A contract names another address than planned; start the deployment again, with an unused key.",
+        # EigenLayerAdapter.
+        "ExitDelayTooShort": "Stake could leave this EigenLayer before the unbonding period and one epoch are over.",
+        "NotGovernance": "The stake source is the adapter of another network.",
+        "WrongStrategyToken": "The strategy's token must be the stake token, or have 18 decimals if that is ETH.",
         # Competitions on a hidden test set.
         "AlreadyClaimed": "This model has a claim already; the argument is the claim's number.",
         "AlreadyRegistered": "This model is registered for the competition already.",

@@ -7,6 +7,7 @@ from click.testing import CliRunner
 
 from tests.kit.chain.deployment import GUARDIAN, PROPOSER, build_record
 from tests.kit.paths import ROOT
+from zarathustra.chain import abi
 from zarathustra.chain.deployments.releases import RELEASES
 from zarathustra.chain.deployments.roles import ANYONE, Role
 from zarathustra.chain.governing.timelock import Operation, OperationState, ScheduledOperation, TimelockCall
@@ -69,6 +70,7 @@ def test_describe_roles__changed_since_deployment__shows_both() -> None:
 
 def test_meanings__each_name__is_an_error_of_a_contract() -> None:
     contracts = [release.load_abi(name) for release in RELEASES for name in release.contracts]
+    contracts.append(abi.load_abi(abi.EIGENLAYER_ADAPTER))
     names = {entry.name for contract in contracts for entry in contract.errors.values()}
     assert MEANINGS.keys() <= names
 

@@ -22,7 +22,6 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash, BlockNumber, Bps, OperatorId, Wei
 
-ADAPTER: Final = "EigenLayerAdapter"
 # Gas limits of calls that run the source's code, so that a source that burns gas cannot drain a keeper.
 READ_GAS: Final = 400_000
 SLASH_GAS: Final = 1_500_000
@@ -172,7 +171,7 @@ class BackingTracker:
     async def _fetch_stake(self, source: Address, account: Address) -> Wei | None:
         if source == ZERO_ADDRESS:
             return Wei(0)
-        view = ViewCall(Contract(load_abi(ADAPTER), source), "stakeOf", (account,))  # every source has this function
+        view = ViewCall(Contract(load_abi(abi.EIGENLAYER_ADAPTER), source), "stakeOf", (account,))  # as any source
         try:
             response = await call_source(self._rpc, view, gas=READ_GAS)
         except Invalid:

@@ -5,6 +5,7 @@ from dataclasses import dataclass
 from pathlib import Path
 from typing import Any, Final
 
+from zarathustra.chain.abi import EIGENLAYER_ADAPTER
 from zarathustra.chain.deployments.addresses import compute_contract_address, format_address
 from zarathustra.chain.deployments.deploy import build_creation_code
 from zarathustra.chain.deployments.deploy_parameters import (
@@ -16,7 +17,6 @@ from zarathustra.chain.deployments.deploy_parameters import (
 from zarathustra.chain.nodes.answers import Refused
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.restaking import eigenlayer
-from zarathustra.chain.restaking.backings import ADAPTER
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
@@ -105,5 +105,5 @@ def _refuse(problem: str) -> Invalid:
 async def deploy_adapter(sender: Sender, governance: Address, chosen: AdapterParameters) -> Address:
     """Deploy the adapter. It does nothing until it is made the stake source. The key must send nothing meanwhile."""
     arguments = (governance, chosen.allocation_manager, chosen.strategy, chosen.recipient, chosen.metadata_uri)
-    await sender.send(Transaction(None, build_creation_code(ADAPTER, arguments)))
+    await sender.send(Transaction(None, build_creation_code(EIGENLAYER_ADAPTER, arguments)))
     return compute_contract_address(sender.address, await sender.fetch_next_nonce() - 1)

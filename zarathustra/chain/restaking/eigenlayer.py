@@ -8,13 +8,13 @@ from collections.abc import Sequence
 from dataclasses import dataclass
 from typing import Any, Final
 
-from zarathustra.chain.abi import WORD_LENGTH, Abi, Contract, load_abi, parse_abi
+from zarathustra.chain.abi import EIGENLAYER_ADAPTER, WORD_LENGTH, Abi, Contract, load_abi, parse_abi
 from zarathustra.chain.calls import LATEST, ViewCall, fetch_view
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.immutables import fill_template
 from zarathustra.chain.nodes.quantities import format_data, parse_data
 from zarathustra.chain.nodes.rpc import Rpc
-from zarathustra.chain.restaking.backings import ADAPTER, SLASH_GAS, call_source
+from zarathustra.chain.restaking.backings import SLASH_GAS, call_source
 from zarathustra.chain.sending.transactions import Sender
 from zarathustra.core.types import Address, BlockNumber, Wei
 
@@ -69,7 +69,7 @@ class Adapter:
 
     @property
     def contract(self) -> Contract:
-        return Contract(load_abi(ADAPTER), self.address)
+        return Contract(load_abi(EIGENLAYER_ADAPTER), self.address)
 
 
 @dataclass(frozen=True)
@@ -100,7 +100,7 @@ async def fetch_adapter(rpc: Rpc, address: Address) -> Adapter | None:
     code: bytes = await rpc.call("eth_getCode", format_data(address), LATEST, parse=parse_data)
     if not code:
         return None
-    template = load_abi(ADAPTER).template
+    template = load_abi(EIGENLAYER_ADAPTER).template
     values = {name: code[places[0] : places[0] + WORD_LENGTH] for name, places in template.immutables.items()}
     if code != fill_template(template, values):
         return None

@@ -231,6 +231,13 @@ groups:
         annotations:
           summary: "the keeper of {{ $labels.instance }} cannot send: {{ $labels.reason }}"
           runbook: docs/guides/runbooks.md#keeperfails
+      - alert: SlashPending
+        expr: zarathustra_performer_keeper_pending_slashes > 0
+        for: 30m
+        labels: {severity: warning}
+        annotations:
+          summary: "a slash of restaked stake has been waiting for {{ $labels.call }} for half an hour"
+          runbook: docs/guides/runbooks.md#slashpending
 
   - name: zarathustra-aggregation
     rules:

@@ -1,0 +1,132 @@
+"""The commands for restaked stake: `admin deploy`, `operator register --restake`, `status` and `doctor`."""
+
+import asyncio
+from collections.abc import Iterator
+from typing import Any
+
+import pytest
+
+from tests.kit.portal.market import MarketChain
+from tests.kit.portal.site import open_site
+from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_account, get_address, open_folder
+from zarathustra.chain.nodes.rpc import HttpRpc
+from zarathustra.cli.errors import FAILED
+from zarathustra.cli.operator.checks import CHECKS
+from zarathustra.sdk.network import load_network_file
+from zarathustra.signing.ecdsa import compute_address
+
+WHOLE = 10**18  # an operator's magnitude
+ONLY_RESTAKING = [word for check in CHECKS if check.name != "restaking" for word in ("--skip", check.name)]
+
+
+@pytest.fixture(scope="module")
+def opened(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Folder]:
+    with open_folder(tmp_path_factory.mktemp("restaking")) as folder:
+        yield folder
+
+
+@pytest.fixture
+def folder(opened: Folder, monkeypatch: pytest.MonkeyPatch) -> Iterator[Folder]:
+    monkeypatch.setenv("KAFKA_BOOTSTRAP_SERVERS", "127.0.0.1:1")
+    snapshot = ask(opened, "evm_snapshot")
+    yield opened
+    ask(opened, "evm_revert", snapshot)
+
+
+def ask(folder: Folder, method: str, *parameters: object) -> Any:
+    return folder.eigenlayer.w3.manager.request_blocking(method, list(parameters))
+
+
+def count_transactions(folder: Folder, number: int) -> int:
+    return int(folder.eigenlayer.w3.eth.get_transaction_count(get_address(number)))
+
+
+def test_deploy__wrong_table__names_the_cause_and_sends_nothing(folder: Folder) -> None:
+    token, before = folder.eigenlayer.token.address, count_transactions(folder, 0)
+    cases: list[tuple[str, dict[str, Any], str]] = [
+        ("", {"allocation_manager": RECIPIENT}, "is not EigenLayer's AllocationManager"),
+        ("", {"strategy": token}, "is not an ERC-20 strategy"),
+        ("", {"recipient": "0x" + "0e16e4".zfill(40)}, "burn address"),
+        ("", {"strategies": token}, "must have exactly"),
+        ("unbonding_blocks = 200000", {}, "could leave before it is slashed"),
+        (f'stake_token = "{RECIPIENT}"', {}, "must be the stake_token"),
+    ]
+    for line, changes, message in cases:
+        assert message in str(folder.deploy(f'admin = "{ADMIN}"', line, status=FAILED, **changes))
+    assert count_transactions(folder, 0) == before
+
+
+def test_deploy__deployer_has_no_role__a_proposer_schedules_the_adapter_once(folder: Folder) -> None:
+    timelock = ("[timelock]", "delay_s = 60", f'proposers = ["{ADMIN}"]', f'executors = ["{ADMIN}"]')
+    installed = folder.deploy(*timelock, by=1)["eigenlayer"]
+    assert not installed["is_stake_source"]
+    assert "takes no restaked stake" in folder.join(1, "--restake", 100, status=FAILED)["error"]["message"]
+
+    operation = folder.run("admin", "set-stake-source", installed["adapter"], by=0)["operation"]
+    again = ("admin", "deploy-adapter", folder.path / "parameters.toml")
+    assert folder.run(*again, by=0)["operation"] == operation
+    ask(folder, "evm_increaseTime", 60)
+    ask(folder, "evm_mine")
+    folder.run("admin", "execute", operation, by=0)
+    assert folder.run(*again, by=0) == {"adapter": installed["adapter"], "is_stake_source": True}
+    assert folder.run("admin", "check")["adapter"]["recipient"] == RECIPIENT.lower()
+
+
+def test_register__restake__names_obstacles_then_joins_once_and_doctor_follows(folder: Folder) -> None:
+    eigenlayer, account, keys = folder.eigenlayer, get_address(1), folder.operators[0].directory
+    manager, strategies = eigenlayer.allocation_manager.functions, [eigenlayer.strategy.address]
+    unused = folder.deploy(f'admin = "{ADMIN}"', "activation_delay = 20")["eigenlayer"]["adapter"]
+    folder.run("admin", "set-stake-source", "0x" + "00" * 20, by=0)  # the first adapter now plays another AVS
+    used = folder.run("admin", "deploy-adapter", folder.path / "parameters.toml", by=0)["adapter"]
+    other, adapter = ((eigenlayer.w3.to_checksum_address(one), 0) for one in (unused, used))
+
+    def refuse(number: int, percent: int) -> str:
+        before = count_transactions(folder, 1)
+        message: str = folder.join(number, "--restake", percent, by=1, status=FAILED)["error"]["message"]
+        assert count_transactions(folder, 1) == before
+        return message
+
+    def diagnose(*, status: int = FAILED) -> str:
+        return str(folder.run("operator", "doctor", keys, *ONLY_RESTAKING, status=status)[0]["message"])
+
+    assert "as an operator in EigenLayer" in refuse(1, 100)
+    eigenlayer.restake(compute_address(build_account(1)), RESTAKED, allocation_delay=10)
+    eigenlayer.send(account, manager.modifyAllocations(account, [(other, strategies, [WHOLE // 4])]))
+    assert "only 75 % is available" in refuse(1, 100)
+    eigenlayer.set_paused(True)
+    assert "paused" in refuse(1, 50)
+    eigenlayer.set_paused(False)
+
+    folder.join(1, "--stake", "2 ETH")
+    assert diagnose(status=0) == "not used"
+    start = eigenlayer.w3.eth.block_number
+    joined = folder.join(1, "--restake", 50)
+    assert joined["restaking"]["more_votes_from"] == start + 1 + 10 + 20
+    assert folder.join(1, "--restake", 50) == folder.join(1, "--restake", 10) == joined
+    assert eigenlayer.w3.eth.block_number == start + 3
+    assert "wait for block" in refuse(1, 60)
+    assert "stake counts only once" in refuse(2, 10)
+
+    ask(folder, "anvil_mine", 10)
+    assert "stale" in diagnose()
+    folder.run("operator", "read-backing", keys, by=1)
+    ask(folder, "anvil_mine", 20)
+    folder.run("operator", "seal", by=1)
+    assert int(folder.run("operator", "status", keys)["sealed_stake"]) == 2 * WHOLE + RESTAKED // 2
+    assert diagnose(status=0).startswith("50 ETH")
+    asyncio.run(check_portal(folder))
+
+    eigenlayer.send(account, manager.deregisterFromOperatorSets((account, adapter[0], [0])))
+    assert "not registered in EigenLayer's operator set" in diagnose()
+    assert "left the operator set" in refuse(1, 50)
+    eigenlayer.send(account, manager.modifyAllocations(account, [(adapter, strategies, [0])]))
+    assert "being deallocated" in diagnose()
+
+
+async def check_portal(folder: Folder) -> None:
+    deployment = load_network_file(folder.path / "network.json").record.deployment
+    async with (
+        HttpRpc([folder.anvil.url]) as rpc,
+        open_site(folder.path, MarketChain(), deployment=deployment, rpc=rpc) as site,
+    ):
+        await site.wait_for("/v1/restaking", f'"votes":"{RESTAKED // 2}"')

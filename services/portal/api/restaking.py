@@ -1,0 +1,65 @@
+"""Operators' restaked stake and pending slashes. The portal reads them from its chain node: no bus event has them."""
+
+from collections.abc import Callable, Mapping
+from typing import Final
+
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.api.endpoints import Endpoint, Question
+from services.portal.schemas import PendingSlash, Restaked
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.nodes.rpc import Rpc
+from zarathustra.chain.port import Deployment
+from zarathustra.chain.restaking.backings import Backings, BackingTracker
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.types import Address, OperatorId
+from zarathustra.runtime.lifecycle import Runtime
+from zarathustra.runtime.stopping import pause
+
+PAUSE_SECONDS: Final = 60.0
+
+
+class RestakingReader:
+    """Keeps `operators` current, by operator id. It stays empty without a node. `announce` is called after a change."""
+
+    def __init__(self, rpc: Rpc | None, deployment: Deployment, runtime: Runtime, announce: Callable[[], None]) -> None:
+        self.operators: Mapping[str, Restaked] = {}
+        self._tracker = None if rpc is None else BackingTracker(rpc, deployment)
+        self._runtime = runtime
+        self._announce = announce
+
+    async def run(self) -> None:
+        """Read until the service stops. While no node responds, the last values stay."""
+        while not self._runtime.stop.is_set():
+            try:
+                await self._refresh()
+            except (Retry, Invalid) as error:
+                self._runtime.log.info("Restaked stake not read", reason=error.reason.code, error=str(error))
+            await pause(self._runtime.stop, PAUSE_SECONDS)
+
+    async def _refresh(self) -> None:
+        if self._tracker is None:
+            return
+        backings = await self._tracker.fetch()
+        ids = {one.operator for one in backings.operators} | {slash.operator for slash in backings.slashes}
+        operators = {one.operator_id: one for one in (_describe(backings, operator) for operator in sorted(ids))}
+        if operators != self.operators:
+            self.operators = operators
+            self._announce()
+
+    def build_endpoint(self) -> Endpoint:
+        async def find(_connection: AsyncConnection, _asked: Question) -> list[Restaked]:
+            return list(self.operators.values())
+
+        return Endpoint("restaking", "Operators with restaked stake or a pending slash of it", list[Restaked], find)
+
+
+def _describe(backings: Backings, operator: OperatorId) -> Restaked:
+    backed, slashes = backings.find(operator), backings.list_slashes(operator)
+    return Restaked(
+        operator_id=format_address(Address(operator)),
+        account=format_address(backed.backing.account if backed else slashes[0].account),
+        votes=str(backed.backing.votes if backed else 0),
+        stake=None if backed is None or backed.stake is None else str(backed.stake),
+        pending_slashes=tuple(PendingSlash(f"0x{one.case_id.hex()}", one.bps, one.block) for one in slashes),
+    )

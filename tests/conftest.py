@@ -30,6 +30,7 @@ def find_tier(item: pytest.Item) -> str:
 def own_log() -> Iterator[None]:
     """Undo what a command set in the test's process: it logs to that test's output, which is closed afterwards."""
     before = structlog.get_config()
+    structlog.configure(**before)  # unconfigured, `get_logger` would bypass structlog in a run's first test
     yield
     structlog.configure(**before)
 

@@ -1,16 +1,19 @@
-"""Structured logs: one JSON object per line, with the task's id where it is about a task.
+"""Structured logging.
 
-Levels: `error` needs a person at once, `warning` needs one today, `info` is a result, `debug` is a step. Messages are
-capitalised, details are fields, and a failure has its `reason` code. Secrets have types whose repr is `***`.
+Services and commands call `configure_logging`, and write one JSON object per line. In any other program, records go
+to the standard library's logger "zarathustra", unless the program has configured structlog itself.
+
+Levels: `error` needs attention at once, `warning` needs it today, `info` is a result, and `debug` is a step. Messages
+are capitalized, details are fields, and a failure has a `reason` code. Secrets have types whose repr is `***`.
 """
 
 import logging
 import sys
-from typing import TextIO
+from typing import Any, TextIO
 
 import structlog
 
-from zarathustra.core.errors import Invalid
+from zarathustra.core.errors import Invalid, escape
 from zarathustra.core.reasons import Reason
 
 Logger = structlog.stdlib.BoundLogger
@@ -19,7 +22,8 @@ Logger = structlog.stdlib.BoundLogger
 def configure_logging(service: str, *, level: str = "INFO", stream: TextIO | None = None) -> None:
     """Send the service's logs, and the warnings of libraries, to `stream` (default stderr) as JSON lines.
 
-    Raises Invalid(BAD_SETTING) on a level that does not exist.
+    This replaces the root logger's handlers, so only a program's entry point may call it. Raises Invalid(BAD_SETTING)
+    for an unknown level.
     """
     numeric = logging.getLevelNamesMapping().get(level.upper())
     if numeric is None:
@@ -45,12 +49,24 @@ def configure_logging(service: str, *, level: str = "INFO", stream: TextIO | Non
 
 def get_logger(**bound: object) -> Logger:
     """Return a logger that adds the `bound` fields to every line."""
+    if not structlog.is_configured():  # its default prints everything to stdout
+        processors = (structlog.stdlib.filter_by_level, _hex_bytes, _render_as_text)
+        return Logger(logging.getLogger("zarathustra"), processors, bound)
     logger: Logger = structlog.get_logger().bind(**bound)
     return logger
 
 
+def _render_as_text(
+    _logger: structlog.typing.WrappedLogger, _method: str, event: structlog.typing.EventDict
+) -> tuple[tuple[str], dict[str, Any]]:
+    """Turn an event into the arguments of a call of the standard library's logger."""
+    message, exc_info = event.pop("event"), event.pop("exc_info", None)
+    fields = " ".join(f"{name}={value}" for name, value in event.items())
+    return (escape(f"{message} ({fields})" if fields else message),), {"exc_info": exc_info}
+
+
 def _route_library_logs(processors: list[structlog.typing.Processor], stream: TextIO) -> None:
-    """Give aiokafka, faust and aiohttp, which use `logging`, the same format; only warnings and above."""
+    """Write the warnings and errors of libraries that use `logging`, such as aiohttp, in the same JSON format."""
     handler = logging.StreamHandler(stream)
     handler.setFormatter(
         structlog.stdlib.ProcessorFormatter(
@@ -61,12 +77,12 @@ def _route_library_logs(processors: list[structlog.typing.Processor], stream: Te
     root = logging.getLogger()
     root.handlers = [handler]
     root.setLevel(logging.WARNING)
-    # aiokafka logs an error for each attempt to reach a broker that is away. `runtime.probes` says it once.
+    # aiokafka logs an error for each attempt to reach an unreachable broker. `runtime.probes` reports it once.
     logging.getLogger("aiokafka").setLevel(logging.CRITICAL)
 
 
 def _hex_bytes(
     _logger: structlog.typing.WrappedLogger, _method: str, event: structlog.typing.EventDict
 ) -> structlog.typing.EventDict:
-    """Write bytes as hex: they are ids, and people search for their hex."""
+    """Render bytes as hex: they are ids, and people search for them in that form."""
     return {name: "0x" + value.hex() if isinstance(value, bytes) else value for name, value in event.items()}

@@ -6,6 +6,7 @@ from typing import Final
 from zarathustra.core.competition import Periods
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import Micro, ProjectId
+from zarathustra.kit.install_source import DISTRIBUTION, find_install_source
 from zarathustra.kit.measures import ONE, Ceilings, Measure, describe_test_data
 from zarathustra.kit.scripts import MODEL, SCRIPT
 
@@ -32,12 +33,12 @@ This is the owner's description. Nobody has checked it, and nothing in it is an 
 
 ## 1. Install
 
-You need Linux on x86-64 and Python 3.11 or later. Replace `URL` with the address of Zarathustra's
-repository. Skip this step if `zarathustra --version` and `python -c "import {package}"` both work.
+You need Linux on x86-64 and Python 3.11 or later. If `zarathustra --version` already works, run
+`pip install "zarathustra-avs[{extra}]"` to add what the training script needs. Otherwise, run this{where}:
 
 ```sh
 python3 -m venv .venv && . .venv/bin/activate
-pip install "zarathustra-avs[{extra}] @ git+URL"
+pip install "{requirement}"
 ```
 
 ## 2. Set up the network and your account
@@ -123,9 +124,11 @@ where it stopped and never pays twice. Do that soon: a model that is not reveale
 | --- | --- |
 | IMPROVED | comes back, and you get the reward |
 | NOT_IMPROVED: a near miss | {near_miss} |
-| WORSE: clearly worse than the champion, by more than {worse_tolerance} | is lost |
+| WORSE: clearly worse than the champion, by more than {worse_tolerance} | is lost \\* |
 | INVALID: it could not be scored | is lost |
 | any other | `zarathustra submission show {project_id} NUMBER` says why, and what to do |
+
+\\* If the champion changed after you committed, WORSE costs only the fee of {fee}.
 
 ## 6. Withdraw"""
 
@@ -225,6 +228,8 @@ def write_brief(brief: Brief) -> bytes:
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
     )
     is_table = brief.ceilings is not None and brief.is_competition  # nearly always; another script names its needs
+    extra = "train" if is_table else "torch" if brief.ceilings else "evaluation"
+    source = find_install_source()
     page = PAGE.format(
         project_id=brief.project_id,
         invitation=brief.invitation,
@@ -233,8 +238,9 @@ def write_brief(brief: Brief) -> bytes:
         facts="\n".join(f"| {name} | {value} |" for name, value in _list_facts(brief).items()),
         network=(WITH_PORTAL if brief.portal_url else WITHOUT_PORTAL).format(portal_url=brief.portal_url),
         script=SCRIPT,
-        package="lightgbm" if is_table else "torch",
-        extra="train" if is_table else "torch" if brief.ceilings else "evaluation",
+        extra=extra,
+        where="" if source else "\nin a clone of Zarathustra's Git repository",
+        requirement=f"{DISTRIBUTION}[{extra}] @ {source}" if source else f".[{extra}]",
         after=paid if brief.dispute_blocks else "The reward is credited with the verdict.",
         **(_write_competition(brief) if brief.is_competition else _write_submission(brief)),
     )
@@ -265,6 +271,7 @@ def _write_submission(brief: Brief) -> dict[str, str]:
         bond=brief.bond,
         near_miss="comes back" if brief.owner_pays_misses else f"comes back, less the fee of {brief.fee}",
         worse_tolerance=brief.worse_tolerance,
+        fee=brief.fee,
     )
     return {"rules": RULES, "funds": f"Send it {brief.bond} for the bond, and a little ETH for gas.", "steps": steps}
 

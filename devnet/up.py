@@ -3,7 +3,6 @@
 import asyncio
 import contextlib
 import sys
-from datetime import UTC, datetime, timedelta
 from pathlib import Path
 from typing import Final
 
@@ -22,7 +21,6 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 
 PASSWORD: Final = "development"  # noqa: S105  its keys protect nothing
-TIME_TO_ENTER: Final = timedelta(minutes=15)
 HINTS: Final = """
 The network runs; Ctrl-C stops it. Project {project} is f(x) = x². In a browser:
 
@@ -46,10 +44,10 @@ As an owner, with the same network and password:
   zarathustra project init my-project --drop-box {drop_box}
   zarathustra project publish my-project
 
-For a competition on a table of yours, follow docs/guides/competition.md. Here is one to try:
+For a competition on a table of yours, follow docs/tutorial.md. Here is one to try:
 
   zarathustra project init diamonds --data {table} \\
-    --target price --metric mae --baseline linear --holdout 0.3 --deadline {deadline}
+    --target price --metric mae --baseline linear --holdout 0.3 --deadline 15min
 
 An account of yours gets ETH with `zarathustra devnet fund ADDRESS`. An operator of yours can take part, as
 docs/guides/operator.md says, with
@@ -80,7 +78,6 @@ async def stay_up(devnet: Devnet, console: Console) -> None:
             owner=owner_file,
             drop_box=devnet.drop_box_url,
             table=TABLE,
-            deadline=f"{datetime.now(UTC) + TIME_TO_ENTER:%Y-%m-%dT%H:%MZ}",
             password=password_file,
             python=sys.executable,
             script=TRAINING_SCRIPT,

@@ -11,6 +11,7 @@ from pathlib import Path
 
 from deploy.monitoring.dashboards import DASHBOARDS
 from deploy.monitoring.grafana import to_json
+from tools.pages.api import build_api
 from tools.pages.chart import build_chart_settings
 from tools.pages.cli import build_cli
 from tools.pages.contracts import PAGES, fill_page
@@ -20,6 +21,7 @@ from tools.pages.metrics import build_metrics
 from tools.pages.ops import build_ops
 from tools.pages.reasons import build_reasons
 from tools.pages.settings import SERVICES, build_settings
+from tools.pages.stubs import build_stubs
 from tools.pages.topics import build_topics
 from tools.paths import ROOT
 from zarathustra.bus.topics import load_catalogue
@@ -36,6 +38,7 @@ def build_documents(root: Path) -> Mapping[Path, str]:
     contracts = {contract: Path("docs/contracts") / f"{contract}.md" for contract in PAGES}
     return {
         Path("docs/ops.md"): build_ops(),
+        REFERENCE / "api.md": build_api(),
         REFERENCE / "cli.md": build_cli(cli),
         **{REFERENCE / "formats" / name: text for name, text in build_formats(root).items()},
         REFERENCE / "metrics.md": build_metrics(read_sources(root), SERVICES),
@@ -45,6 +48,7 @@ def build_documents(root: Path) -> Mapping[Path, str]:
         COMPOSE / ".env.example": build_environment(_read(root / COMPOSE / "compose.yaml")),
         CHART / "settings.json": build_chart_settings(),
         **{CHART / "monitoring" / "dashboards" / f"{board.name}.json": to_json(board) for board in DASHBOARDS},
+        **build_stubs(),
         **{path: fill_page(_read(root / path), contract) for contract, path in contracts.items()},
     }
 

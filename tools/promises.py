@@ -20,6 +20,9 @@ from typing import Any, Final
 
 import click
 
+import zarathustra
+from zarathustra.moved import MOVED, RENAMED
+
 # Beside the modules of `zarathustra.sdk`: what the guides name.
 DOCUMENTED: Final = (
     "zarathustra.core.errors",
@@ -88,10 +91,13 @@ def dump_promises(promises: Promises) -> str:
 def _read_python(is_baseline: bool) -> Iterator[str]:
     sdk = importlib.import_module("zarathustra.sdk")
     names = [module.name for module in pkgutil.walk_packages(sdk.__path__, "zarathustra.sdk.")]
-    yield "zarathustra.Zarathustra"
-    for name in (*DOCUMENTED, *names):
+    old_paths = [] if is_baseline else [old for old in MOVED if old.startswith("zarathustra.sdk.")]
+    yield from (f"zarathustra.{name}" for name in zarathustra.__all__)
+    for name in dict.fromkeys((*DOCUMENTED, *names, *old_paths)):
         module = importlib.import_module(name)
-        for own, value in vars(module).items():
+        old_names = [old.rpartition(".")[2] for old in RENAMED if old.rpartition(".")[0] == module.__name__]
+        for own in (*vars(module), *old_names):
+            value = getattr(module, own)
             if own.startswith("_") or not callable(value):
                 continue
             if value.__module__ == name or (value.__module__.startswith("zarathustra.") and not is_baseline):

@@ -1,10 +1,33 @@
 """Programs written for an earlier release import modules by their old names."""
 
+import re
+import subprocess
+import sys
 from importlib import import_module
 from pkgutil import iter_modules
 
+import pytest
+
+from tests.kit.paths import ROOT
+from tools.pages.stubs import build_stubs
 from zarathustra import sdk
-from zarathustra.moved import MOVED
+from zarathustra.moved import MOVED, RENAMED
+
+pytestmark = pytest.mark.filterwarnings("ignore:.* is deprecated. use :DeprecationWarning")
+
+OLD_PROGRAM = """\
+import importlib
+from zarathustra.sdk.watch import poll
+importlib.import_module("zarathustra.sdk.files")
+importlib.import_module("zarathustra.sdk.credits")
+from zarathustra.core.bounded_dict import Newest
+"""
+IMPORT = re.compile(r"^ *(?:from ([\w.]+) import (\([^)]*\)|.*)|import ([\w.]+))", re.MULTILINE)
+
+
+def resolve(name: str) -> object:
+    module, _, attribute = name.rpartition(".")
+    return getattr(import_module(module), attribute)
 
 
 def test_import__old_name__is_the_module_itself() -> None:
@@ -14,8 +37,9 @@ def test_import__old_name__is_the_module_itself() -> None:
 
 
 def test_import__module_that_became_a_package__has_what_it_had() -> None:
-    from zarathustra.bus.kafka import KafkaConsumer
     from zarathustra.duty.blocks import BlockClock
+
+    from zarathustra.bus.kafka import KafkaConsumer
 
     assert (KafkaConsumer.__module__, BlockClock.__module__) == (
         "zarathustra.bus.kafka.member",
@@ -26,4 +50,31 @@ def test_import__module_that_became_a_package__has_what_it_had() -> None:
 def test_iter_modules__sdk__lists_old_names_once() -> None:
     names = [module.name for module in iter_modules(sdk.__path__, "zarathustra.sdk.")]
     assert len(set(names)) == len(names)
-    assert {name for name in MOVED if name.startswith("zarathustra.sdk.")} < set(names)
+    assert {name for name in MOVED if name.rpartition(".")[0] == "zarathustra.sdk"} < set(names)
+
+
+def test_import__renamed_name__is_the_same_object() -> None:
+    assert [old for old, new in RENAMED.items() if resolve(old) is not resolve(new)] == []
+
+
+def test_import__old_path_or_name__warns_at_the_callers_line() -> None:
+    ended = subprocess.run([sys.executable, "-c", OLD_PROGRAM], cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
+    assert re.findall(r"<string>:(\d): DeprecationWarning: zarathustra\.(\S+)", ended.stderr) == [
+        ("2", "sdk.watch"),
+        ("4", "sdk.credits"),
+        ("5", "core.bounded_dict.Newest"),
+    ]
+
+
+def test_stubs__in_the_sdk__are_exactly_those_of_the_table() -> None:
+    assert {path.relative_to(ROOT) for path in ROOT.glob("zarathustra/sdk/**/*.pyi")} == build_stubs().keys()
+
+
+def test_imports__of_our_own_code__use_no_old_path_or_name() -> None:
+    folders = ("zarathustra", "services", "devnet", "tools", "examples", "benchmarks", "docs")
+    files = (path for folder in folders for path in (ROOT / folder).rglob("*") if path.suffix in (".py", ".md"))
+    imported = set()
+    for path in files:
+        for package, names, module in IMPORT.findall(path.read_text(encoding="utf-8")):
+            imported |= {package, module, *(f"{package}.{name}" for name in re.findall(r"\w+", names))}
+    assert imported & (MOVED.keys() | RENAMED.keys()) == set()

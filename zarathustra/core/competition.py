@@ -35,7 +35,19 @@ class ClaimStatus(IntEnum):
 
 @dataclass(frozen=True)
 class Competition:
-    """One competition at one block. `IHoldout.sol` explains the fields."""
+    """The on-chain state of a competition with a hidden test set. Times are Unix seconds.
+
+    Attributes:
+        seal: The hash with which the owner committed to the test set.
+        data: The digest in the test set's CID, once it is released.
+        deadline: When registration closes.
+        release_from: When the test set can be released.
+        claims_until: When the period for claims ends; 0 until the release.
+        turn_until: When the current claimant's turn ends.
+        claims: The number of claims.
+        best: The number of the best standing claim, or of the winner; 0 if there is none.
+        index: The submission in which that claim is verified.
+    """
 
     phase: Phase
     seal: bytes

@@ -11,9 +11,12 @@ from zarathustra.core.reasons import Reason
 
 
 class ZarathustraError(Exception):
-    """The base class of errors with a reason code.
+    """The base class of all errors that have a reason code.
 
-    `details` are small named values that the caller cannot know; they go to the log and the dead-letter headers.
+    Attributes:
+        reason: A stable `Reason`, for programs to test.
+        message: What went wrong, for people to read.
+        details: Small named values, such as a path. Services write them to the log and to dead-letter headers.
     """
 
     def __init__(self, reason: Reason, message: str, **details: object) -> None:
@@ -33,7 +36,7 @@ def escape(text: str) -> str:
 
 
 class Retry(ZarathustraError):  # noqa: N818  (named for what the reader should do)
-    """A failure of infrastructure: the same input may succeed later."""
+    """A temporary failure, such as an RPC node that does not respond. The same call may succeed later."""
 
 
 class TooEarly(Retry):
@@ -44,7 +47,7 @@ class TooEarly(Retry):
 
 
 class Invalid(ZarathustraError):  # noqa: N818
-    """A wrong input: the same input will always fail."""
+    """The input is wrong, so repeating the same call will fail again."""
 
 
 class Unknown(Invalid):

@@ -29,7 +29,7 @@ _service = partial(ReasonText, group="bus, webhook and settings")
 
 
 class Reason(Enum):
-    """`reason.code` is the stable word; `short` fits a table, `long` tells the user what to do."""
+    """The cause of an error. `code` is a stable identifier, `short` is a summary, and `long` says what to do."""
 
     OVERSIZE = _artefact("oversize", "too large", "The artefact is larger than its limit; publish a smaller one.")
     CID_MISMATCH = _artefact("cid_mismatch", "bytes do not match CID", "The fetched bytes hash to another CID.")

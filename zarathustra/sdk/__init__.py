@@ -1,3 +1,7 @@
-"""The library for project owners, contributors and operators."""
+"""The client library for project owners, contributors and operators. Most of it is asynchronous.
 
-__path__.append(__name__)  # its modules' old names are listed too, see `zarathustra.moved`
+`facade` has the synchronous API that `zarathustra` exports. The `.pyi` files are generated stubs for the import paths
+of earlier releases; see `zarathustra.moved`.
+"""
+
+__path__.append(__name__)  # so that `pkgutil` lists the old paths too

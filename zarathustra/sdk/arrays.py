@@ -47,9 +47,13 @@ def _widen(values: NDArray[Any]) -> NDArray[np.float32]:
 
 
 def encode_data_set(arrays: Mapping[str, Any]) -> bytes:
-    """Return a data set: numpy arrays or torch tensors by name, one row a sample.
+    """Return NumPy arrays or torch tensors as the safetensors file that a project takes as its data set.
 
-    Raises Invalid(BAD_DATA) for an array that no data set can hold without another value.
+    Args:
+        arrays: The arrays by name. The first axis of each has one entry per sample.
+
+    Raises:
+        Invalid: An array is not numeric, or cannot be cast to float32, float16, uint8 or int64 without loss.
     """
     try:
         return encode_arrays(arrays, DATA)

@@ -1,7 +1,7 @@
 """The connection of one account to one network. Every call of the SDK uses it."""
 
-from collections.abc import AsyncIterator
-from contextlib import AsyncExitStack, asynccontextmanager
+from collections.abc import AsyncIterator, Callable
+from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
 from dataclasses import dataclass
 
 from zarathustra.chain.contracts import CenterContract, GovernanceContract, MarketContract
@@ -67,6 +67,9 @@ class Client:
     def holdout(self) -> HoldoutContract:
         """Sends the transactions of competitions on a hidden test set."""
         return HoldoutContract(self.sender, self.reader.deployment)
+
+
+OpenReader = Callable[[Network], AbstractAsyncContextManager[Reader]]
 
 
 @asynccontextmanager

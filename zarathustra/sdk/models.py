@@ -55,9 +55,13 @@ ReadPart: TypeAlias = Callable[[str], bytes]
 
 
 def encode_model(model: Model) -> bytes:
-    """Return a model's parameters as safetensors.
+    """Return a model's weights as the safetensors file that a project with a fixed architecture takes.
 
-    Raises Invalid(BAD_SHAPE) for what such a file cannot hold, and as `read_file` and `decode_model` for a path.
+    Args:
+        model: A torch module, its tensors by name, or the path of a checkpoint.
+
+    Raises:
+        Invalid: The file is unreadable, or a tensor cannot be stored as float32.
     """
     if isinstance(model, str | Path):
         return _read_path(Path(model))

@@ -37,6 +37,8 @@ def test_wheel__top_level__is_the_package_alone(site: Path) -> None:
     folders = {path.name for path in site.iterdir() if not path.name.endswith(".dist-info")}
     assert folders == {"zarathustra"}
     assert (site / "zarathustra/network/services/portal/pages/static/wallet.js").is_file()
+    assert (site / "zarathustra/py.typed").is_file()
+    assert (site / "zarathustra/sdk/tickets.pyi").is_file()
     assert not list(site.rglob("node_modules"))
 
 

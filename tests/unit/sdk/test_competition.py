@@ -21,7 +21,7 @@ from zarathustra.formats.parameters import parse_model
 from zarathustra.formats.preprocessing import list_features, parse_preprocessing
 from zarathustra.scoring.engines import build_graph
 from zarathustra.sdk.creating.competition import Draft, Options, build_competition
-from zarathustra.sdk.creating.folders import create_competition
+from zarathustra.sdk.creating.folders import write_competition
 from zarathustra.sdk.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.owning.owner import check_artefacts
 from zarathustra.sdk.project.folder import UNFINISHED, load_artefacts, locate_test_set
@@ -42,7 +42,7 @@ def draft(table: Path) -> Draft:
 
 
 def write(folder: Path, draft: Draft) -> None:
-    create_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set)
+    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set)
 
 
 async def test_competition__noise_and_memorizing__do_not_reverse_the_ranking(draft: Draft) -> None:

@@ -20,11 +20,11 @@ from zarathustra.formats.model_file import encode_model, read_model
 from zarathustra.formats.open_architecture import parse_open_architecture
 from zarathustra.formats.preprocessing import parse_preprocessing
 from zarathustra.scoring.engines import build_graph
+from zarathustra.scoring.onnx_export.export import export_network
 from zarathustra.sdk.creating.competition import Draft, Options, build_competition
-from zarathustra.sdk.creating.folders import create_competition, create_project
+from zarathustra.sdk.creating.folders import create_project, write_competition
 from zarathustra.sdk.creating.next_round import FinishedRound, init_next_round
 from zarathustra.sdk.inference.loading import load_predictor
-from zarathustra.sdk.inference.onnx_export import export_network
 from zarathustra.sdk.owning.publishing import load_project
 from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.sdk.trying.preflight import try_competition
@@ -63,7 +63,7 @@ def draft(tmp_path_factory: pytest.TempPathFactory) -> Draft:
 
 @pytest.fixture
 def folder(draft: Draft, tmp_path: Path) -> Path:
-    create_competition(tmp_path / "houses", draft.artefacts, terms=draft.terms, test_set=draft.test_set)
+    write_competition(tmp_path / "houses", draft.artefacts, terms=draft.terms, test_set=draft.test_set)
     return tmp_path / "houses"
 
 

@@ -1,18 +1,16 @@
 """`zarathustra project init`: writes a new project, from the example or from the owner's data."""
 
+import asyncio
 import shlex
 import sys
 import time
 from collections.abc import Mapping
-from contextlib import suppress
-from datetime import UTC, datetime
 from functools import partial
 from pathlib import Path
 from typing import TYPE_CHECKING, Any, Final
 
 import click
 
-from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS, fetch_block_seconds
 from zarathustra.cli.context import FILE, FOLDER, ID, load_context_profile
 from zarathustra.cli.output import (
     echo_json,
@@ -25,22 +23,26 @@ from zarathustra.cli.output import (
     wrap,
 )
 from zarathustra.cli.running import read
-from zarathustra.core.errors import Retry
-from zarathustra.core.project import MAX_OPEN_BLOCKS, PROJECTS_OF_MARKET
-from zarathustra.core.texts.amounts import WEI_PER_ETHER, format_ether
+from zarathustra.core.errors import Invalid
+from zarathustra.core.texts.amounts import WEI_PER_ETHER
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.architecture import FLOAT32, OPEN_FORMAT
-from zarathustra.formats.evaluators.goals import NEXT_TOKEN
-from zarathustra.formats.evaluators.holdout import FORMAT
+from zarathustra.formats.architecture import OPEN_FORMAT
 from zarathustra.formats.open_architecture import OpenArchitecture, is_open_architecture, parse_any_architecture
 from zarathustra.kit.measures import Ceilings, format_number
-from zarathustra.sdk.creating.drafts import BASELINES, FEW_ROWS, METRICS, Draft, Options
+from zarathustra.sdk.creating.deadlines import parse_deadline
+from zarathustra.sdk.creating.drafts import BASELINES, METRICS, Draft, Options
 from zarathustra.sdk.creating.folders import create_from_data, create_project
-from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, load_network
-from zarathustra.sdk.owning.competition import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
+from zarathustra.sdk.creating.network_defaults import (
+    adapt_options,
+    check_architecture_support,
+    check_competition_support,
+    has_open_architectures,
+    list_engines,
+    measure_block_seconds,
+)
+from zarathustra.sdk.network import Network, load_network
 from zarathustra.sdk.project.folder import ARCHITECTURE, locate_test_set, require_empty
-from zarathustra.sdk.project.prizes import MAX_REWARD
 
 if TYPE_CHECKING:
     from zarathustra.sdk.creating.start import Start
@@ -56,24 +58,15 @@ PUBLIC_ROWS: Final = (
 
 
 class DeadlineType(click.ParamType):
-    """A future date or ISO 8601 time, as Unix seconds. It is in UTC unless it has an offset."""
+    """A future date, an ISO 8601 time or a period from now, as Unix seconds."""
 
     name = "date"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         try:
-            moment = datetime.fromisoformat(value.strip().removesuffix(" UTC"))
-        except ValueError:
-            self.fail(
-                f"{value!r} is not a date such as 2027-02-01, or a time such as 2027-02-01T18:00+01:00", param, ctx
-            )
-        seconds = int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
-        latest = int(time.time()) + MAX_OPEN_BLOCKS * MAX_BLOCK_SECONDS - DAYS_AFTER_DEADLINE * 86_400
-        if seconds <= time.time():
-            self.fail(f"{format_date(max(0, seconds))} has already passed", param, ctx)
-        if seconds > latest:
-            self.fail(f"a project cannot stay open beyond a deadline of {format_date(latest)}", param, ctx)
-        return seconds
+            return parse_deadline(value, now=time.time())
+        except Invalid as error:
+            self.fail(error.message, param, ctx)
 
 
 @click.command()
@@ -88,7 +81,11 @@ class DeadlineType(click.ParamType):
 @click.option(
     "--holdout", type=float, metavar="SHARE", help="Keep this share of the rows as a hidden test set, e.g. 0.3."
 )
-@click.option("--deadline", type=DeadlineType(), help="When entries close: a date or ISO time, in UTC unless stated.")
+@click.option(
+    "--deadline",
+    type=DeadlineType(),
+    help="When entries close: a date, an ISO time (UTC by default), or a period from now such as 30d, 12h or 10min.",
+)
 @click.option("--group", metavar="COLUMN", help="Hide whole groups, such as all rows of a customer.")
 @click.option("--time", metavar="COLUMN", help="Hide the latest rows by this column.")
 @click.option(
@@ -120,7 +117,11 @@ class DeadlineType(click.ParamType):
 @click.option("--tokenizer", type=FILE, help="A tokenizer.json for the text. By default each byte is a token.")
 @click.option("--architecture", type=FILE, help="Use your own architecture, with random weights or with --model.")
 @click.option("--python", "has_code", is_flag=True, help="Write the evaluator as Python code instead of JSON.")
-@click.option("--drop-box", default="", help="URL of an upload service for contributors without an IPFS node.")
+@click.option(
+    "--drop-box",
+    default="",
+    help="URL of an upload service for contributors without an IPFS node. By default, the network's.",
+)
 @json_option
 @click.pass_context
 def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bool, **options: Any) -> None:
@@ -136,23 +137,22 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
     path = load_context_profile(context).network
     network = load_network(path) if path else None
     require_empty(folder)  # before a large file is read
-    engines = network.engines if network else PROCESSOR_ENGINES
     if data is not None and given.keys() & {"holdout", "after"}:
-        _init_competition(folder, data, {**given, "engines": engines}, network=network, as_json=as_json)
+        _init_competition(folder, data, given, network=network, as_json=as_json)
         return
     formats = network.formats if network else ()
-    shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": engines, "formats": formats}
+    shared: dict[str, Any] = {"drop_box": options["drop_box"], "engines": list_engines(network), "formats": formats}
     if data is None:
         if options["model"]:
-            shared |= {"model": options["model"], "block_seconds": _measure_block_seconds(network)}
+            shared |= {"model": options["model"], "block_seconds": asyncio.run(measure_block_seconds(network))}
         written = create_project(folder, options["architecture"], has_code=options["has_code"], **shared)
         document: dict[str, Any] = {}
     else:
         start = _build_start(data, options, as_json=as_json)
-        shared |= {"headroom": start.headroom, "block_seconds": _measure_block_seconds(network)}
+        shared |= {"headroom": start.headroom, "block_seconds": asyncio.run(measure_block_seconds(network))}
         written = create_from_data(folder, start.artefacts, start.rounds, **shared)
         document = {"data": start.notes}
-    for warning in _check_architecture(folder, network):
+    for warning in check_architecture_support(folder, network):
         _warn(warning)
     if as_json:
         echo_json({"files": [str(path) for path in written], **document})
@@ -211,9 +211,7 @@ def _init_competition(
 
     settings = {"holdout": 1.0, **given}
     after = settings.pop("after", None)
-    if network is not None and not _has_open_architectures(network) and "model" not in given:
-        settings["is_fixed"] = True
-    options = Options(**settings, block_seconds=_measure_block_seconds(network), progress=show_progress)
+    options = asyncio.run(adapt_options(Options(**settings, progress=show_progress), network))
     with showing_progress(""):
         if after is None:
             draft = init_competition(folder, data, options)
@@ -223,7 +221,7 @@ def _init_competition(
             show_progress(f"downloading project {after}")
             last = read(network, partial(fetch_finished_round, project_id=ProjectId(after)))
             draft = init_next_round(folder, last, data, options)
-    warnings = [*draft.warnings, *_check_network(network), *_check_architecture(folder, network)]
+    warnings = [*draft.warnings, *check_competition_support(network), *check_architecture_support(folder, network)]
     if as_json:
         echo_json({**_describe_draft(draft, folder), "deadline": options.deadline, "warnings": warnings})
     else:
@@ -237,47 +235,11 @@ def _init_competition(
         _warn(warning)
 
 
-def _measure_block_seconds(network: Network | None) -> float:
-    """Return the chain's block time, or Ethereum's if no node answers: `project check` compares it again."""
-    if network is not None:
-        with suppress(Retry):
-            return read(network, lambda reader: fetch_block_seconds(reader.rpc))
-    return ETHEREUM_BLOCK_SECONDS
-
-
-def _check_network(network: Network | None) -> list[str]:
-    """Return a warning if the network cannot run competitions."""
-    if network is None:
-        return []
-    deployment = network.deployment
-    needs = {
-        "a Holdout contract": deployment.find_holdout(ProjectId(deployment.newest_market * PROJECTS_OF_MARKET)),
-        f"operators who have enabled {FORMAT}": FORMAT in network.formats,
-        "an upload_url": network.upload_url,
-    }
-    missing = [name for name, found in needs.items() if not found]
-    return [f"You cannot publish this on your network, which lacks {' and '.join(missing)}."] if missing else []
-
-
-def _check_architecture(folder: Path, network: Network | None) -> list[str]:
-    """Return a warning if the network lacks the project's engine or format. A causal model cannot use `exact`."""
-    architecture = parse_any_architecture((folder / ARCHITECTURE).read_bytes())
-    if architecture.engine not in (network.engines if network else PROCESSOR_ENGINES):
-        return [f"You cannot publish this until your network lists the engine {architecture.engine}."]
-    if network and isinstance(architecture, OpenArchitecture) and not _has_open_architectures(network):
-        return [f"You cannot publish this until your network lists the format {OPEN_FORMAT}."]
-    return []
-
-
-def _has_open_architectures(network: Network) -> bool:
-    return OPEN_FORMAT in network.formats and FLOAT32 in network.engines
-
-
 def _describe_models(draft: Draft, network: Network | None) -> str:
     architecture = parse_any_architecture(draft.artefacts.architecture)
     if isinstance(architecture, OpenArchitecture):
         return Ceilings(architecture.max_bytes, architecture.max_work).describe()
-    why = f"; your network has not enabled {OPEN_FORMAT}" if network and not _has_open_architectures(network) else ""
+    why = f"; your network has not enabled {OPEN_FORMAT}" if network and not has_open_architectures(network) else ""
     return f"weights for the network in {ARCHITECTURE}{why}"
 
 
@@ -300,7 +262,7 @@ def _describe_draft(draft: Draft, folder: Path) -> dict[str, object]:
 
 
 def _echo_estimates(draft: Draft) -> None:
-    measure, validation, prize = draft.measure, draft.validation, draft.prize
+    measure, validation = draft.measure, draft.validation
     rows = [
         (
             one.model,
@@ -311,17 +273,8 @@ def _echo_estimates(draft: Draft) -> None:
     ]
     echo_plain(f"Validation on {validation.rows:,} public rows:")
     echo_table(("model", measure.name, "an equal entry would earn"), rows)
-    provable, paid, full = (
-        measure.format_gain(draft.provable_gain + gain) for gain in (0, prize.min_gain, prize.full_gain)
-    )
-    text = (
-        f"The smallest provable gain in {measure.name} is about {provable}. A model must beat the baseline by about "
-        f"{paid} to be paid, and by {full} to earn the whole {format_ether(MAX_REWARD)}."
-    )
-    if (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN:  # a sequence has many tokens
-        text += f" The test set has only {measure.test_rows:,} rows: a smaller gain earns nothing, even if it is real."
     click.echo()
-    _echo_text(f"{text} {validation.remark}")
+    _echo_text(draft.describe_gains())
 
 
 def _echo_notes(notes: Mapping[str, str]) -> None:

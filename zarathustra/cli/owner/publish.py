@@ -8,13 +8,14 @@ import click
 
 from zarathustra.cli.context import FOLDER, Account, Steps, signing_options, wrap
 from zarathustra.cli.output import showing_progress
-from zarathustra.cli.owner.check import check, describe_rewards, show_models, test_set_option
+from zarathustra.cli.owner.check import check, show_models, test_set_option
 from zarathustra.cli.paying import paying_once
 from zarathustra.cli.running import act, read
 from zarathustra.core.texts.amounts import format_ether, format_payment
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 from zarathustra.sdk.network import Network
+from zarathustra.sdk.owning.check_report import describe_rewards
 from zarathustra.sdk.owning.owner import warn_of_engine
 from zarathustra.sdk.owning.publishing import (
     LocalProject,

@@ -5,6 +5,7 @@ from pathlib import Path
 import click
 
 from zarathustra.cli.context import FILE, ID, Account, echo_answer, signing_options
+from zarathustra.cli.output import showing_progress
 from zarathustra.cli.running import act
 from zarathustra.core.limits import MAX_DATA_BYTES
 from zarathustra.core.texts.dates import format_date
@@ -17,17 +18,20 @@ from zarathustra.sdk.owning.competition import release_test_set
 @click.command("release-test-set")
 @click.argument("project_id", type=ID)
 @click.argument("file", type=FILE, required=False)
+@click.option("--wait", is_flag=True, help="If it is too early, wait until the test set can be released.")
 @signing_options
-def release(network: Network, account: Account, project_id: int, file: Path | None, as_json: bool) -> None:
+def release(network: Network, account: Account, project_id: int, file: Path | None, wait: bool, as_json: bool) -> None:
     """Publish the hidden test set after the deadline, so that entrants can score their models and claim.
 
     FILE is the .test-set.safetensors file that `project init` wrote. By default, the copy that `project publish` saved
     on this machine is used. Anyone who has the file can release it, and it is safe to run this more than once.
     """
     test_set = None if file is None else read_file(file, max_bytes=MAX_DATA_BYTES)
-    competition = act(
-        network, account.unlock(), lambda client: release_test_set(client, ProjectId(project_id), test_set)
-    )
+    key = account.unlock()
+    with showing_progress("waiting for the deadline" if wait else ""):
+        competition = act(
+            network, key, lambda client: release_test_set(client, ProjectId(project_id), test_set, wait=wait)
+        )
     rows = {
         "released": f"the test set of project {project_id}; it is public now",
         "claims until": format_date(competition.claims_until),

@@ -84,7 +84,7 @@ class Situation:
 
 @dataclass(frozen=True)
 class Step:
-    """One stage that was reached. It lasts until the next one begins; the last one is where the submission is."""
+    """One stage in a submission's history. It lasts until the next step begins."""
 
     stage: Stage
     text: str

@@ -52,7 +52,7 @@ def _split_number(text: str) -> tuple[str, str] | None:
 
 
 def format_ether(amount: Wei) -> str:
-    """Format an amount of the chain's coin exactly, in ETH."""
+    """Format an amount in wei as ETH, without rounding, such as "0.05 ETH"."""
     whole, rest = divmod(amount, WEI_PER_ETHER)
     return f"{whole}.{rest:018d}".rstrip("0").rstrip(".") + " ETH"
 

@@ -63,10 +63,14 @@ TEST_SETS: Final = "test-sets"  # in the folder of the tickets
 
 @dataclass(frozen=True)
 class Position:
-    """An account's position in a competition.
+    """Where your entry stands in a competition.
 
-    `ticket` is that of the claimed model, or of the best one; `scores` are its local scores, if this process computed
-    them. `claim` and its `number` are set once it is claimed.
+    Attributes:
+        stage: The stage of your entry, such as `Stage.REGISTERED` or `Stage.WON`.
+        ticket: The private record of the claimed model, or of your best one.
+        scores: That model's scores on the test set, if this call computed them.
+        claim: Your claim on the prize, once you have made one.
+        number: The number of that claim.
     """
 
     project_id: ProjectId
@@ -79,7 +83,7 @@ class Position:
 
     @property
     def status(self) -> str:
-        """Where the account stands and what it has to do by when, in words."""
+        """Your stage in words, with what you have to do next and by when."""
         return explain_stage(self.stage, self.competition, self.project_id)
 
 

@@ -1,9 +1,9 @@
-"""Enter a model, from its file to the reveal: for the command line, notebooks and programs.
+"""The commit-reveal flow of a submission, shared by the command line and the Python API.
 
-    check ─ keep ticket and model ─ pay the bond for the commitment ─ wait for the turn ─ hand the model in ─ reveal it
-                  └─ from here on `go_on` finishes whatever was interrupted, in this process or in another one
+    check ─ save ticket and model ─ commit and pay the bond ─ wait for the turn ─ upload the model ─ reveal it
+                  └─ from here on, `go_on` resumes an interrupted submission, in this process or in another one
 
-What is paid or shown comes after what makes it safe, and the chain says what is done: nothing is paid twice.
+The ticket is on disk before anything is paid, and progress is read from the chain, so nothing is paid twice.
 """
 
 from collections.abc import Callable
@@ -34,9 +34,9 @@ NEVER: Final = BlockNumber(2**64)
 
 @dataclass(frozen=True)
 class Standing:
-    """How far a ticket's submission is. Without an `index`, no commit of it is on the chain.
+    """The on-chain state of a ticket's submission. `index` is None until it is committed.
 
-    `reveal_until`: the last block to reveal it in; None while that time does not run.
+    `reveal_until` is the last block for the reveal, or None while the reveal period is not running.
     """
 
     ticket: Ticket
@@ -48,27 +48,27 @@ class Standing:
 
     @property
     def is_unfinished(self) -> bool:
-        """Whether its commit or its reveal is missing."""
+        """Whether the submission still needs its commit or its reveal."""
         return self.status in (SubmissionStatus.NONE, SubmissionStatus.COMMITTED)
 
     @property
     def urgency(self) -> tuple[bool, BlockNumber]:
-        """A key that sorts what is paid and runs out of time before what waits, and that before what is not paid."""
+        """Sort key: the earliest reveal deadline first, then queued submissions, then uncommitted ones."""
         return self.index is None, self.reveal_until or NEVER
 
 
 @dataclass(frozen=True)
 class Entered:
-    """A submission that is revealed, given up or final, and its ticket's file."""
+    """A submission that has been revealed, forfeited or settled, with the path of its ticket."""
 
     path: Path
     ticket: Ticket
     index: SubmissionIndex
 
     def end(self, tickets: TicketFolder, *, is_final: bool) -> None:
-        """Let the same parameters be entered anew, after the user was told: else a repetition would pay twice.
+        """Delete the saved copy of the model, and archive the ticket if the submission is final.
 
-        The ticket is put away if the submission is final.
+        Call this only after the user has seen the result: submitting the same model again then pays a new bond.
         """
         if is_final:
             tickets.finish(self.path)
@@ -80,11 +80,11 @@ Tell = Callable[[Path, Standing], None]
 
 
 def tell_nobody(_path: Path, _standing: Standing) -> None:
-    """Let steps pass in silence."""
+    """Ignore progress."""
 
 
 async def fetch_standing(reader: Reader, ticket: Ticket) -> Standing:
-    """Ask the chain how far a ticket's submission is."""
+    """Read the state of a ticket's submission from the chain."""
     index = await find_submission(reader, ticket)
     if index is None:
         return Standing(ticket, await reader.tasks.fetch_block_number())
@@ -111,17 +111,42 @@ async def enter(
 ) -> Entered:
     """Submit a model to a project, and continue as `go_on` does.
 
-    Called again before `Entered.end`, or at the same time by another process, it goes on with the same submission.
-    Raises Invalid before anything is kept or paid when operators or the market would refuse it.
+    A second call before `Entered.end`, even from another process, continues the same submission. Raises Invalid
+    before anything is saved or paid if operators or the contracts would reject the model.
     """
+    path, ticket = await _prepare(client, tickets, project_id, parameters, notify)
+    return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
+
+
+async def commit_model(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify = log_notice
+) -> SubmissionIndex:
+    """Commit to a model and pay the bond, without revealing it. `go_on` must follow. Raises as `enter`."""
+    path, ticket = await _prepare(client, tickets, project_id, parameters, notify)
+    return await _commit(client, tickets, path, ticket, notify)
+
+
+async def find_ticket(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, index: SubmissionIndex
+) -> tuple[Path, Ticket] | None:
+    """Return the account's open ticket for a submission with its path, or None if this machine has none."""
+    for path, ticket in tickets.list_open(client.reader.deployment, client.address).tickets:
+        if ticket.project_id == project_id and await find_submission(client.reader, ticket) == index:
+            return path, ticket
+    return None
+
+
+async def _prepare(
+    client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify
+) -> tuple[Path, Ticket]:
+    """Check a model, and save it with its ticket."""
     known = [path for path, _ticket in tickets.list_open(client.reader.deployment, client.address).tickets]
     parameters = await check_parameters(client, project_id, parameters)
     if client.writer is not None:
-        await client.reader.artefacts.probe()  # the account's own node: after the commit it has to take the model
+        await client.reader.artefacts.probe()  # the account's own IPFS node must accept the model after the commit
     if await has_python_evaluator(client.reader, project_id):
         notify(Notice("warning", PYTHON_WARNING, is_warning=True))
-    path, ticket = await keep_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
-    return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
+    return await keep_ticket(client, tickets, project_id, compute_cid(parameters), parameters, known=known)
 
 
 async def go_on(
@@ -134,9 +159,9 @@ async def go_on(
     notify: Notify = log_notice,
     score: TryModel = try_model,
 ) -> Entered:
-    """Commit a ticket's submission unless that is done, and return once it is revealed, given up or final.
+    """Commit a ticket's submission unless that is done, and return once it is revealed, forfeited or final.
 
-    Outages are retried. `tell` is called before and after the commit, and `notify` with all that happens on the way.
+    Outages are retried. `tell` is called before and after the commit, and `notify` with every other update.
     `score` compares the model with a new champion. Errors have the details `ticket`, `index` and `reveal_until`. Raises
     Invalid(BAD_TICKET) instead of paying for a model that nobody could upload.
     """
@@ -150,7 +175,7 @@ async def go_on(
         tell(path, standing)
         return Entered(path, ticket, await Revealer(client, tickets, ticket, notify, score).run())
     except ZarathustraError as error:
-        with suppress(Retry):  # else the last answer counts
+        with suppress(Retry):  # otherwise report the last known state
             standing = await fetch_standing(client.reader, ticket)
         facts = {"ticket": path, "index": standing.index, "reveal_until": standing.reveal_until}
         error.details |= {name: value for name, value in facts.items() if value is not None}
@@ -162,7 +187,7 @@ def _never(_error: ZarathustraError) -> bool:
 
 
 async def _commit(client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, notify: Notify) -> SubmissionIndex:
-    """Commit through any outage, since a request without an answer may have paid. A refused ticket is put away."""
+    """Commit, and retry during outages: an unanswered request may have paid. A rejected ticket is archived."""
 
     def is_fatal(error: ZarathustraError) -> bool:
         return isinstance(error, Invalid | Refused) or isinstance(client.sender, WalletSender)  # ask a person once

@@ -11,10 +11,10 @@ from zarathustra.core.project import ProjectStatus, RewardRule
 from zarathustra.core.texts.amounts import format_payment
 from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
-from zarathustra.formats.evaluators.python_evaluator import is_python
 from zarathustra.formats.legacy import describe_leak
 from zarathustra.formats.metadata import Metadata, parse_metadata
 from zarathustra.formats.open_architecture import is_open_architecture, parse_open_architecture
+from zarathustra.formats.python_evaluator import is_python
 from zarathustra.kit.brief import (
     BRIEF,
     Brief,

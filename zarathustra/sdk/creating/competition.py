@@ -44,7 +44,7 @@ from zarathustra.sdk.creating.drafts import (
     describe_scoring,
     score_outputs,
 )
-from zarathustra.sdk.creating.folders import create_competition, upgrade_engine
+from zarathustra.sdk.creating.folders import upgrade_engine, write_competition
 from zarathustra.sdk.creating.start import (
     INPUT,
     OUTPUT,
@@ -111,32 +111,37 @@ class Encoded:
         return int(self.inputs[0].nbytes + self.targets.itemsize)
 
 
-def init_competition(folder: Path, data: Path, options: Options) -> Draft:
+def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     """Write a competition into a new folder, and its test set beside it. This is `project init --holdout`.
 
-    Raises as `build_competition` and `create_competition`.
+    Raises as `build_competition` and `write_competition`.
     """
     require_empty(folder)  # before a large file is read
     draft = build_competition(data, options)
-    create_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
+    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
     return draft
 
 
-def build_competition(data: Path, options: Options) -> Draft:
+def build_competition(data: Path | Any, options: Options) -> Draft:
     """Split the data, fit the preprocessing and a baseline on the public part, and propose terms.
 
-    The result depends only on the data and the options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
+    `data` is a path or a table in memory, as `load_table` takes it. The result depends only on the data and the
+    options. Raises Invalid(BAD_DATA | BAD_SETTING) with the cause.
     """
     if options.holdout == 1:
         raise Invalid(Reason.BAD_SETTING, "--holdout must be less than 1, to leave rows for training")
-    options.progress(f"reading {data.name}")
-    if options.tokenizer or (is_text_file(data) and options.target is None):
-        return build_draft(build_text_parts(data, options), options)
+    if isinstance(data, Path):
+        options.progress(f"reading {data.name}")
+        if options.tokenizer or (is_text_file(data) and options.target is None):
+            return build_draft(build_text_parts(data, options), options)
+    elif options.tokenizer:
+        raise Invalid(Reason.BAD_SETTING, "a tokenizer is for a text file, and this is a table")
     table, keys = _load(data, options)
-    return build_draft(_build_parts(table, keys, options, title=name_project(table, data)), options)
+    title = name_project(table, data) if isinstance(data, Path) else table.target
+    return build_draft(_build_parts(table, keys, options, title=title), options)
 
 
-def _load(data: Path, options: Options) -> tuple[Table, Array | None]:
+def _load(data: Path | Any, options: Options) -> tuple[Table, Array | None]:
     """Return the table and each row's group or time. A group is no feature: hidden groups never occur in training."""
     key = options.group or options.time
     early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]

@@ -12,7 +12,10 @@ from zarathustra.chain.block_time import ETHEREUM_BLOCK_SECONDS
 from zarathustra.core.errors import Invalid
 from zarathustra.core.promotion import mean_score
 from zarathustra.core.reasons import Reason
+from zarathustra.core.texts.amounts import format_ether
+from zarathustra.core.texts.rows import format_rows
 from zarathustra.core.types import Micro, Wei
+from zarathustra.formats.evaluators.goals import NEXT_TOKEN
 from zarathustra.formats.evaluators.holdout import BLOCKS, FORMAT, MIN_ROWS
 from zarathustra.formats.metadata import link_preprocessing
 from zarathustra.formats.preprocessing import Array, Preprocessing, encode_preprocessing
@@ -23,7 +26,7 @@ from zarathustra.sdk.creating.start import encode_document
 from zarathustra.sdk.network import LEGACY_ENGINES
 from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.project.initial import choose_fee, count_attempt_blocks
-from zarathustra.sdk.project.prizes import MIN_FULL_GAIN, Prize, choose_prize, write_terms
+from zarathustra.sdk.project.prizes import MAX_REWARD, MIN_FULL_GAIN, Prize, choose_prize, write_terms
 from zarathustra.store.cid import parse_cid
 from zarathustra.store.unixfs import compute_cid
 
@@ -101,7 +104,7 @@ class Validation:
 
 @dataclass(frozen=True)
 class Estimate:
-    """A model's validation score, and what an entrant with this gain can expect to earn on the test set."""
+    """A reference model's validation score, and the reward in wei that an equally good entry can expect."""
 
     model: str
     score: Micro
@@ -110,21 +113,47 @@ class Estimate:
 
 @dataclass(frozen=True)
 class Draft:
-    """The files of a competition, and what its owner should know before paying.
+    """A competition that is not published yet, and what its prize is likely to buy. `print(draft)` summarizes it.
 
-    `provable_gain` estimates the smallest gain whose lower bound is positive on a test set of this size.
+    Attributes:
+        estimates: The validation score of each reference model, and what an equally good entry would earn.
+        measure: The metric. Its `to_value` converts a score or a gain to the metric's own unit.
+        provable_gain: An estimate of the smallest gain that a test set of this size can prove.
+        notes: How the data was read and split, by topic.
+        warnings: Problems to look at before you publish.
     """
 
-    artefacts: Artefacts
+    artefacts: Artefacts = field(repr=False)
     test_set: bytes = field(repr=False)
-    terms: bytes
+    terms: bytes = field(repr=False)
     measure: Measure
-    validation: Validation
+    validation: Validation = field(repr=False)
     estimates: Sequence[Estimate]
     provable_gain: Micro
     prize: Prize
     notes: Mapping[str, str]
     warnings: Sequence[str]
+
+    def __str__(self) -> str:
+        scores = {one.model: self.measure.format_score(one.score) for one in self.estimates}
+        scores[self.validation.baseline] += " (the baseline)"
+        warnings = {"warnings": "\n".join(self.warnings)} if self.warnings else {}
+        return format_rows({**self.notes, **scores, "prize": self.describe_gains(), **warnings})
+
+    def describe_gains(self) -> str:
+        """Return a paragraph on how much better than the baseline a model must be to get paid."""
+        measure, prize = self.measure, self.prize
+        provable, paid, full = (
+            measure.format_gain(self.provable_gain + gain) for gain in (0, prize.min_gain, prize.full_gain)
+        )
+        text = (
+            f"The smallest provable gain in {measure.name} is about {provable}. A model must beat the baseline by "
+            f"about {paid} to be paid, and by {full} to earn the whole {format_ether(MAX_REWARD)}."
+        )
+        if (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN:  # a sequence has many tokens
+            rows = f"{measure.test_rows:,} rows"
+            text += f" The test set has only {rows}: a smaller gain earns nothing, even if it is real."
+        return f"{text} {self.validation.remark}"
 
 
 @dataclass(frozen=True)

@@ -128,7 +128,7 @@ def create_from_data(
     return write_folder(folder, _add_drop_box(_choose_format(files, formats), drop_box))
 
 
-def create_competition(
+def write_competition(
     folder: Path, artefacts: Artefacts, *, terms: bytes, test_set: bytes, drop_box: str = ""
 ) -> list[Path]:
     """Write the files of a competition, and return those in the folder. The test set goes to `locate_test_set`.

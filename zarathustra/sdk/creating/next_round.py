@@ -63,7 +63,7 @@ from zarathustra.sdk.creating.drafts import (
     build_draft,
     count_scorable_rows,
 )
-from zarathustra.sdk.creating.folders import create_competition, upgrade_engine
+from zarathustra.sdk.creating.folders import upgrade_engine, write_competition
 from zarathustra.sdk.creating.start import INPUT, TARGET, encode_document
 from zarathustra.sdk.creating.texts import encode_text, split_text, warn_of_repeats
 from zarathustra.sdk.project import folder as files
@@ -128,7 +128,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     else:
         parts = _continue_rows(last, fitted, data, options)
     draft = build_draft(parts, options)
-    create_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
+    write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
     return draft
 
 

@@ -1,5 +1,6 @@
 """Load a project's model as a `Predictor`, from the network or from a local folder."""
 
+from os import PathLike
 from pathlib import Path
 
 from zarathustra.chain.market import BASELINE_INDEX
@@ -49,11 +50,19 @@ async def _fetch_description(reader: Reader, project_id: ProjectId, index: Submi
     return f"submission {index}, the champion of project {project_id}{caveats.get(reward.status, '')}"
 
 
-def load_predictor(folder: Path) -> Predictor:
-    """Return the model in a folder: the champion in a pulled one, the baseline in an owner's. Needs no network.
+def load_predictor(folder: str | PathLike[str]) -> Predictor:
+    """Load the model in a project folder, without a network.
 
-    Raises Invalid(UNREADABLE) when a file is missing, and Invalid when one is malformed.
+    Args:
+        folder: A pulled project, which has the champion, or an owner's folder, which has the baseline.
+
+    Raises:
+        Invalid: A file is missing or malformed.
+
+    Example:
+        predictions = zarathustra.load_predictor("project-2").predict("new.csv")
     """
+    folder = Path(folder)
     is_pulled = (folder / CHAMPION).exists()
     path = folder / (CHAMPION if is_pulled else INITIAL)
     if not path.exists():

@@ -41,9 +41,12 @@ IMAGE_MODES: Final = {1: "L", 3: "RGB"}  # Pillow's, by the number of channels
 class Predictions:
     """One prediction for each input row, in the input's order.
 
-    `values` holds class names, or numbers in the target's own unit. `probabilities` has an array for each class.
-    `files` names the images, if files were given. `unseen` counts, by column, the values that were not among the
-    training categories; the model treats them as missing.
+    Attributes:
+        target: The name of the predicted column.
+        values: Class names, or numbers in the target's own unit.
+        probabilities: An array for each class. It is empty for a regression.
+        files: The names of the images, if the input was files.
+        unseen: For each column, how many values were not among the training categories. They count as missing.
     """
 
     target: str
@@ -69,9 +72,18 @@ def _format(numbers: NDArray[Any], *, digits: int) -> list[str]:
 
 @dataclass(frozen=True, eq=False)
 class Predictor:
-    """A model that is ready to run. `description` says which one it is, such as the baseline or a winner.
+    """A model with its preprocessing. You get one from `ProjectHandle.load_champion` or `load_predictor`.
 
-    Raises Invalid(BAD_SHAPE) if the preprocessing does not fit the architecture.
+    Attributes:
+        description: Which model this is, such as the baseline or a winning submission.
+
+    Raises:
+        Invalid: The preprocessing does not fit the architecture.
+
+    Example:
+        model = project.load_champion()
+        print(model.predict(pandas.read_csv("new.csv")).values)
+        Path("model.onnx").write_bytes(model.to_onnx())
     """
 
     architecture: Architecture = field(repr=False)
@@ -84,13 +96,15 @@ class Predictor:
             _validate_fit(self.architecture, self.preprocessing)
 
     def predict(self, rows: Any) -> Predictions:
-        """Predict the target for raw rows, with the exact engine. Needs neither torch nor onnx.
+        """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.
 
-        `rows` is the path of a table, a mapping of columns, a pandas DataFrame or a pyarrow Table. An image model
-        takes the path of an image or a folder, a list of paths, or an array of pixels. Other columns are ignored.
+        Args:
+            rows: A pandas DataFrame, an Arrow table, a mapping of columns, or the path of a table. Extra columns are
+                ignored. An image model takes the path of an image or a folder, a list of paths, or an array of pixels.
 
-        Raises Invalid(BAD_DATA) for a missing column, an unreadable value, a language model, and a project without a
-        preprocessing file.
+        Raises:
+            Invalid: A column is missing or a value is unreadable; or this is a language model, or a project without a
+                preprocessing file.
         """
         preprocessing = self._require_preprocessing()
         source = Path(rows) if isinstance(rows, str | PathLike) else rows
@@ -112,11 +126,9 @@ class Predictor:
 
     def to_onnx(self) -> bytes:
         """Return the model as an ONNX file, with the preprocessing inside if it has any. Needs the extra `data`."""
-        from zarathustra.scoring.onnx_export.export import export_network, export_pipeline
+        from zarathustra.scoring.onnx_export.export import export_model
 
-        if isinstance(self.preprocessing, Supervised):
-            return export_pipeline(self.architecture, self.tensors, self.preprocessing)
-        return export_network(self.architecture, self.tensors)
+        return export_model(self.architecture, self.tensors, self.preprocessing)
 
     def _require_preprocessing(self) -> Supervised:
         if isinstance(self.preprocessing, Supervised):

@@ -1,7 +1,6 @@
 """The owner's side of a competition: checks before paying, opening it, and releasing the test set."""
 
 from pathlib import Path
-from typing import Final
 
 from zarathustra.chain.block_time import fetch_block_seconds
 from zarathustra.chain.calls import fetch_head
@@ -18,11 +17,10 @@ from zarathustra.sdk.kept_test_sets import KeptTestSets, compute_seal
 from zarathustra.sdk.owning.gates import name_data
 from zarathustra.sdk.profiles import find_folder
 from zarathustra.sdk.project.definition import Artefacts, Terms
+from zarathustra.sdk.project.terms import DAYS_AFTER_DEADLINE, MAX_BLOCK_SECONDS
+from zarathustra.sdk.reading.watch import wait_for_time
 from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.sdk.upload_service import find_upload_service
-
-DAYS_AFTER_DEADLINE: Final = 45  # time for the release, the claims, and some forty turns
-MAX_BLOCK_SECONDS: Final = 12
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
@@ -108,15 +106,21 @@ def keep_test_set(test_set: bytes) -> Path:
     return _open_copies().keep(test_set)
 
 
-async def release_test_set(client: Client, project_id: ProjectId, test_set: bytes | None = None) -> Competition:
+async def release_test_set(
+    client: Client, project_id: ProjectId, test_set: bytes | None = None, *, wait: bool = False
+) -> Competition:
     """Publish the test set after the deadline, and start the claim period. It is safe to call this more than once.
 
     By default the file is the copy that `keep_test_set` saved. Nothing is uploaded until the contract would accept the
-    release. Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and Retry(DROP_BOX_FAILED).
+    release. With `wait`, an early call sleeps until then. Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and
+    Retry(DROP_BOX_FAILED).
     """
     competition = await client.reader.holdout.fetch_competition(project_id)
     test_set = _require_sealed(competition, test_set)
     uploads = find_upload_service(client.reader, project_id)
+    if wait and not competition.phase.is_over:
+        await wait_for_time(client.reader, competition.release_from)
+        competition = await client.reader.holdout.fetch_competition(project_id)
     if not competition.is_released:
         await _validate_release(client, project_id, competition, test_set)
         await uploads.probe(0)  # the claim period must not start while entrants cannot get the file

@@ -25,7 +25,14 @@ F = TypeVar("F")
 
 @dataclass(frozen=True)
 class Progress:
-    """A submission, how it came so far, and what its outcome means. `reason`: why a report has no scores."""
+    """A submission with its history and the meaning of its outcome.
+
+    Attributes:
+        submission: The on-chain record, with the status, the outcome and the scores.
+        steps: The stages that the submission has reached, in order.
+        reason: Why the evaluation produced no scores, if it did not.
+        report_cid: The IPFS address of the operators' evaluation report, once there is one.
+    """
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -37,7 +44,7 @@ class Progress:
 
     @property
     def status(self) -> str:
-        """How far it is, in words."""
+        """The latest step, in words."""
         return self.steps[-1].text if self.steps else self.submission.status.name.lower()
 
     @property

@@ -7,6 +7,7 @@ import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
 from typing import Final, TypeVar
 
+from zarathustra.chain.calls import fetch_head
 from zarathustra.core.errors import Retry
 from zarathustra.core.project import Project, ProjectStatus, Submission, SubmissionStatus
 from zarathustra.core.types import ProjectId, SubmissionIndex
@@ -49,6 +50,11 @@ async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: Submiss
         lambda: reader.market.fetch_submission(project_id, index),
         lambda submission: submission.status is SubmissionStatus.FINAL,
     )
+
+
+async def wait_for_time(reader: Reader, timestamp_s: int) -> None:
+    """Wait until the chain's latest block is no older than a Unix time."""
+    await _wait(lambda: fetch_head(reader.rpc), lambda head: head.timestamp_s >= timestamp_s)
 
 
 async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:

@@ -105,9 +105,11 @@ def read_npz(content: bytes, request: Request) -> RawTable:
 
 
 def read_mapping(columns: Any, request: Request) -> RawTable:
-    """Read a mapping of names to columns, or a pandas DataFrame."""
+    """Read a mapping of names to columns, or a pandas DataFrame. Its index never becomes a feature by default."""
     if hasattr(columns, "index") and hasattr(columns, "reset_index"):
         levels = [name for name in columns.index.names if name is not None and name not in columns.columns]
+        needed = set(map(fold_name, request.needed))
+        levels = [name for name in levels if not request.is_training or fold_name(str(name)) in needed]
         columns = columns.reset_index(levels) if levels else columns
     items = [(str(name), values) for name, values in columns.items()]
     if not request.is_training:

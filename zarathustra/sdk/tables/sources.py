@@ -33,7 +33,7 @@ _BINARY: Final = re.compile(rb"[\x01-\x06\x0e-\x19]")
 
 
 def load_table(
-    path: Path,
+    path: Path | Any,
     target: str | None,
     *,
     decimal: str | None = None,
@@ -43,10 +43,12 @@ def load_table(
 ) -> Table:
     """Read a table or a folder of images for training. Rows without a target are left out.
 
+    In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
+
     `dropped` columns are left out before they are parsed. `texts` are read as text whatever they hold. `kept` columns
     are read even if they are the index of pandas. Raises Invalid(BAD_DATA) with the cause, and as `files.read_file`.
     """
-    if is_image_folder(path):
+    if isinstance(path, Path) and is_image_folder(path):
         if dropped:
             raise refuse("a folder of images has no columns to drop", path=path)
         return load_image_table(path)

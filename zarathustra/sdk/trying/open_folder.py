@@ -27,10 +27,22 @@ SEED: Final = Seed(bytes(32))
 
 
 class OpenFolder:
-    """A pulled or unpublished project with one output and a JSON evaluator. Raises Invalid if a file is malformed.
+    """The local folder of an open-architecture project, for training scripts. It needs no network.
 
-    `inputs` are the training rows by input id, or generated samples if the project has no rows. `targets` is
-    rows × columns. A model is anything that `import_model` takes.
+    The project must have one output and a JSON evaluator. A `model` is a fitted LightGBM, XGBoost, CatBoost or
+    scikit-learn model, a torch module, or the path of a model file such as ONNX.
+
+    Attributes:
+        inputs: The training rows as arrays by input id, or generated samples if the project has no rows.
+        targets: The targets, with one row per sample.
+
+    Raises:
+        Invalid: A file is malformed.
+
+    Example:
+        project = zarathustra.OpenFolder("entry")
+        print(project.score(model, slice(-500, None)))  # on the last 500 training rows
+        project.save(model)
     """
 
     def __init__(self, folder: str | PathLike[str]) -> None:

@@ -61,15 +61,21 @@ class ScoredOn(StrEnum):
 
 @dataclass(frozen=True)
 class Trial:
-    """The result of a dry run: what a submission would get with this seed. `reason` says why it has no scores.
-
-    The gain is the challenger's score less the champion's. It lies above `gain_lower_bound` with the confidence that
-    the project asks for, and below `gain_upper_bound` with the same. `promotion_chance` is the share of all seeds with
-    which the model would become the champion, estimated from the rounds of `drawings` seeds.
+    """The result of a dry run: the outcome and the scores that a submission would get.
 
     In a competition, the champion is the owner's baseline. Scores on training rows predict nothing, so until the test
-    set is released a valid model has the outcome NONE and no `promotion_chance`. After that the result is exact, and
-    `reward` is what the model earns if it was registered in time and its claim is the best.
+    set is released, a valid model has the outcome NONE and no `promotion_chance`. After that the result is exact.
+
+    Attributes:
+        reason: Why the model has no score, if it has none.
+        challenger_score: Your model's score. The gain is this minus `champion_score`.
+        gain_lower_bound: The lower confidence bound of the gain. The model wins if it is at least `min_gain`.
+        gain_upper_bound: The upper confidence bound of the gain.
+        promotion_chance: The estimated probability that the model becomes the champion, over all random seeds.
+        drawings: The number of seeds that this estimate is based on.
+        measure: The metric, which converts the scores to its own unit.
+        reward: What the model earns in a competition, if it was registered in time and its claim is the best.
+        usage: The model's size and computing cost, compared with the ceilings of an open architecture.
     """
 
     outcome: Outcome

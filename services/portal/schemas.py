@@ -390,6 +390,26 @@ class Operator:
 
 
 @dataclass(frozen=True)
+class PendingSlash:
+    """A slash of restaked stake that EigenLayer has not executed yet."""
+
+    case_id: Hash
+    bps: Annotated[int, Meta(description="The part that is slashed, in 1/10,000.")]
+    block: Block
+
+
+@dataclass(frozen=True)
+class Restaked:
+    """An operator's stake at the stake source, such as EigenLayer. Amounts have the unit of its own stake."""
+
+    operator_id: Account
+    account: Annotated[str, Meta(description="The operator's address in EigenLayer.")]
+    votes: Annotated[str, Meta(description="The part that votes, from the next sealed set on.")]
+    stake: Annotated[str | None, Meta(description="What the source reports; null if it fails, or after the exit.")]
+    pending_slashes: tuple[PendingSlash, ...]
+
+
+@dataclass(frozen=True)
 class LatenessCount:
     """Votes that came at most so long after the evaluation that they judge, and later than the column before."""
 

@@ -10,13 +10,17 @@ from aiohttp import web
 from aiohttp.typedefs import Middleware
 
 from services.portal.agreement import Agreement
-from services.portal.api.endpoints import ENDPOINTS, build_api, build_entries, build_health
+from services.portal.api.accounts import build_account_endpoints
+from services.portal.api.endpoints import ENDPOINTS, build_api, build_health
 from services.portal.api.feed import Feed
 from services.portal.api.responses import Bodies, build_middlewares, take_turns
+from services.portal.api.restaking import RestakingReader
 from services.portal.artefacts import FileKeeper, build_finders
+from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
 from services.portal.handlers import Pages
 from services.portal.model_usage import fetch_usage
+from services.portal.pages.data import DataPages
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.follow import TOPICS, Follower, read_offsets
 from services.portal.projection.tables import USAGE
@@ -99,7 +103,8 @@ def build_portal(
     agreement = Agreement(database, deployment, rpc, runtime)
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)
     downloads = Downloads(database, artefacts, settings, record=record, rpc=rpc)
-    pages = Pages(database, bodies, deployment, agreement, downloads)
+    restaking = RestakingReader(rpc, deployment, runtime, announce)
+    pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking)
     shares, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
     def name_reader(request: web.Request) -> str:
@@ -109,15 +114,18 @@ def build_portal(
         with streams.hold(name_reader(request)):
             return await feed.on_events(request)
 
-    entries = build_entries(reveals_in_turn=deployment.release.reveals_in_turn)
-    answers = [*build_api(database, bodies, [*ENDPOINTS, entries, health]), *pages.build_routes()]
+    endpoints = [*ENDPOINTS, restaking.build_endpoint(), *build_account_endpoints(deployment), health]
+    answers = [*build_api(database, bodies, endpoints), *pages.build_routes()]
+    data_pages = DataPages(database, pages.renderer, Runner(artefacts), name_reader)
+    files = [*data_pages.build_routes(), *downloads.build_routes()]
     return Portal(
         jobs={
             "follow": lambda: follower.run(runtime.stop),
             "files": lambda: keeper.run(runtime.stop),
             "agreement": lambda: agreement.run(runtime.stop),
+            "restaking": restaking.run,
             "probes": lambda: keep_probing({"bus": probe_bus(consumer)}, runtime),
         },
-        routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *downloads.build_routes()],
+        routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],
         middlewares=build_middlewares(lambda request: shares.take(name_reader(request)), pages.show_problem),
     )

@@ -14,7 +14,7 @@ from services.portal.api.responses import API, JSON, Bodies, respond
 from services.portal.api.spreadsheet import write_leaderboard
 from services.portal.projection.database import Database
 from services.portal.projection.reads import queries
-from services.portal.projection.reads.accounts import list_entries, read_account
+from services.portal.projection.reads.accounts import read_account
 from services.portal.projection.reads.conduct import read_conduct
 from services.portal.projection.reads.offers import Wish, list_offers, sum_paid
 from services.portal.projection.reads.queries import Part
@@ -24,7 +24,6 @@ from services.portal.schemas import (
     Change,
     Claim,
     Conduct,
-    Entry,
     Health,
     LeaderboardRow,
     Operator,
@@ -54,6 +53,7 @@ PARAMETERS: Final[Mapping[str, tuple[str, Mapping[str, object]]]] = {
     "limit": ("Most entries of the part.", {"type": "integer", "minimum": 1, "maximum": queries.MAX_LIMIT}),
     "account": ("An account's address.", ADDRESS),
     "contributor": ("Only those of this address.", ADDRESS),
+    "prefix": ("Only CIDs that start like this. Send a few characters to keep your own secret.", {"type": "string"}),
     "tag": ("Only projects with this tag.", {"type": "string"}),
     "kind": ("Only projects whose measure is of this kind, such as `regression`.", {"type": "string"}),
     "token": ("Only projects that pay in this token; the zero address is the chain's coin.", ADDRESS),
@@ -240,16 +240,6 @@ def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int
         )
 
     return Endpoint("health", "How current the answers are", Health, find, is_shared=False)
-
-
-def build_entries(*, reveals_in_turn: bool) -> Endpoint:
-    """Build the endpoint with an account's submissions. When they must be revealed depends on the market's release."""
-    return Endpoint(
-        "accounts/{account}/submissions",
-        "Its submissions, and what to do next",
-        Page[Entry],
-        lambda db, q: list_entries(db, q.get_bytes("account", 20), q.part, reveals_in_turn=reveals_in_turn),
-    )
 
 
 def build_api(database: Database, bodies: Bodies, endpoints: Sequence[Endpoint]) -> list[web.RouteDef]:

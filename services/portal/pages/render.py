@@ -8,6 +8,7 @@ from typing import Any, Final
 from jinja2 import Environment, FileSystemLoader, StrictUndefined
 
 from services.portal.pages import formatting
+from services.portal.pages.description import summarize
 from services.portal.pages.metric import find_metric
 from services.portal.projection.reads.story import explain_submission
 from zarathustra.core.texts.competitions import OWNER_CAVEAT
@@ -39,6 +40,7 @@ class Renderer:
             duration=formatting.show_seconds,
             short=formatting.shorten,
             status=formatting.show_status,
+            step=formatting.show_step,
             sentence=formatting.capitalize,
             price=formatting.show_price,
             invite=formatting.invite,
@@ -48,10 +50,10 @@ class Renderer:
             usual=formatting.show_usual,
             metric=formatting.describe_metric,
             bound=formatting.show_bound,
+            summary=summarize,
             test_data=formatting.describe_test_data,
             claim_state=formatting.describe_claim,
         )
-        self._templates.filters.setdefault("summary", lambda project: project.about.description if project.about else "")  # site removes
         self._templates.globals.update(
             static=address_static,
             metric_of=find_metric,

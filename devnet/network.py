@@ -272,6 +272,8 @@ class SpecBuilder:
             DATABASE_URL=database,
             PUBLIC_RPC_URLS=",".join(network.rpc_urls),
             PUBLIC_GATEWAY_URLS=network.ipfs_api_url,
+            PUBLIC_UPLOAD_URL=network.upload_url,
+            PUBLIC_FORMATS=",".join(network.formats),
         )
 
     def performer(self, keys: OperatorKeys, lie_submission: int | None = None) -> ProcessSpec:

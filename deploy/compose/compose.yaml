@@ -197,7 +197,10 @@ services:
   portal:
     <<: *demo
     command: [services.portal]
-    environment: {<<: *demo-settings, DATABASE_URL: "sqlite:////tmp/portal.sqlite"} # it reads the bus again after a start
+    environment:
+      <<: *demo-settings
+      DATABASE_URL: sqlite:////tmp/portal.sqlite # it reads the bus again after a start
+      PUBLIC_UPLOAD_URL: http://127.0.0.1:9108
     ports: ["127.0.0.1:9107:9100"]
 
   dropbox: # the upload service, for competitions and for contributors who have no IPFS node

@@ -27,6 +27,10 @@ class Settings(BusSettings):
         "chain nodes that readers may use, without any secret in them", default=()
     )
     public_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways that readers may use", default=())
+    public_upload_url: str | None = setting(
+        "the network's upload service, as `upload_url` in the network file; wallet users need it", default=None
+    )
+    public_formats: tuple[str, ...] = setting("formats that operators have enabled, for the network file", default=())
     public_explorer_url: str | None = setting(
         "block explorer that pages link to, such as `https://sepolia.etherscan.io`", default=None
     )

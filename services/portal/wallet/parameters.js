@@ -1,9 +1,9 @@
-// Parameters are checked here as operators check them (zarathustra/formats/parameters.py), because those that they
-// refuse cost the bond. The CID is the one that Kubo and the drop box compute (zarathustra/store/unixfs.py).
-import { concat, sha256 } from "viem";
+// Validates model files as operators do (zarathustra/formats/parameters.py), because an invalid one costs the bond.
+// Also computes CIDs as Kubo and the upload service do (zarathustra/store/unixfs.py).
+import { concat, sha256, toHex } from "viem";
 
 const ITEM_BYTES = { F32: 4, F16: 2, BF16: 2 };
-const LENGTH_BYTES = 8; // of the header's length, before it
+const LENGTH_BYTES = 8; // the size of the field that holds the header's length
 const MAX_HEADER_BYTES = 1 << 20;
 const MAX_MAGNITUDE = 1000;
 const CHUNK_BYTES = 1 << 18;
@@ -12,23 +12,23 @@ const RAW = 0x55;
 const DAG_PB = 0x70;
 const BASE32 = "abcdefghijklmnopqrstuvwxyz234567";
 
-// Throw unless `file` holds exactly the tensors that `expected` names with their shapes, all of usable numbers.
+// Throw unless `file` has exactly the `expected` tensors and shapes, with all values in the allowed range.
 export function validateParameters(file, expected) {
   const { header, data } = split(file);
   const metadata = header.__metadata__ ?? {};
   delete header.__metadata__;
   if (!isObject(metadata) || !Object.values(metadata).every((text) => typeof text === "string")) {
-    throw new Error("The file's __metadata__ does not map text to text.");
+    throw new Error("The file's __metadata__ must map strings to strings.");
   }
   const differing = [...Object.keys(header), ...Object.keys(expected)].filter(
     (name) => !Object.hasOwn(header, name) || !Object.hasOwn(expected, name),
   );
   if (differing.length) {
-    throw new Error(`The tensors are not those of the project's architecture: ${differing.slice(0, 4).join(", ")}.`);
+    throw new Error(`These tensors are missing or do not belong to the architecture: ${differing.slice(0, 4).join(", ")}.`);
   }
-  const places = Object.entries(header).map(([name, entry]) => readPlace(name, entry, expected[name]));
-  validateTiling(places, data.length);
-  for (const place of places) validateValues(data, place);
+  const ranges = Object.entries(header).map(([name, entry]) => readRange(name, entry, expected[name]));
+  validateTiling(ranges, data.length);
+  for (const range of ranges) validateValues(data, range);
 }
 
 // Throw unless `file` carries a graph of the allowed `ops`. Shapes, work and tensors are left to `submission dry-run`.
@@ -58,26 +58,26 @@ function split(file) {
   }
 }
 
-function readPlace(name, entry, shape) {
+function readRange(name, entry, shape) {
   const { dtype, shape: found, data_offsets: offsets, ...rest } = isObject(entry) ? entry : {};
   if (!Object.hasOwn(ITEM_BYTES, dtype)) throw new Error(`${name} is not F32, F16 or BF16.`);
   if (String(found) !== String(shape) || !areIntegers(found)) {
-    throw new Error(`${name} has the shape [${found}] in place of [${shape}].`);
+    throw new Error(`${name} has the shape [${found}] instead of [${shape}].`);
   }
   const bytes = ITEM_BYTES[dtype] * shape.reduce((product, size) => product * size, 1);
   if (Object.keys(rest).length || !areIntegers(offsets) || offsets.length !== 2 || offsets[1] - offsets[0] !== bytes) {
-    throw new Error(`${name} is not described as safetensors does it.`);
+    throw new Error(`${name} has an invalid entry in the safetensors header.`);
   }
   return { name, dtype, start: offsets[0], end: offsets[1] };
 }
 
-function validateTiling(places, length) {
+function validateTiling(ranges, length) {
   let end = 0;
-  for (const place of places.toSorted((one, other) => one.start - other.start || one.end - other.end)) {
-    if (place.start !== end) throw new Error(`There is a gap or an overlap before ${place.name}.`);
-    end = place.end;
+  for (const range of ranges.toSorted((one, other) => one.start - other.start || one.end - other.end)) {
+    if (range.start !== end) throw new Error(`There is a gap or an overlap before ${range.name}.`);
+    end = range.end;
   }
-  if (end !== length) throw new Error("The file is longer or shorter than its tensors.");
+  if (end !== length) throw new Error("The file is truncated, or has extra bytes after its tensors.");
 }
 
 function validateValues(data, { name, dtype, start, end }) {
@@ -86,7 +86,7 @@ function validateValues(data, { name, dtype, start, end }) {
   for (let offset = 0; offset < bytes.byteLength; offset += ITEM_BYTES[dtype]) {
     const value = READERS[dtype](bytes, offset);
     if (!(value >= lowest && value <= MAX_MAGNITUDE)) {
-      throw new Error(`${name} holds ${value}; allowed is ${lowest} to ${MAX_MAGNITUDE}.`);
+      throw new Error(`${name} contains ${value}, but values must be between ${lowest} and ${MAX_MAGNITUDE}.`);
     }
   }
 }
@@ -109,8 +109,17 @@ function toFloat(half) {
   return sign * (exponent ? 2 ** (exponent - 15) * (1 + fraction / 1024) : 2 ** -14 * (fraction / 1024));
 }
 
-// Return the CID under which Kubo and the drop box keep the file: CIDv1, chunks of 256 KiB, balanced.
+// Return a file's CID: version 1, with chunks of 256 KiB in a balanced tree.
 export function computeCid(file) {
+  return `b${toBase32(computeRootId(file))}`;
+}
+
+// Return the sha2-256 digest in a file's CID, by which the contracts name a test set.
+export function computeDigest(file) {
+  return toHex(computeRootId(file).slice(-32));
+}
+
+function computeRootId(file) {
   let level = [];
   for (let start = 0; start < file.length || !level.length; start += CHUNK_BYTES) {
     const chunk = file.subarray(start, start + CHUNK_BYTES);
@@ -122,7 +131,7 @@ export function computeCid(file) {
     );
     level = groups.map(joinBlocks);
   }
-  return `b${toBase32(level[0].id)}`;
+  return level[0].id;
 }
 
 function joinBlocks(children) {
@@ -146,7 +155,7 @@ function identify(codec, block) {
   return concat([Uint8Array.of(1, codec, 0x12, 32), sha256(block, "bytes")]);
 }
 
-// Fields of protobuf: a number, or bytes behind their length.
+// Protobuf fields: a varint, and length-delimited bytes.
 function encodeNumber(field, value) {
   return concat([Uint8Array.of(field << 3), encodeVarint(value)]);
 }

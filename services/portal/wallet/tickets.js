@@ -1,94 +1,102 @@
-// Tickets as `zarathustra submission resume` reads them (zarathustra/sdk/contributing/tickets.py). Whoever loses the salt cannot
-// reveal, and loses the bond. So a ticket is kept twice before anything is paid: by the browser, and as a download.
+// Tickets in the format that `zarathustra submission resume` reads (zarathustra/sdk/contributing/tickets.py).
+// A model cannot be revealed without its ticket's salt, so a ticket is both stored in the browser and downloaded
+// before anything is paid. Here, an "entry" is a ticket together with its commitment.
 import { isHex, toHex } from "viem";
 
 const FORMAT = "ticket/1";
-const SALT_LENGTH = 32;
+const SALT_BYTES = 32;
 
-export function drawTicket({ chainId, market, contributor, projectId, parametersCid, drawnAt }) {
-  return {
-    format: FORMAT,
-    chain_id: chainId,
-    market: market.toLowerCase(),
-    contributor: contributor.toLowerCase(),
-    project_id: projectId,
-    parameters_cid: parametersCid,
-    salt: toHex(crypto.getRandomValues(new Uint8Array(SALT_LENGTH))),
-    drawn_at: drawnAt,
-  };
-}
-
-// Return the ticket in a file. Throw for anything else, and for the ticket of another account, project or network.
-export function parseTicket(text, { chainId, market, contributor, projectId }) {
-  let ticket;
-  try {
-    ticket = JSON.parse(text);
-  } catch {
-    throw new Error("This file is not a ticket.");
-  }
-  if (ticket?.format !== FORMAT || !isHex(ticket.salt) || ticket.salt.length !== 2 + 2 * SALT_LENGTH) {
-    throw new Error("This file is not a ticket.");
-  }
-  const found = [ticket.chain_id, ticket.project_id, ticket.market, ticket.contributor];
-  if (String(found) !== String([chainId, projectId, market.toLowerCase(), contributor.toLowerCase()]))
-    throw new Error("The ticket belongs to another account, project or network.");
-  return ticket;
-}
-
-// The file's name in the command line's folder of tickets; `commitment` is what the contract makes of the ticket.
-export function nameTicket(ticket, commitment) {
-  return `${ticket.chain_id}-${ticket.project_id}-${commitment.slice(2)}.json`;
-}
-
-// Throw when the browser does not keep the ticket: then nothing may be paid.
-export function keepTicket(name, ticket) {
-  const text = encodeTicket(ticket);
-  openStorage().setItem(name, text);
-  if (openStorage().getItem(name) !== text) throw new Error("This browser does not keep the ticket.");
-}
-
-export function downloadTicket(name, ticket) {
-  const link = document.createElement("a");
-  link.href = URL.createObjectURL(new Blob([encodeTicket(ticket)], { type: "application/json" }));
-  link.download = name;
-  link.click();
-}
-
-export function forgetTicket(name) {
-  openStorage().removeItem(name);
-}
-
-// Return whether this browser keeps a ticket for the project, of whichever account.
-export function hasTickets({ chain, project }) {
-  return Object.keys(openStorage()).some((name) => name.startsWith(`${chain}-${project}-`));
-}
-
-// Return the kept tickets of an account for this project, each with what the contract made of it.
-export function listTickets(owner) {
-  const start = `${owner.chainId}-${owner.projectId}-`;
+// Return the stored entry for this model, or undefined.
+export function findEntry({ account, chainId }, project, cid) {
+  const prefix = `${chainId}-${project.id}-`;
   return Object.entries(openStorage())
-    .filter(([name]) => name.startsWith(start))
-    .map(([name, text]) => ({ ticket: JSON.parse(text), commitment: `0x${name.slice(start.length, -".json".length)}` }))
-    .filter(
-      ({ ticket }) =>
-        ticket.contributor === owner.contributor.toLowerCase() && ticket.market === owner.market.toLowerCase(),
-    );
+    .filter(([name]) => name.startsWith(prefix))
+    .map(([name, text]) => ({ ticket: JSON.parse(text), commitment: `0x${name.slice(prefix.length, -".json".length)}` }))
+    .find(({ ticket }) => ticket.parameters_cid === cid && belongsTo(ticket, account, project));
 }
 
-// Return the kept ticket of an account for these parameters, or undefined.
-export function findTicket(parametersCid, owner) {
-  return listTickets(owner).find(({ ticket }) => ticket.parameters_cid === parametersCid)?.ticket;
+// Return a new entry with a random salt. Throw if the browser does not store it.
+export async function createEntry(wallet, project, cid) {
+  const ticket = {
+    format: FORMAT,
+    chain_id: wallet.chainId,
+    market: project.market.address.toLowerCase(),
+    contributor: wallet.account.toLowerCase(),
+    project_id: Number(project.id),
+    parameters_cid: cid,
+    salt: toHex(crypto.getRandomValues(new Uint8Array(SALT_BYTES))),
+    drawn_at: Number(await wallet.fetchHead()),
+  };
+  const entry = { ticket, commitment: await fetchCommitment(project, ticket) };
+  const name = nameFile(entry);
+  openStorage().setItem(name, encode(ticket));
+  if (openStorage().getItem(name) !== encode(ticket)) throw new Error("This browser did not store the ticket.");
+  return entry;
 }
 
-// Browsers that may keep nothing for a site throw when it only names its storage.
+export function forgetEntry(entry) {
+  openStorage().removeItem(nameFile(entry));
+}
+
+// Return the ticket of a commitment, from the browser's storage or else from a file that the user chooses.
+export async function requireTicket({ wallet, dialog }, project, commitment) {
+  const name = nameFile({ ticket: { chain_id: wallet.chainId, project_id: project.id }, commitment });
+  const read = async (text) => {
+    const ticket = parseTicket(text);
+    const isRight = belongsTo(ticket, wallet.account, project) && (await fetchCommitment(project, ticket)) === commitment;
+    if (!isRight) throw new Error("This ticket belongs to a different submission.");
+    return ticket;
+  };
+  try {
+    return await read(openStorage().getItem(name));
+  } catch {
+    const text = `This browser does not have the ticket. Look for ${name} in your downloads, or in ~/.config/zarathustra/tickets.`;
+    return dialog.askForFile("Ticket file", { text, accept: ".json" }, async (file) => read(await file.text()));
+  }
+}
+
+// Download the ticket, and optionally the model, under the names that the command line looks for.
+export function downloadEntry(entry, model) {
+  download(nameFile(entry), encode(entry.ticket));
+  if (model) download(nameFile(entry, "safetensors"), model);
+}
+
+function nameFile({ ticket, commitment }, extension = "json") {
+  return `${ticket.chain_id}-${ticket.project_id}-${commitment.slice(2)}.${extension}`;
+}
+
+function download(name, content) {
+  const href = URL.createObjectURL(new Blob([content], { type: "application/octet-stream" }));
+  Object.assign(document.createElement("a"), { href, download: name }).click();
+}
+
+function parseTicket(text) {
+  try {
+    const ticket = JSON.parse(text);
+    if (ticket.format === FORMAT && isHex(ticket.salt) && ticket.salt.length === 2 + 2 * SALT_BYTES) return ticket;
+  } catch {
+    // reported below
+  }
+  throw new Error("This file is not a ticket.");
+}
+
+function belongsTo(ticket, account, project) {
+  return ticket.contributor === account.toLowerCase() && ticket.market === project.market.address.toLowerCase();
+}
+
+function fetchCommitment(project, ticket) {
+  return project.market.read("commitmentOf", project.id, ticket.contributor, ticket.parameters_cid, ticket.salt);
+}
+
+// A browser that blocks site data throws on any access to `localStorage`.
 function openStorage() {
   try {
     return localStorage;
   } catch {
-    throw new Error("This browser keeps nothing for this site, and a lost ticket costs the bond. Allow it to, first.");
+    throw new Error("This browser blocks site data, so it cannot store your ticket. Allow site data for this page.");
   }
 }
 
-function encodeTicket(ticket) {
+function encode(ticket) {
   return `${JSON.stringify(ticket, null, 2)}\n`;
 }

@@ -1,4 +1,4 @@
-"""A portal that follows a real chain, and a wallet in its reader's browser. The wallet's node holds the key."""
+"""A portal that follows a real chain, and a browser wallet whose node signs its transactions."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -41,13 +41,13 @@ WALLET: Final = """
 
 @dataclass
 class Wallet:
-    """Signs all that pages ask for, while `is_willing`. `sent`: the transactions; `added`: the chains it learned."""
+    """Approves every request while `is_willing`, and records the transactions it `sent` and the chains it `added`."""
 
     account: Address
     node_url: str
     session: aiohttp.ClientSession
     is_willing: bool = True
-    knows_chain: bool = True
+    knows_chain: bool = True  # if not, it is on chain 1
     sent: list[dict[str, Any]] = field(default_factory=list)
     added: list[dict[str, Any]] = field(default_factory=list)
 
@@ -64,7 +64,7 @@ class Wallet:
             case "eth_chainId" if not self.knows_chain:
                 return {"result": "0x1"}
             case "wallet_switchEthereumChain" if not self.knows_chain:
-                return {"error": UNKNOWN_CHAIN}
+                return {"error": UNKNOWN_CHAIN if self.is_willing else REJECTED}
             case "wallet_addEthereumChain":
                 self.added += request["params"]
                 self.knows_chain = True

@@ -21,7 +21,7 @@ serviceDefaults:
 services:
   indexer: {enabled: true, settings: {CONFIRMATIONS: "0"}}
   notifier: {enabled: true}
-  portal: {enabled: true}
+  portal: {enabled: true, settings: {PUBLIC_UPLOAD_URL: "http://127.0.0.1:9108"}} # the port that the notes forward
   dropbox: {enabled: true, resources: *small}
   store: {enabled: true, disk: {size: 4Gi}}
   evaluator: {resources: {requests: {cpu: 100m, memory: 256Mi}}}

@@ -1,4 +1,4 @@
-"""What an account entered, won, lost and can take out, and what it should do next."""
+"""An account's submissions, competitions and balances."""
 
 from collections import Counter
 from collections.abc import Mapping, Sequence
@@ -8,6 +8,7 @@ import msgspec
 from sqlalchemy import RowMapping, Select, and_, func, select, tuple_
 from sqlalchemy.ext.asyncio import AsyncConnection
 
+from services.portal.projection.actions import RESUME, get_title, list_entrant_actions
 from services.portal.projection.money import find_lost
 from services.portal.projection.reads.queries import (
     Part,
@@ -41,68 +42,46 @@ from services.portal.schemas import (
     Token,
 )
 from zarathustra.chain.deployments.addresses import format_address
-from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.chain.port import Deployment
 from zarathustra.core.facts.events import ModelRegistered
 from zarathustra.core.project import SubmissionStatus
-from zarathustra.core.types import Address
+from zarathustra.core.types import Address, ProjectId
 
-MAX_ENTRIES: Final = 5_000  # of one account: each costs a bond, and past this the sums are of its latest
+MAX_ENTRIES: Final = 5_000  # per account; each costs a bond, and beyond this only the newest are counted
 MAX_COMPETITIONS: Final = 50  # without a claim: anyone can register models in an account's name, for gas
 BASELINE: Final = 0
-RESUME: Final = "`zarathustra submission resume`"
 
 
 class Step(NamedTuple):
-    """What comes next for a submission, if anything, and until which block its contributor can do it."""
+    """A submission's next step, if any, and the last block in which its contributor can take it."""
 
     text: str
     deadline: int | None = None
 
 
 def find_next_step(submission: Submission, project: Project, *, reveals_in_turn: bool) -> Step:
-    """Return what its contributor should do next, or what comes by itself."""
+    """Return what the contributor should do next, or what will happen anyway."""
     match submission.status:
         case SubmissionStatus.COMMITTED.name if not reveals_in_turn:
             return Step("Reveal the model", (submission.committed_block or 0) + project.terms.reveal_blocks)
         case SubmissionStatus.COMMITTED.name if submission.reveal_until is not None:
             return Step("Reveal the model", submission.reveal_until)
         case SubmissionStatus.COMMITTED.name:
-            return Step("It waits for its turn; then reveal the model")
+            return Step("Wait for its turn, then reveal the model")
         case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name if submission.reopened:
-            return Step(f"A task got no verdict. Keep {RESUME} running: since contracts 0.3.0 it prepays further tasks")
+            return Step(f"No verdict yet. Keep `{RESUME}` running: since contracts 0.3.0 it prepays further tasks")
         case SubmissionStatus.REVEALED.name | SubmissionStatus.EVALUATING.name:
-            return Step("The operators score it; nothing to do")
+            return Step("Operators are scoring it; there is nothing to do")
     match submission.reward_status:
         case "WITHHELD" | "DISPUTED":
-            return Step(f"The reward is paid unless it is disputed until block {submission.reward_until:,}")
+            return Step(f"The reward is paid unless it is disputed by block {submission.reward_until:,}")
         case "PAID":
-            return Step("Withdraw the reward, if you have not")
+            return Step("Withdraw the reward, if you have not yet")
     return Step("")
 
 
-def find_competition_step(project: Project, own: Sequence[Claim]) -> str:
-    """Return what an entrant with these claims should do now; empty if nothing."""
-    competition = project.competition
-    if competition is None:
-        return ""
-    match Phase[competition.phase]:
-        case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
-            return f"Once the test set is released, run {RESUME}"
-        case Phase.CLAIMS if not own:
-            return f"Run {RESUME} before claims close: it scores your model, and claims if it beats the baseline"
-        case Phase.TURN if competition.best_claim in own:
-            return f"It is your turn: run {RESUME} now, or the bond is lost"
-        case Phase.WON | Phase.NO_WINNER if any(int(claim.locked) for claim in own):
-            return f"Run {RESUME} to have the bond refunded"
-        case Phase.CLAIMS | Phase.TURN | Phase.VERIFICATION if any(
-            claim.status == ClaimStatus.STANDING.name for claim in own
-        ):
-            return f"Keep {RESUME} running: a claim that misses its turn loses its bond"
-    return ""
-
-
 async def read_account(connection: AsyncConnection, account: bytes) -> AccountSummary:
-    """Return what an account has and did. Nothing is known of most addresses, which is no error."""
+    """Return an account's summary. An unknown address gets an empty one."""
     name = format_address(Address(account))
     entered = (submissions.c.contributor == name, submissions.c.index != BASELINE)
     counts = select(submissions.c.status, func.count()).where(*entered).group_by(submissions.c.status)
@@ -120,10 +99,8 @@ async def read_account(connection: AsyncConnection, account: bytes) -> AccountSu
     )
 
 
-async def list_entries(
-    connection: AsyncConnection, account: bytes, part: Part, *, reveals_in_turn: bool
-) -> Page[Entry]:
-    """Return the submissions of an account with what to do next, those of the newest project first."""
+async def list_entries(connection: AsyncConnection, account: bytes, part: Part, deployment: Deployment) -> Page[Entry]:
+    """Return an account's submissions with their next steps, the newest project first."""
     place = part.parse(2)
     entered = (submissions.c.contributor == format_address(Address(account)), submissions.c.index != BASELINE)
     order = (submissions.c.project_id.desc(), submissions.c.index.desc())
@@ -131,33 +108,30 @@ async def list_entries(
     if place:
         query = query.where(tuple_(submissions.c.project_id, submissions.c.index) < place)
     rows = (await connection.execute(query)).mappings().all()
-    named = await _read_projects(connection, {row["project_id"] for row in rows})
-    found = [
-        await _read_entry(connection, row, named[row["project_id"]], reveals_in_turn=reveals_in_turn) for row in rows
-    ]
+    named = await read_projects(connection, {row["project_id"] for row in rows})
+    found = [await _read_entry(connection, row, named[row["project_id"]], deployment) for row in rows]
     return cut(found, part, lambda last: f"{last.submission.project_id}_{last.submission.index}")
 
 
 def _select_entries() -> Select[Any]:
-    is_its = and_(files.c.kind == REPORT, files.c.cid == submissions.c.report_cid)
+    is_own = and_(files.c.kind == REPORT, files.c.cid == submissions.c.report_cid)
     chosen = select(submissions.c.project_id, submissions.c.document, files.c.document.label("reason"))
-    return chosen.join_from(submissions, files, is_its, isouter=True)
+    return chosen.join_from(submissions, files, is_own, isouter=True)
 
 
-async def _read_projects(connection: AsyncConnection, numbers: set[int]) -> Mapping[int, Project]:
+async def read_projects(connection: AsyncConnection, numbers: set[int]) -> Mapping[int, Project]:
     rows = await connection.execute(select_projects().where(projects.c.project_id.in_(numbers)))
     return {project.project_id: project for project in map(read_project, rows.mappings())}
 
 
-async def _read_entry(
-    connection: AsyncConnection, row: RowMapping, project: Project, *, reveals_in_turn: bool
-) -> Entry:
+async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Project, deployment: Deployment) -> Entry:
     submission = msgspec.json.decode(row["document"], type=Submission)
     reason = parse_reason(row["reason"])
-    step = find_next_step(submission, project, reveals_in_turn=reveals_in_turn)
+    release = deployment.get_release(ProjectId(project.project_id))
+    step = find_next_step(submission, project, reveals_in_turn=release.reveals_in_turn)
     return Entry(
         submission=submission,
-        title=_get_title(project),
+        title=get_title(project),
         next_step=step.text,
         deadline=step.deadline,
         token=project.token,
@@ -165,10 +139,6 @@ async def _read_entry(
         reason=None if reason is None else explain(reason),
         unit=project.unit,
     )
-
-
-def _get_title(project: Project) -> str:
-    return project.about.title if project.about else f"Project {project.project_id}"
 
 
 async def _read_competitions(connection: AsyncConnection, account: bytes, name: str) -> tuple[Participation, ...]:
@@ -180,18 +150,20 @@ async def _read_competitions(connection: AsyncConnection, account: bytes, name: 
     for document in await connection.scalars(latest.limit(MAX_ENTRIES)):
         claim = msgspec.json.decode(document, type=Claim)
         own.setdefault(claim.project_id, []).append(claim)
-    is_its = and_(facts.c.account == account, facts.c.type == ModelRegistered.__name__, facts.c.is_live)
-    counted = select(facts.c.project_id, func.count()).where(is_its).group_by(facts.c.project_id)
+    is_own = and_(facts.c.account == account, facts.c.type == ModelRegistered.__name__, facts.c.is_live)
+    counted = select(facts.c.project_id, func.count()).where(is_own).group_by(facts.c.project_id)
     registered = {row[0]: row[1] for row in await connection.execute(counted)}
-    named = await _read_projects(connection, {*own, *sorted(registered)[-MAX_COMPETITIONS:]})
+    named = await read_projects(connection, {*own, *sorted(registered)[-MAX_COMPETITIONS:]})
     return tuple(
         Participation(
             project_id=project_id,
-            title=_get_title(project),
+            title=get_title(project),
             phase=project.competition.phase,
             registered_models=registered.get(project_id, 0),
             claims=tuple(own.get(project_id, ())),
-            next_step=find_competition_step(project, own.get(project_id, ())),
+            next_step=" ".join(
+                one.text for one in list_entrant_actions(project, project.competition, own.get(project_id, ()))
+            ),
             token=project.token,
             unit=project.unit,
         )
@@ -211,7 +183,7 @@ async def _read_balances(
         sums["locked"][competition.token] += sum(int(claim.locked) for claim in competition.claims)
     latest = select(submissions.c.project_id, submissions.c.document).where(submissions.c.contributor == name)
     rows = (await connection.execute(latest.order_by(submissions.c.project_id.desc()).limit(MAX_ENTRIES))).all()
-    named = await _read_projects(connection, {row.project_id for row in rows})
+    named = await read_projects(connection, {row.project_id for row in rows})
     for row in rows:
         project, one = named[row.project_id], msgspec.json.decode(row.document, type=Submission)
         if one.payer in {None, name}:
@@ -233,7 +205,7 @@ async def _read_balances(
 
 
 async def _find_operators(connection: AsyncConnection, name: str) -> tuple[str, ...]:
-    """Return the operators that the account owns, or that bear its name."""
+    """Return the operators that the account owns, or that have its address."""
     documents = await connection.scalars(select(operators.c.document).order_by(operators.c.operator_id))
     found = [msgspec.json.decode(document, type=Operator) for document in documents]
     return tuple(one.operator_id for one in found if name in {one.operator_id, one.owner})

@@ -1,0 +1,167 @@
+"""The pages that work with a wallet: an account, entering a model, managing a project, and hosting one."""
+
+import re
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from functools import cached_property
+from typing import Any, Final
+
+from aiohttp import web
+from sqlalchemy import and_
+from sqlalchemy.ext.asyncio import AsyncConnection
+from yarl import URL
+
+from services.portal.api.endpoints import Question, read_account_name, read_question
+from services.portal.api.responses import build_policy
+from services.portal.pages.server import Find, PageHandler, PageServer
+from services.portal.projection.database import Database
+from services.portal.projection.history import read_events
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.accounts import list_entries, read_account, read_projects
+from services.portal.projection.reads.actions import list_actions, list_owned, list_pending_projects, read_owned
+from services.portal.projection.reads.clock import read_clock
+from services.portal.projection.tables import facts
+from services.portal.schemas import DataSource, Project
+from services.portal.settings import Settings
+from zarathustra.chain.deployments.addresses import format_address
+from zarathustra.chain.port import Deployment
+from zarathustra.core.facts.events import ProjectCreated
+from zarathustra.core.project import PROJECTS_OF_MARKET
+from zarathustra.core.types import ProjectId
+
+ORIGIN: Final = re.compile(r"https?://[A-Za-z0-9.:\[\]-]+")  # a ";" would start another directive of the policy
+
+ListUploadUrls = Callable[[AsyncConnection, Question], Awaitable[Sequence[str]]]
+
+
+@dataclass(frozen=True)
+class WalletPages:
+    """Renders the pages. Transactions and files go from the browser to the wallet and the upload service."""
+
+    server: PageServer
+    database: Database
+    deployment: Deployment
+    settings: Settings
+    has_network_file: bool
+
+    def build_routes(self) -> list[web.RouteDef]:
+        account = self._show("account.html", self._find_account, has_parts=True)
+        enter, manage = self._show("enter.html", self._find_entry), self._show("manage.html", self._find_owned)
+        return [
+            web.get("/account", self.on_lookup),
+            web.get("/accounts/{account}", self._allow_uploads(account, self._list_account_urls, has_parts=True)),
+            web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_project_urls)),
+            web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_urls)),
+            web.get("/host", self._show("host.html", _find_nothing)),
+        ]
+
+    async def on_lookup(self, request: web.Request) -> web.Response:
+        """Redirect to the account whose address was typed, or ask for one."""
+        if address := request.query.get("address", "").strip():
+            raise web.HTTPSeeOther(f"/accounts/{read_account_name(address)}")
+        return await self._show("connect.html", _find_nothing, options=("address",))(request)
+
+    def get_upload_url(self, project: Project) -> str:
+        """Return the upload service for a project's models; empty if there is none.
+
+        A competition never uses the owner's, who could read the winning model and keep it from the operators.
+        """
+        own = project.about.drop_box if project.about and project.competition is None else ""
+        return own or self.settings.public_upload_url or ""
+
+    def _show(self, template: str, find: Find, **options: Any) -> PageHandler:
+        async def find_all(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+            shared = {
+                "network": self._network,
+                "upload_url_of": self.get_upload_url,
+                "network_upload_url": self.settings.public_upload_url or "",
+                "has_network_file": self.has_network_file,
+            }
+            return shared | await find(connection, asked)
+
+        return self.server.show(template, find_all, **options)
+
+    def _allow_uploads(self, show: PageHandler, list_urls: ListUploadUrls, *, has_parts: bool = False) -> PageHandler:
+        """Let a page connect to the upload services that it needs, and to no other origin."""
+
+        async def handle(request: web.Request) -> web.Response:
+            response = await show(request)
+            async with self.database.read() as connection:
+                urls = await list_urls(connection, read_question(request, has_parts=has_parts))
+            origins = {origin for url in (*urls, self.settings.public_upload_url or "") for origin in find_origin(url)}
+            response.headers["Content-Security-Policy"] = build_policy(*sorted(origins))
+            return response
+
+        return handle
+
+    @cached_property
+    def _network(self) -> dict[str, Any]:
+        """What the wallet script needs to know about the chain and the contracts."""
+        deployment, markets = self.deployment, {}
+        for number, market in deployment.markets.items():
+            holdout = deployment.holdouts.get(number)
+            markets[number] = {
+                "address": format_address(market.address),
+                "holdout": holdout and format_address(holdout.address),
+                "revealsInTurn": deployment.get_release(ProjectId(number * PROJECTS_OF_MARKET)).reveals_in_turn,
+            }
+        return {
+            "chainId": deployment.chain_id,
+            "rpcUrls": self.settings.public_rpc_urls,
+            "governance": format_address(deployment.governance),
+            "markets": markets,
+        }
+
+    async def _find_account(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+        account = asked.get_bytes("account", 20)
+        summary = await read_account(connection, account)
+        entries = await list_entries(connection, account, asked.part, self.deployment)
+        actions = await list_actions(connection, summary, self.deployment)
+        named = {one.submission.project_id for one in entries.items} | {one.project_id for one in summary.competitions}
+        return {
+            "summary": summary,
+            "entries": entries,
+            "actions": actions,
+            "owned": await list_owned(connection, summary.projects),
+            "projects": await read_projects(connection, named | {one.project_id for one in actions if one.project_id}),
+        }
+
+    async def _find_entry(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+        project = await _find_project(connection, asked)
+        is_inexact = project.competition is not None and not await _has_exact_scores(connection, project)
+        return {"project": project, "is_inexact": is_inexact}
+
+    async def _find_owned(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+        project = await _find_project(connection, asked)
+        return {"project": project, "owned": await read_owned(connection, project, await read_clock(connection))}
+
+    async def _list_account_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
+        account = f"0x{asked.get_bytes('account', 20).hex()}"
+        return [self.get_upload_url(project) for project in await list_pending_projects(connection, account)]
+
+    async def _list_project_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
+        return [self.get_upload_url(await _find_project(connection, asked))]
+
+
+def find_origin(url: str) -> tuple[str, ...]:
+    """Return the origin of an untrusted URL for a content security policy; nothing if it could alter the policy."""
+    try:
+        origin = str(URL(url).origin())
+    except ValueError:
+        return ()
+    return (origin,) if ORIGIN.fullmatch(origin) else ()
+
+
+async def _find_nothing(_connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
+    return {}
+
+
+async def _find_project(connection: AsyncConnection, asked: Question) -> Project:
+    return await queries.find_project(connection, asked.get_number("project"))
+
+
+async def _has_exact_scores(connection: AsyncConnection, project: Project) -> bool:
+    """Return whether a true claim is safe: operators must compute exactly the score that the entrant computed."""
+    of_baseline = and_(facts.c.project_id == project.project_id, facts.c.submission_index == 0)
+    created = [one.fact for one in await read_events(connection, of_baseline) if isinstance(one.fact, ProjectCreated)]
+    return project.test_data is DataSource.HIDDEN and not any(fact.params.tolerance for fact in created)

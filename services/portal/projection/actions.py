@@ -1,0 +1,195 @@
+"""An account's to-do list: what it has to do, now or later, to keep its bonds and collect its money. Pure functions."""
+
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, replace
+from datetime import datetime
+from enum import StrEnum
+from typing import Annotated, Any, Final
+
+from msgspec import Meta
+
+from services.portal.schemas import Account, Amount, Balance, Block, Claim, Competition, Project, Submission, Token
+from zarathustra.chain.contract_releases import Release
+from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
+from zarathustra.core.types import ZERO_ADDRESS
+
+RESUME: Final = "zarathustra submission resume"
+
+
+class ActionKind(StrEnum):
+    """A step that an account can take. All but CLAIM, which needs a local score, can be taken with a wallet."""
+
+    REVEAL = "REVEAL"
+    FORFEIT = "FORFEIT"
+    CANCEL = "CANCEL"
+    EXTEND = "EXTEND"
+    RELEASE_REWARD = "RELEASE_REWARD"
+    CLAIM = "CLAIM"
+    TAKE_TURN = "TAKE_TURN"
+    SETTLE = "SETTLE"
+    REFUND = "REFUND"
+    RELEASE_TEST_SET = "RELEASE_TEST_SET"
+    CLOSE = "CLOSE"
+    WITHDRAW_ESCROW = "WITHDRAW_ESCROW"
+    WITHDRAW = "WITHDRAW"
+
+
+@dataclass(frozen=True)
+class Action:
+    """One item on an account's to-do list."""
+
+    kind: ActionKind
+    text: str
+    command: Annotated[str, Meta(description="How to do it on the command line; empty if keepers do it anyway.")]
+    token: Account
+    unit: Token | None
+    is_due: Annotated[bool, Meta(description="False if it is not possible yet.")] = True
+    date: Annotated[
+        datetime | None, Meta(description="The deadline if it is due, otherwise the earliest start; null if unknown.")
+    ] = None
+    block: Annotated[Block | None, Meta(description="Set if the contract counts blocks; `date` is then estimated.")] = (
+        None
+    )
+    amount: Annotated[Amount | None, Meta(description="The money that it brings in or protects.")] = None
+    project_id: int | None = None
+    project_title: str = ""
+    submission_index: int | None = None
+    claim_number: int | None = None
+
+
+@dataclass(frozen=True)
+class QueueState:
+    """What a pending submission's own row does not say."""
+
+    ahead: int  # pending submissions before it
+    is_overtaken: bool  # the champion has changed since its commit
+    prepaid_tasks: int  # in total, including those that were used
+    task_deadline: int | None  # the last block of its latest task
+
+
+def get_title(project: Project) -> str:
+    return project.about.title if project.about else f"Project {project.project_id}"
+
+
+def list_pending_actions(project: Project, submission: Submission, queue: QueueState, release: Release) -> list[Action]:
+    """Return the actions for a submission that is not final."""
+    if submission.status == SubmissionStatus.COMMITTED.name:
+        found = list(_list_reveal_actions(project, submission, queue, release))
+    elif release.protects_contributors and submission.reopened + 1 >= FREE_TASKS + queue.prepaid_tasks:
+        text = "Operators gave no verdict in time. Prepay another evaluation, or your public model may expire unpaid."
+        deadline = queue.task_deadline if submission.status == SubmissionStatus.EVALUATING.name else None
+        is_possible = submission.claim_number is None and project.status != ProjectStatus.SUSPENDED.name
+        found = [_build(ActionKind.EXTEND, project, text, f"{RESUME} --wait", block=deadline)] if is_possible else []
+    else:
+        found = []
+    return [replace(one, submission_index=submission.index, claim_number=submission.claim_number) for one in found]
+
+
+def _list_reveal_actions(
+    project: Project, submission: Submission, queue: QueueState, release: Release
+) -> Iterator[Action]:
+    terms = project.terms
+    text = "Reveal the model in time, or you lose the bond."
+    reveal = _build(ActionKind.REVEAL, project, text, RESUME, amount=terms.bond, block=submission.reveal_until)
+    if not release.reveals_in_turn:
+        yield replace(reveal, block=(submission.committed_block or 0) + terms.reveal_blocks)
+    elif _is_unpayable(project, release):
+        text = "The project can no longer pay for this submission. Cancel it to get the whole bond back."
+        yield _build(ActionKind.CANCEL, project, text, RESUME, amount=terms.bond)
+    elif queue.ahead:
+        yield replace(reveal, text=f"It is waiting for its turn, with {queue.ahead} ahead. {text}", is_due=False)
+    else:
+        yield reveal
+        if queue.is_overtaken and release.protects_contributors and submission.claim_number is None:
+            text = "There is a new champion since you paid the bond. Instead of revealing, you can give up for one fee."
+            yield replace(reveal, kind=ActionKind.FORFEIT, text=text, amount=str(int(terms.bond) - int(terms.fee)))
+
+
+def _is_unpayable(project: Project, release: Release) -> bool:
+    """Before contracts 0.3.0, `budget_left` is only a lower bound."""
+    lacks_budget = release.protects_contributors and int(project.budget_left) < int(project.terms.fee)
+    lacks_pool = int(project.pool_left) < int(project.terms.max_reward)
+    return lacks_pool or lacks_budget or project.status == ProjectStatus.SUSPENDED.name
+
+
+def build_reward_action(project: Project, submission: Submission, head: int) -> Action:
+    """Return the release of a withheld reward. `head` is the newest block."""
+    is_due = head >= (submission.reward_until or 0)
+    text = "The dispute period is over." if is_due else "You won. The reward is held until the dispute period ends."
+    block = None if is_due else submission.reward_until
+    action = _build(ActionKind.RELEASE_REWARD, project, text, "", is_due=is_due, block=block, amount=submission.reward)
+    return replace(action, submission_index=submission.index)
+
+
+def list_entrant_actions(project: Project, competition: Competition, claims: Sequence[Claim]) -> list[Action]:
+    """Return the actions of an account that has registered a model in a competition, and has made these claims."""
+    if claims:
+        found = [(claim, _find_claim_action(project, competition, claim)) for claim in claims]
+        return [replace(action, claim_number=claim.number, amount=claim.locked) for claim, action in found if action]
+    match Phase[competition.phase]:
+        case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
+            text = "Once the owner has released the test set, score your model on your machine and claim its gain."
+            return [_build(ActionKind.CLAIM, project, text, RESUME, is_due=False, date=competition.release_from)]
+        case Phase.CLAIMS:
+            text = "The test set is released. Score your model on your machine; it is only claimed if it can win."
+            return [_build(ActionKind.CLAIM, project, text, RESUME, date=competition.claims_until)]
+    return []
+
+
+def _find_claim_action(project: Project, competition: Competition, claim: Claim) -> Action | None:
+    phase = Phase[competition.phase]
+    if claim.status != ClaimStatus.STANDING.name or phase.is_over:
+        text = "Your claim has ended, so its bond is no longer needed."
+        return _build(ActionKind.REFUND, project, text, RESUME) if int(claim.locked) else None
+    if claim.submission_index is not None:
+        return None  # its submission has the actions
+    if phase is Phase.TURN and competition.best_claim == claim:
+        text = "It is your turn: your claim is the highest. Reveal the model in time, or you lose the bond."
+        return _build(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)
+    text = "Reveal the model if your claim gets its turn. Keep the command running: a missed turn loses the bond."
+    date = competition.claims_until if phase is Phase.CLAIMS else None
+    return _build(ActionKind.TAKE_TURN, project, text, RESUME, is_due=False, date=date)
+
+
+def build_settle_action(project: Project, submission: Submission) -> Action:
+    """Return the step that ends the verification of a claim whose submission is final."""
+    text = "Operators have checked your claim. Record the result in the competition, which frees what is owed to you."
+    return _build(ActionKind.SETTLE, project, text, "", claim_number=submission.claim_number)
+
+
+def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending: int) -> list[Action]:
+    """Return an owner's actions. `escrow` is what is left in the project, and `pending` counts its queue."""
+    competition, number = project.competition, project.project_id
+    if project.status == ProjectStatus.CLOSED.name:
+        text = "Available once no submission is pending." if pending else "The project is closed."
+        command = f"zarathustra project withdraw {number}"
+        action = _build(ActionKind.WITHDRAW_ESCROW, project, text, command, is_due=not pending, amount=str(escrow))
+        return [action] if escrow else []
+    if competition and competition.is_sealed and competition.phase in ("REGISTRATION", "AWAITING_TEST_SET"):
+        text = "Entrants cannot score their models until you release it."
+        command = f"zarathustra project release-test-set {number}"
+        action = _build(ActionKind.RELEASE_TEST_SET, project, text, command)
+        start = competition.release_from
+        return [replace(action, is_due=False, date=start) if start and now < start else action]
+    if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
+        text = "Nothing more can be won. Close the project to get the rest of your escrow back."
+        is_due = project.status == ProjectStatus.OPEN.name or not pending
+        command = f"zarathustra project close {number}"
+        return [_build(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))]
+    return []
+
+
+def _has_ended(project: Project) -> bool:
+    return Phase[project.competition.phase].is_over if project.competition else bool(project.obstacle)
+
+
+def build_withdrawal(balance: Balance) -> Action:
+    option = f" --token {balance.token}" if bytes.fromhex(balance.token[2:]) != ZERO_ADDRESS else ""
+    text, command = "Rewards, returned bonds and escrow wait here for you.", f"zarathustra account withdraw{option}"
+    return Action(ActionKind.WITHDRAW, text, command, balance.token, balance.unit, amount=balance.credit)
+
+
+def _build(kind: ActionKind, project: Project, text: str, command: str, **values: Any) -> Action:
+    names = {"project_id": project.project_id, "project_title": get_title(project)}
+    return Action(kind, text, command, project.token, project.unit, **names, **values)

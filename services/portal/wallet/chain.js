@@ -1,0 +1,253 @@
+// Reads and calls the contracts through the user's wallet, which holds the key and provides the node.
+import {
+  ContractFunctionRevertedError,
+  ContractFunctionZeroDataError,
+  createClient,
+  custom,
+  erc20Abi,
+  formatUnits,
+  InsufficientFundsError,
+  numberToHex,
+  parseAbi,
+  parseUnits,
+  zeroAddress,
+} from "viem";
+import {
+  estimateContractGas,
+  estimateFeesPerGas,
+  getBalance,
+  getBlockNumber,
+  getChainId,
+  getContractEvents,
+  getTransactionCount,
+  readContract,
+  requestAddresses,
+  simulateContract,
+  waitForTransactionReceipt,
+  writeContract,
+} from "viem/actions";
+
+import { abi as holdoutAbi } from "../../../zarathustra/chain/abi/Holdout.json";
+import { abi as marketAbi } from "../../../zarathustra/chain/abi/ModelSubmission.json";
+
+const POLL_MS = 1_000;
+const REJECTED = 4001; // EIP-1193
+const UNKNOWN_CHAIN = 4902; // EIP-3085
+const PROJECTS_PER_MARKET = 2 ** 32;
+const REORG_BLOCKS = 128n; // after a reorg, a commit can be in an earlier block than its ticket
+const ETHER = { symbol: "ETH", decimals: 18 };
+
+// Gas limits as in zarathustra/chain/contracts.py. These calls cost more if the queue moves after the estimate.
+const GAS_MARGIN_PERCENT = 25n;
+const GAS_FLOORS = { reveal: 230_000n, advance: 250_000n };
+const COMMIT_GAS = 180_000n;
+const PENDING_GAS = 6_000n;
+const MAX_COUNTED_PENDING = 1_000;
+
+const marketErrors = marketAbi.filter(({ type }) => type === "error");
+const limitsAbi = parseAbi(["function limits() view returns (uint32 maxPending)"]); // later fields differ by release
+const approvalAbi = parseAbi(["function approve(address spender, uint256 amount)"]); // some tokens return nothing
+const governanceAbi = parseAbi([
+  "function creditOf(address account) view returns (uint256)",
+  "function stakeToken() view returns (address)",
+  "function withdraw(address to) returns (uint256)",
+]);
+
+const REVERTS = {
+  NothingToWithdraw: "There is nothing left to withdraw.",
+  NothingWithheld: "The reward has already been released.",
+  NotOvertaken: "You can only forfeit if a new champion has appeared since you paid the bond.",
+  NotProjectOwner: "Only the project's owner can do this.",
+  OpeningFailed: "Operators cannot start an evaluation now, so your model stays private. Try again shortly.",
+  ProjectNotOpen: "The project is not open.",
+  RegistrationOver: "The registration deadline has passed.",
+  ReleaseTooEarly: "It is too early to release the test set.",
+  SubmissionNotNext: "It is not this submission's turn.",
+  SubmissionsPending: "Some submissions are still pending. Try again once they are final.",
+  TooManyPending: "The project's queue is full. Try again later.",
+  TooManyPendingOfAccount: "You have too many pending submissions in this project. Wait until one is final.",
+  WithheldUntil: "The reward can still be disputed. Try again later.",
+  WrongPhase: "The competition has moved on to another phase. Reload the page.",
+};
+
+// Ask the wallet for its account, and switch it to the network's chain.
+export async function connect(provider, network) {
+  const client = createClient({ transport: custom(provider, { retryCount: 0 }), pollingInterval: POLL_MS });
+  const [account] = await requestAddresses(client);
+  if ((await getChainId(client)) !== network.chainId) await switchChain(provider, network);
+  const wallet = new Wallet(client, account, network);
+  await wallet.requireChain();
+  return wallet;
+}
+
+async function switchChain(provider, { chainId, rpcUrls }) {
+  const chain = { chainId: numberToHex(chainId) };
+  try {
+    await provider.request({ method: "wallet_switchEthereumChain", params: [chain] });
+  } catch (error) {
+    if (error.code !== UNKNOWN_CHAIN) return; // `requireChain` explains it
+    if (!rpcUrls.length) throw new Error(`Your wallet does not know chain ${chainId}. Add it there first.`);
+    const details = { chainName: `Zarathustra ${chainId}`, nativeCurrency: { name: "Ether", ...ETHER }, rpcUrls };
+    await provider.request({ method: "wallet_addEthereumChain", params: [{ ...chain, ...details }] });
+  }
+}
+
+// A connected account. A `call` is a contract with viem's `functionName`, `args` and `value`.
+class Wallet {
+  constructor(client, account, network) {
+    this.client = client;
+    this.account = account;
+    this.chainId = network.chainId;
+    this.markets = network.markets;
+    this.governance = this.#bind(network.governance, governanceAbi);
+  }
+
+  #bind(address, abi) {
+    const call = (functionName, ...args) => ({ abi, address, functionName, args, account: this.account });
+    return { address, call, read: (...what) => readContract(this.client, call(...what)) };
+  }
+
+  // Return a market's contract, with its `holdout` contract and the rules of its release.
+  getMarket(number) {
+    const { address, holdout, ...rules } = this.markets[number];
+    const contract = this.#bind(address, marketAbi);
+    return { ...contract, ...rules, holdout: holdout && this.#bind(holdout, [...holdoutAbi, ...marketErrors]) };
+  }
+
+  // Return a project's state on chain, with its `id`, `market` and `currency`.
+  async fetchProject(id) {
+    const market = this.getMarket(Math.floor(Number(id) / PROJECTS_PER_MARKET));
+    const project = await market.read("getProject", BigInt(id));
+    return { ...project, id: BigInt(id), market, currency: await this.fetchCurrency(project.token) };
+  }
+
+  async fetchCurrency(token) {
+    if (token === zeroAddress) return ether;
+    const contract = this.#bind(token, erc20Abi);
+    const [symbol, decimals] = await Promise.all([contract.read("symbol"), contract.read("decimals")]).catch(() => []);
+    const isPlausible = /^[A-Za-z][A-Za-z0-9.]{0,11}$/.test(symbol ?? "") && symbol.toUpperCase() !== "ETH";
+    return new Currency(isPlausible ? { symbol, decimals } : { symbol: `units of ${shorten(token)}`, decimals: 0 });
+  }
+
+  getToken(address) {
+    return { ...this.#bind(address, erc20Abi), call: this.#bind(address, approvalAbi).call };
+  }
+
+  fetchHead() {
+    return getBlockNumber(this.client, { cacheTime: 0 });
+  }
+
+  async requireChain() {
+    const found = await getChainId(this.client);
+    if (found === this.chainId) return;
+    throw new Error(`Your wallet is on chain ${found}. Switch it to chain ${this.chainId}, and try again.`);
+  }
+
+  // Return a call's gas limit, its highest network fee, and the balance. Throw if it would revert or is unaffordable.
+  async quote(call) {
+    const [balance, value] = [await getBalance(this.client, { address: this.account }), call.value ?? 0n];
+    const refuse = (need) => new Error(`Your account has ${ether.format(balance)}, but needs ${need}. Add funds first.`);
+    if (balance <= value) throw refuse(value ? `${ether.format(value)} plus the network fee` : "ETH for the network fee");
+    await simulateContract(this.client, call);
+    const [estimate, floor, { maxFeePerGas }] = await Promise.all([
+      estimateContractGas(this.client, call),
+      this.#fetchGasFloor(call),
+      estimateFeesPerGas(this.client),
+    ]);
+    const padded = (estimate * (100n + GAS_MARGIN_PERCENT)) / 100n;
+    const gas = padded > floor ? padded : floor;
+    const fee = gas * maxFeePerGas;
+    if (balance < value + fee) throw refuse(`${ether.format(value + fee)} with the network fee`);
+    return { gas, fee, balance };
+  }
+
+  async #fetchGasFloor({ address, functionName }) {
+    if (functionName !== "commit") return GAS_FLOORS[functionName] ?? 0n;
+    const maxPending = await this.#bind(address, limitsAbi).read("limits");
+    return COMMIT_GAS + PENDING_GAS * BigInt(Math.min(maxPending, MAX_COUNTED_PENDING));
+  }
+
+  // Send a call, and return once it is mined.
+  async send(call) {
+    await this.requireChain();
+    const hash = await writeContract(this.client, { ...call, chain: null });
+    let isReplaced = false;
+    const onReplaced = ({ reason }) => (isReplaced = reason !== "repriced");
+    const receipt = await waitForTransactionReceipt(this.client, { hash, onReplaced, timeout: 0 });
+    if (isReplaced) throw new Error("The transaction was cancelled in your wallet.");
+    if (receipt.status !== "success") throw new Error("The transaction failed. You only paid its network fee.");
+  }
+
+  // Return the next nonce once the account has no pending transaction. A pending commit cannot be found on chain, and
+  // a second one would pay a second bond.
+  async fetchSettledNonce() {
+    const count = (blockTag) => getTransactionCount(this.client, { address: this.account, blockTag });
+    let next = await count("latest");
+    while ((await count("pending")) > next) {
+      await sleep(POLL_MS);
+      next = await count("latest");
+    }
+    return next;
+  }
+
+  // Return the index of the submission with this commitment, or undefined if it is not on chain.
+  async findSubmission(ticket, commitment) {
+    const drawnAt = BigInt(ticket.drawn_at);
+    const events = await getContractEvents(this.client, {
+      abi: marketAbi,
+      address: ticket.market,
+      eventName: "SubmissionCommitted",
+      args: { projectId: BigInt(ticket.project_id), contributor: this.account },
+      fromBlock: drawnAt > REORG_BLOCKS ? drawnAt - REORG_BLOCKS : 0n,
+      toBlock: "latest",
+      strict: true,
+    });
+    return events.find((event) => event.args.commitment === commitment)?.args.index;
+  }
+}
+
+// Formats and parses amounts of ETH or of one ERC-20 token.
+class Currency {
+  constructor({ symbol, decimals }) {
+    this.symbol = symbol;
+    this.decimals = decimals;
+  }
+
+  format(amount) {
+    const [whole, fraction = ""] = formatUnits(amount, this.decimals).split(".");
+    const shown = fraction.slice(0, 6).replace(/0+$/, "");
+    if (amount && whole === "0" && !shown) return `< 0.000001 ${this.symbol}`;
+    return `${whole}${shown && `.${shown}`} ${this.symbol}`;
+  }
+
+  // An empty text is zero. Commas are refused, because "1,000" means different amounts in different countries.
+  parse(text) {
+    const match = /^\d*(?:\.(\d+))?$/.exec(text.trim());
+    if (!match) throw new Error(`"${text}" is not an amount. Write a number such as 1.5, without commas or a unit.`);
+    if (match[1]?.length > this.decimals) throw new Error(`"${text}" has more than ${this.decimals} decimals.`);
+    return parseUnits(match[0] || "0", this.decimals);
+  }
+}
+
+export const ether = new Currency(ETHER);
+
+export function shorten(address) {
+  return `${address.slice(0, 6)}…${address.slice(-4)}`.toLowerCase();
+}
+
+export function sleep(milliseconds) {
+  return new Promise((resolve) => setTimeout(resolve, milliseconds));
+}
+
+// Return a message for an error of the wallet, a contract or this script.
+export function explain(error) {
+  const find = (test) => (error.walk ? error.walk(test) : test(error) && error);
+  if (find((cause) => cause.code === REJECTED)) return "You rejected the request in your wallet, so it was not sent.";
+  if (find((cause) => cause instanceof InsufficientFundsError)) return "Your account has too little ETH for this.";
+  if (find((cause) => cause instanceof ContractFunctionZeroDataError)) {
+    return "Your wallet's node does not have this network's contracts. Check the RPC URL in your wallet.";
+  }
+  const name = find((cause) => cause instanceof ContractFunctionRevertedError)?.data?.errorName;
+  if (name) return REVERTS[name] ?? `The contract refused this: ${name.replace(/\B[A-Z]/g, " $&").toLowerCase()}.`;
+  return error.shortMessage ?? error.message;
+}

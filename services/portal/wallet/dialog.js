@@ -1,0 +1,116 @@
+// The modal dialog (templates/wallet.html) that leads the user through one action: prompts, progress and the result.
+import { explain } from "./chain.js";
+
+const element = document.getElementById("wallet-dialog");
+const part = (name) => element.querySelector(`[data-part="${name}"]`);
+let current;
+
+// Escape fires "cancel" at once. "close" comes later, when the next action may already have opened the dialog.
+element.addEventListener("cancel", () => current.close());
+
+// Run `action(dialog)`, and show the message that it returns, or its error.
+export async function runInDialog(title, action) {
+  const dialog = (current = new Dialog(title));
+  element.showModal();
+  try {
+    const result = await action(dialog);
+    if (result === undefined) dialog.close();
+    else dialog.finish("good", result);
+  } catch (error) {
+    dialog.finish("bad", { text: explain(error) });
+  }
+}
+
+// Once the user has closed it, prompts throw but progress messages do not: an upload that must follow a transaction
+// still happens.
+class Dialog {
+  #abort = new AbortController();
+
+  constructor(title) {
+    this.title = title;
+    this.say("Waiting for your wallet…");
+  }
+
+  close() {
+    if (!this.#abort.signal.aborted) element.close();
+    this.#abort.abort();
+  }
+
+  throwIfClosed() {
+    this.#abort.signal.throwIfAborted();
+  }
+
+  say(text) {
+    this.#show({ text, tone: "busy" });
+  }
+
+  // `link` is a label and a URL.
+  finish(tone, { text, command, link }) {
+    const controls = link ? [create("a", link[0], { href: link[1], className: "button main" })] : [];
+    this.#show({ text, tone, command, controls });
+  }
+
+  // Resolve when the user presses the button `title`. `rows` maps labels to values.
+  confirm(title, { text = "", rows, warning, command }) {
+    return this.#prompt((resolve) => {
+      const button = create("button", title, { className: "main", onclick: resolve });
+      return { title, text, rows, warning, command, controls: [button] };
+    });
+  }
+
+  // Return the value of the chosen option. `options` are pairs of label and value.
+  choose(text, options) {
+    return this.#prompt((resolve) => ({
+      text,
+      controls: options.map(([label, value]) => create("button", label, { onclick: () => resolve(value) })),
+    }));
+  }
+
+  // Ask for a file until `read(file)` accepts one, and return its result.
+  async askForFile(label, { text, accept }, read) {
+    for (let warning; ; ) {
+      const file = await this.#prompt((resolve) => {
+        const field = create("label", label, { className: "field" });
+        field.append(create("input", "", { type: "file", accept, onchange: ({ target }) => resolve(target.files[0]) }));
+        return { text, warning, field };
+      });
+      this.say("Checking the file…");
+      try {
+        return await read(file);
+      } catch (error) {
+        warning = explain(error);
+      }
+    }
+  }
+
+  #prompt(build) {
+    this.throwIfClosed();
+    return new Promise((resolve, reject) => {
+      this.#abort.signal.addEventListener("abort", reject);
+      this.#show({ ...build(resolve), closeLabel: "Cancel" });
+    });
+  }
+
+  #show({ title = this.title, text, tone = "", rows = {}, warning, command, field, controls = [], closeLabel = "Close" }) {
+    if (this.#abort.signal.aborted) return;
+    part("title").textContent = title;
+    part("text").textContent = text;
+    part("text").className = ["good", "bad"].includes(tone) ? `callout ${tone}` : tone;
+    part("rows").replaceChildren(...Object.entries(rows).map(createRow));
+    part("warning").textContent = warning ?? "";
+    part("command").textContent = command ?? "";
+    part("field").replaceChildren(field ?? "");
+    part("controls").replaceChildren(...controls, create("button", closeLabel, { onclick: () => this.close() }));
+    part("title").focus(); // not the main button: a repeated key press must not confirm a payment
+  }
+}
+
+function createRow([label, value]) {
+  const row = document.createElement("div");
+  row.append(create("dt", label), create("dd", value));
+  return row;
+}
+
+function create(tag, textContent, properties = {}) {
+  return Object.assign(document.createElement(tag), { textContent }, properties);
+}

@@ -1,0 +1,120 @@
+// Entering a model into a project, and registering one for a competition. Both ask the chain what is already done,
+// so it is safe to repeat them.
+import { computeCid, validateModelFile, validateParameters } from "./parameters.js";
+import { prepareValue, send } from "./payments.js";
+import { EVALUATING, FINAL, fetchSubmission, finishSubmission } from "./submissions.js";
+import { createEntry, downloadEntry, findEntry, forgetEntry } from "./tickets.js";
+import { fetchJson, readBytes, UploadService } from "./uploads.js";
+
+const CID_PREFIX_LENGTH = 10; // about 13 bits of the hash: the portal must not learn the CID of a private model
+const UPLOAD_BYTES_PER_SECOND = 2 ** 18; // the slowest upload that the service allows
+
+export async function enter(session, options) {
+  const { wallet, dialog } = session;
+  const project = await wallet.fetchProject(options.project);
+  const { content, cid } = await readModel(dialog, options);
+  let entry = findEntry(wallet, project, cid);
+  dialog.say("Waiting for your earlier transactions…");
+  await wallet.fetchSettledNonce();
+  let index = entry && (await wallet.findSubmission(entry.ticket, entry.commitment));
+  if (index !== undefined && (await fetchSubmission(project, index)).status === FINAL) {
+    forgetEntry(entry);
+    entry = index = undefined;
+  }
+  if (index === undefined) {
+    await requireNewModel(project, cid);
+    await requireReward(project);
+    await requireUpload(options, content);
+    entry ??= await createEntry(wallet, project, cid);
+    index = await commit(session, project, entry, options);
+  }
+  return finishSubmission(session, { ...options, index }, { ticket: entry.ticket, content });
+}
+
+export async function register(session, options) {
+  const { wallet, dialog } = session;
+  const project = await wallet.fetchProject(options.project);
+  const { content, cid } = await readModel(dialog, options);
+  await requireNewModel(project, cid);
+  await requireUpload(options, content);
+  const entry = findEntry(wallet, project, cid) ?? (await createEntry(wallet, project, cid));
+  const args = [project.id, wallet.account, entry.commitment];
+  const [registeredAt] = await project.market.holdout.read("entryOf", ...args);
+  const prepare = () => downloadEntry(entry, content);
+  if (registeredAt) prepare();
+  else {
+    await send(session, "Register the model", project.market.holdout.call("register", ...args), {
+      rows: { "Bond now": "none", "Bond if you claim a win later": project.currency.format(project.bond) },
+      warning: "Your browser will download two files: the ticket and a copy of the model. You cannot win without both.",
+      prepare,
+    });
+  }
+  return {
+    text:
+      `${registeredAt ? "This model was already registered" : "Your model is registered"}. Check that your downloads ` +
+      "have both the ticket (.json) and the model (.safetensors). Once the test set is released, run:",
+    command: "zarathustra submission resume --tickets ~/Downloads",
+    link: ["Go to my account", `/accounts/${entry.ticket.contributor}`],
+  };
+}
+
+// Refuse a file that operators would refuse, before it costs a bond.
+async function readModel(dialog, { project, model }) {
+  dialog.say("Checking the model…");
+  const expected = await fetchJson(`/v1/projects/${project}/parameters`);
+  if (model.size > expected.max_bytes) {
+    throw new Error(`The file is too large: the limit is ${expected.max_bytes.toLocaleString("en")} bytes.`);
+  }
+  const content = await readBytes(model);
+  if (expected.ops.length) validateModelFile(content, expected.ops);
+  else validateParameters(content, expected.tensors);
+  return { content, cid: computeCid(content) };
+}
+
+async function requireNewModel(project, cid) {
+  const known = await fetchJson(`/v1/projects/${project.id}/models?prefix=${cid.slice(0, CID_PREFIX_LENGTH)}`);
+  const index = known[cid];
+  if (index === 0) throw new Error("This file is the project's baseline, so it cannot win. Nothing was paid.");
+  if (index) throw new Error(`This model was already entered, as submission ${index}. Nothing was paid.`);
+}
+
+// Refuse a bond if a winner could not be paid. Money that a running task holds comes back unless that task wins.
+async function requireReward(project) {
+  const isRunning =
+    project.head < project.submissionCount && (await fetchSubmission(project, project.head)).status === EVALUATING;
+  if (isRunning) return;
+  if (project.poolFree < project.maxReward) throw new Error("Nothing can be won: the pool cannot pay another reward.");
+  if (project.budgetFree < project.fee) throw new Error("Nothing can be won: the budget cannot pay another evaluation.");
+}
+
+async function requireUpload({ project, uploadUrl, revealSeconds }, content) {
+  if (content.length / UPLOAD_BYTES_PER_SECOND > Number(revealSeconds)) {
+    throw new Error("Uploading this file could take longer than the time to reveal it. Use your own IPFS node.");
+  }
+  await new UploadService(uploadUrl, project).probe(content.length);
+}
+
+// Pay the bond, and return the submission's index.
+async function commit(session, project, entry, { risk }) {
+  const { wallet } = session;
+  const find = () => wallet.findSubmission(entry.ticket, entry.commitment);
+  const value = await prepareValue(session, project, project.bond);
+  // Another tab or the command line may have committed in the meantime. The nonce is fixed before the chain is asked,
+  // so that only one of two such transactions can be mined.
+  const prepare = async () => {
+    const nonce = await wallet.fetchSettledNonce();
+    if ((await find()) !== undefined) throw new Error("The bond is already paid. Continue on your account page.");
+    downloadEntry(entry);
+    return { nonce };
+  };
+  await send(session, "Pay the bond", { ...project.market.call("commit", project.id, entry.commitment), value }, {
+    text: "Your browser will download a ticket. Keep it until the outcome: you cannot reveal the model without it.",
+    rows: { Bond: project.currency.format(project.bond) },
+    warning: `${risk} Check the model first, for free:`,
+    command: `zarathustra submission dry-run ${project.id} model.safetensors`,
+    prepare,
+  });
+  const index = await find();
+  if (index === undefined) throw new Error("The bond is paid, but your wallet's node lags. Continue on your account page.");
+  return index;
+}

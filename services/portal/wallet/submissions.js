@@ -1,0 +1,179 @@
+// What a contributor does after paying a bond. Each action reads the chain first, because the page may be out of date.
+import { sleep } from "./chain.js";
+import { computeCid } from "./parameters.js";
+import { prepareValue, send } from "./payments.js";
+import { requireTicket } from "./tickets.js";
+import { readBytes, UploadService } from "./uploads.js";
+
+// Values of the contracts' enums.
+const COMMITTED = 1;
+export const EVALUATING = 3;
+export const FINAL = 4;
+const NEEDS_REVEAL = 1;
+const SUSPENDED = 4;
+
+const LAST_BLOCKS = 5n; // as in zarathustra/core/turn.py
+const TURN_POLL_MS = 4_000;
+
+export function fetchSubmission(project, index) {
+  return project.market.read("getSubmission", project.id, Number(index));
+}
+
+// Wait for a submission's turn and reveal it, or cancel it if the project cannot pay. The user is asked for the
+// `files` (ticket and content) unless they are given.
+export async function finishSubmission(session, options, files) {
+  const index = Number(options.index);
+  const link = ["Follow the submission", `/projects/${options.project}/submissions/${index}`];
+  for (;;) {
+    const project = await session.wallet.fetchProject(options.project);
+    const { status, content: commitment } = await fetchSubmission(project, index);
+    if (status !== COMMITTED) return { text: `Submission ${index} no longer needs a reveal.`, link };
+    if (await isUnpayable(project)) return cancel(session, project, index);
+    files ??= await askForFiles(session, project, commitment);
+    if (project.head === index || !project.market.revealsInTurn) {
+      await reveal(session, project, { ...options, index }, files);
+      return { text: `Submission ${index} is revealed. Operators will now score it.`, link };
+    }
+    session.dialog.say(
+      `Submission ${index} is waiting for its turn, with ${index - project.head} ahead. Keep this open, or come back ` +
+        "to your account page in time to reveal it.",
+    );
+    await sleep(TURN_POLL_MS);
+    session.dialog.throwIfClosed();
+  }
+}
+
+// Return whether the market will cancel the queue instead of evaluating it. A running task may still return its funds.
+async function isUnpayable(project) {
+  if (!project.market.revealsInTurn || (await fetchSubmission(project, project.head)).status === EVALUATING) return false;
+  return project.status === SUSPENDED || project.poolFree < project.maxReward || project.budgetFree < project.fee;
+}
+
+async function cancel(session, project, index) {
+  await send(session, "Cancel the submission", project.market.call("advance", project.id, BigInt(index - project.head + 1)), {
+    text: "The project can no longer pay for this submission. Your model stays private, and the whole bond comes back.",
+    rows: { Bond: project.currency.format(project.bond) },
+  });
+  return { text: `Submission ${index} is cancelled. The bond is ready to withdraw.` };
+}
+
+async function askForFiles(session, project, commitment) {
+  const ticket = await requireTicket(session, project, commitment);
+  return { ticket, content: await askForModel(session.dialog, ticket.parameters_cid) };
+}
+
+function askForModel(dialog, cid) {
+  const text = "Choose the model that you entered. The command line keeps a copy next to the ticket.";
+  return dialog.askForFile("Model file", { text, accept: ".safetensors" }, async (file) => {
+    const content = await readBytes(file);
+    if (computeCid(content) !== cid) throw new Error("This is not the file that you entered.");
+    return content;
+  });
+}
+
+// The model is uploaded only after a simulation has shown that the reveal succeeds. In the last blocks the reveal goes
+// first, because a missed reveal costs the bond and a late upload at most the fee.
+async function reveal(session, project, { index, claim, uploadUrl }, { ticket, content }) {
+  const service = new UploadService(uploadUrl, project.id);
+  const upload = async () => {
+    session.dialog.say("Uploading the model. Keep this page open.");
+    // In a competition, the salt exempts the claimant from quotas that others can use up.
+    await service.put("submissions", content, claim ? `?cid=${ticket.parameters_cid}&salt=${ticket.salt}` : "");
+  };
+  let isUrgent;
+  const prepare = async () => {
+    isUrgent = (await countBlocksLeft(session.wallet, project, index)) <= LAST_BLOCKS;
+    if (!isUrgent) await upload().catch((error) => confirmWithoutUpload(session.dialog, error));
+  };
+  await send(session, "Reveal the model", project.market.call("reveal", project.id, index, ticket.parameters_cid, ticket.salt), {
+    text: "This uploads your model, makes it public, and starts its evaluation.",
+    warning: "If you do not reveal it before the deadline, you lose the bond.",
+    prepare,
+  });
+  if (isUrgent) await upload();
+}
+
+function confirmWithoutUpload(dialog, error) {
+  return dialog.confirm("Reveal without the upload", {
+    text: `The upload failed. ${error.message}`,
+    warning:
+      "If there is time, cancel and try again. Otherwise reveal now, and upload the model from your account page at " +
+      "once: operators cannot score a model that they cannot fetch.",
+  });
+}
+
+async function countBlocksLeft(wallet, project, index) {
+  if (!project.market.revealsInTurn) {
+    return BigInt((await fetchSubmission(project, index)).since + project.revealBlocks) - (await wallet.fetchHead());
+  }
+  const [, need, until] = await project.market.read("waitOf", project.id);
+  return need === NEEDS_REVEAL ? until - (await wallet.fetchHead()) : Infinity;
+}
+
+export async function uploadAgain({ dialog }, { project, cid, uploadUrl }) {
+  const service = new UploadService(uploadUrl, project);
+  const content = await askForModel(dialog, cid);
+  dialog.say("Uploading the model. Keep this page open.");
+  await service.put("submissions", content);
+  return { text: "The model is uploaded." };
+}
+
+export async function forfeit(session, options) {
+  const { id, market, currency, bond, fee } = await session.wallet.fetchProject(options.project);
+  await send(session, "Forfeit", market.call("forfeit", id, Number(options.index)), {
+    text: "This ends the submission without revealing your model.",
+    rows: { "You lose": currency.format(fee), "You get back": currency.format(bond - fee) },
+  });
+  return { text: `Submission ${options.index} is forfeited. The rest of the bond is ready to withdraw.` };
+}
+
+export async function extend(session, options) {
+  const project = await session.wallet.fetchProject(options.project);
+  const args = [project.id, Number(options.index)];
+  if (await project.market.read("prepaidTasks", ...args)) return { text: "Another evaluation is already prepaid." };
+  const value = await prepareValue(session, project, project.fee);
+  await send(session, "Prepay an evaluation", { ...project.market.call("extend", ...args, 1), value }, {
+    text: "The fee comes back unless that evaluation also ends without a verdict.",
+    rows: { Fee: project.currency.format(project.fee) },
+  });
+  return { text: `Submission ${options.index} keeps its place for one more evaluation.` };
+}
+
+export async function releaseReward(session, options) {
+  const { id, market, currency } = await session.wallet.fetchProject(options.project);
+  const { reward } = await market.read("withheldReward", id, Number(options.index));
+  const rows = { Reward: currency.format(BigInt(reward)) };
+  await send(session, "Release the reward", market.call("release", id, Number(options.index)), { rows });
+  return { text: "The reward is ready to withdraw." };
+}
+
+// Move the best claim of a competition into the market, and reveal its model.
+export async function takeTurn(session, options) {
+  const project = await session.wallet.fetchProject(options.project);
+  const { holdout } = project.market;
+  const fetchIndex = async () => (await holdout.read("competitionOf", project.id)).index;
+  const files = await askForFiles(session, project, (await fetchClaim(project, options.claim)).commitment);
+  if (!(await fetchIndex())) {
+    const text = "This is the first of two transactions. The second one reveals your model.";
+    await send(session, "Start the verification", holdout.call("enter", project.id), { text });
+  }
+  return finishSubmission(session, { ...options, index: await fetchIndex() }, files);
+}
+
+export async function settle(session, options) {
+  const { id, market } = await session.wallet.fetchProject(options.project);
+  await send(session, "Record the result", market.holdout.call("settle", id));
+  return { text: "The result is recorded." };
+}
+
+export async function refund(session, options) {
+  const project = await session.wallet.fetchProject(options.project);
+  const amount = project.currency.format((await fetchClaim(project, options.claim)).bond);
+  const call = project.market.holdout.call("refund", project.id, Number(options.claim));
+  await send(session, "Refund the bond", call, { rows: { "You receive": amount } });
+  return { text: `${amount} is now in your wallet.` };
+}
+
+async function fetchClaim({ id, market }, number) {
+  return (await market.holdout.read("claimsOf", id, Number(number), 1))[0];
+}

@@ -95,12 +95,13 @@ class Downloads:
             "engines": [FLOAT32, EXACT, CPU],
             "deployment": to_document(self._record) if self._record else {},
         }
+        optional = {"formats": self._settings.public_formats, "upload_url": self._settings.public_upload_url}
+        document |= {name: value for name, value in optional.items() if value}
         return respond(request, (json.dumps(document, indent=2) + "\n").encode(), JSON)
 
     @property
-    def rpc_urls(self) -> tuple[str, ...]:
-        """The chain nodes that readers may use."""
-        return self._settings.public_rpc_urls
+    def settings(self) -> Settings:
+        return self._settings
 
     @property
     def explorer_url(self) -> str:

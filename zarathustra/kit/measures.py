@@ -87,10 +87,14 @@ class Ceilings:
     max_bytes: int
     max_work: int
 
+    @property
+    def milliseconds(self) -> float:
+        """The time that `max_work` takes on one CPU core."""
+        return 1_000 * self.max_work / WORK_PER_SECOND
+
     def describe(self) -> str:
         """Return the limits in words."""
-        milliseconds = 1_000 * self.max_work / WORK_PER_SECOND
-        work = f"{self.max_work:,} work per sample (about {milliseconds:.2g} ms on one core)"
+        work = f"{self.max_work:,} work per sample (about {self.milliseconds:.2g} ms on one core)"
         return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
 
 

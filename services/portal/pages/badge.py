@@ -3,7 +3,8 @@
 from typing import Final
 from xml.sax.saxutils import escape
 
-from services.portal.pages.formatting import PHASES, show_price, show_score
+from services.portal.pages.formatting import PHASES, show_price
+from services.portal.pages.metric import find_metric
 from services.portal.schemas import Project
 
 MAX_TITLE: Final = 32
@@ -28,9 +29,8 @@ def draw_badge(project: Project) -> bytes:
     short = title if len(title) <= MAX_TITLE else f"{title[: MAX_TITLE - 1]}…"
     prize = "no prize now" if project.obstacle else f"prize {show_price(project)}"
     colours = (*COLOURS[:2], COLOURS[3] if project.obstacle else COLOURS[2])
-    state = (
-        PHASES[project.competition.phase] if project.competition else f"champion {show_score(project.champion_score)}"
-    )
+    champion = find_metric(project).score(project.champion_score)
+    state = PHASES[project.competition.phase] if project.competition else champion
     texts = (short, state, prize)
     parts, left = [], 0.0
     for text, colour in zip(texts, colours, strict=True):

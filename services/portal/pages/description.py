@@ -9,14 +9,18 @@ from dataclasses import dataclass
 from functools import lru_cache
 from typing import Final
 
+from services.portal.pages.markdown import summarize_markdown
+from services.portal.schemas import Project
+from zarathustra.formats.evaluators.numbers import MAX_BOUND
 from zarathustra.formats.preprocessing import CategoryColumn, NumberColumn, TablePreprocessing, Target
+from zarathustra.kit.problem import describe_problem
 
 MAX_CACHED: Final = 1_000
 NUMBER: Final = r"-?\d{1,20}(?:\.\d{1,20})?(?:e[+-]\d\d)?"
 SCALED: Final = re.compile(rf"\(value − ({NUMBER})\) / ({NUMBER})")
 FORMULA: Final = re.compile(rf"(.+?): ({SCALED.pattern}|1 for .+|0 = .+|\d+ columns, scaled|from 0 to 1)")
 IS_TARGET: Final = ("(value", "0 = ")  # the last formula is the target's
-OTHER: Final = "other"  # a column with two categories names only the second
+OTHER: Final = "(other)"  # a column with two categories names only the second
 
 
 @dataclass(frozen=True)
@@ -26,6 +30,22 @@ class Description:
     text: str
     formulas: tuple[tuple[str, str], ...] = ()
     table: TablePreprocessing | None = None
+
+
+def write_description(project: Project) -> str:
+    """Return a project's description as Markdown. If it has only formulas, the problem is stated in their place."""
+    parsed = parse_description(project.about.description if project.about else "")
+    if parsed.text or not parsed.formulas:
+        return parsed.text
+    if parsed.table is not None:
+        return describe_problem(parsed.table)
+    *inputs, target = (name for name, _ in parsed.formulas)
+    return describe_problem(TablePreprocessing(tuple(CategoryColumn(name, ()) for name in inputs), Target(target)))
+
+
+def summarize(project: Project) -> str:
+    """Return the start of a project's description as plain text, for lists."""
+    return summarize_markdown(write_description(project))
 
 
 @lru_cache(MAX_CACHED)
@@ -47,7 +67,7 @@ def _parse_column(name: str, formula: str) -> NumberColumn | CategoryColumn:
         categories = tuple(formula.removeprefix("1 for ").split(", then for "))
         return CategoryColumn(name, categories, OTHER if len(categories) == 1 else None)
     mean, scale = _parse_scale(formula)
-    return NumberColumn(name, median=mean, mean=mean, scale=scale, limit=float("inf"))
+    return NumberColumn(name, median=mean, mean=mean, scale=scale, limit=MAX_BOUND)
 
 
 def _parse_target(name: str, formula: str) -> Target:

@@ -1,0 +1,143 @@
+"""Fetches a project's files, runs the worker on them, and caches the results."""
+
+import asyncio
+import os
+import sys
+from collections.abc import Mapping
+from dataclasses import dataclass
+from functools import partial
+from typing import Final
+
+import msgspec
+
+from services.portal.api.cache import SharedAnswers
+from services.portal.derived.schema import REJECTED, Job, Output
+from services.portal.schemas import Project
+from zarathustra.core.errors import Invalid, Retry
+from zarathustra.core.limits import MAX_DATA_BYTES
+from zarathustra.core.reasons import Reason
+from zarathustra.formats.limits import MAX_ARCHITECTURE_BYTES, MAX_EVALUATOR_BYTES
+from zarathustra.formats.named_file import find_named_cid
+from zarathustra.formats.preprocessing import MAX_BYTES as MAX_PREPROCESSING_BYTES
+from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
+from zarathustra.runtime.rate_limits.per_client import ConcurrencyLimiter, name_site
+from zarathustra.store.port import ArtefactSource
+
+MAX_MODEL_BYTES: Final = 32 * 1024 * 1024  # with its base; an export needs about ten times as much memory
+MAX_PREVIEWS: Final = 64  # cached, each up to 1 MiB
+MAX_FILES: Final = 2  # cached, each up to 65 MiB
+MAX_JOBS: Final = 3  # that one client has waiting
+WORKER_SECONDS: Final = 120.0  # the worker's own limit counts only CPU time
+TOO_LARGE: Final = f"it is larger than the portal's limit of {MAX_MODEL_BYTES >> 20} MiB"
+FAILED: Final = "the files are malformed, or need more memory or time than the portal allows"
+# The worker gets no secrets. One thread and the system's allocator keep its memory use predictable.
+ENVIRONMENT: Final = {"OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "1", "ARROW_DEFAULT_MEMORY_POOL": "system"}
+
+
+@dataclass(frozen=True)
+class Refusal:
+    """Why a result cannot be computed. Files never change, so this is cached like a result."""
+
+    why: str
+
+
+@dataclass(frozen=True)
+class _Request:
+    """All that a result depends on. `recovered` is the preprocessing of a project that published none."""
+
+    output: Output
+    architecture_cid: str
+    evaluator_cid: str
+    preprocessing_cid: str | None
+    content_cid: str | None
+    recovered: bytes
+
+
+class Runner:
+    """Runs one worker at a time, and serves clients round-robin."""
+
+    def __init__(self, artefacts: ArtefactSource) -> None:
+        self._artefacts = artefacts
+        self._worker = FairSemaphore(1)
+        self._jobs = ConcurrencyLimiter(MAX_JOBS)
+        self._previews = SharedAnswers[_Request, bytes | Refusal](MAX_PREVIEWS)
+        self._files = SharedAnswers[_Request, bytes | Refusal](MAX_FILES)
+
+    async def compute(
+        self, output: Output, project: Project, *, client: str, recovered: bytes = b""
+    ) -> bytes | Refusal:
+        """Return a result, from the cache if possible. The computation continues if the caller is cancelled.
+
+        Raises Retry if a file cannot be fetched now, and Invalid(TOO_MANY_REQUESTS).
+        """
+        request = _Request(
+            output,
+            project.terms.architecture_cid,
+            project.terms.evaluator_cid,
+            project.about.preprocessing_cid if project.about else None,
+            project.champion_cid if output is Output.ONNX else project.measure.data_cid if project.measure else None,
+            recovered,
+        )
+        cache = self._previews if output is Output.PREVIEW else self._files
+        return await cache.get(request, partial(self._compute, request, client))
+
+    async def _compute(self, request: _Request, client: str) -> bytes | Refusal:
+        with self._jobs.hold(client):
+            try:
+                files = await self._prepare(request)  # before taking the worker: an owner can serve its files slowly
+                async with self._worker.take(1, name_site(client)), asyncio.timeout(WORKER_SECONDS):
+                    return await run_worker(await self._fetch_job(request, files))
+            except Invalid as error:
+                is_model = request.output is Output.ONNX and error.reason is Reason.OVERSIZE
+                return Refusal(TOO_LARGE if is_model else error.message)
+            except TimeoutError as error:
+                raise Retry(Reason.UNAVAILABLE, "the project's files took too long to process") from error
+
+    async def _prepare(self, request: _Request) -> Mapping[str, tuple[str, int]]:
+        """Have the IPFS node fetch the files. Return the CID and size of each, by its field in `Job`."""
+        wanted = {
+            "architecture": (request.architecture_cid, MAX_ARCHITECTURE_BYTES),
+            "evaluator": (request.evaluator_cid, MAX_EVALUATOR_BYTES),
+            "preprocessing": (request.preprocessing_cid, MAX_PREPROCESSING_BYTES),
+            "content": (request.content_cid, MAX_MODEL_BYTES if request.output is Output.ONNX else MAX_DATA_BYTES),
+        }
+        files = {
+            name: (cid, await self._artefacts.prepare(cid, max_bytes=limit))
+            for name, (cid, limit) in wanted.items()
+            if cid
+        }
+        if request.output is Output.ONNX:
+            architecture = await self._artefacts.fetch(request.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
+            if base := find_named_cid(architecture):
+                files["base"] = (
+                    base,
+                    await self._artefacts.prepare(base, max_bytes=MAX_MODEL_BYTES - files["content"][1]),
+                )
+        return files
+
+    async def _fetch_job(self, request: _Request, files: Mapping[str, tuple[str, int]]) -> bytes:
+        contents = {name: await self._artefacts.fetch(cid, max_bytes=size) for name, (cid, size) in files.items()}
+        contents.setdefault("preprocessing", request.recovered)
+        return msgspec.msgpack.encode(Job(request.output, is_approximate=bool(request.recovered), **contents))
+
+
+async def run_worker(job: bytes) -> bytes | Refusal:
+    """Run an encoded `Job` in a new process, which is killed if the caller is cancelled."""
+    process = await asyncio.create_subprocess_exec(
+        sys.executable,
+        "-m",
+        "services.portal.derived.worker",
+        env={**ENVIRONMENT, "PYTHONPATH": os.pathsep.join(sys.path)},
+        stdin=asyncio.subprocess.PIPE,
+        stdout=asyncio.subprocess.PIPE,
+        stderr=asyncio.subprocess.DEVNULL,
+    )
+    try:
+        output, _ = await process.communicate(job)
+    finally:
+        if process.returncode is None:
+            process.kill()
+            await process.wait()
+    if process.returncode == 0:
+        return output
+    return Refusal(output.decode() if process.returncode == REJECTED else FAILED)

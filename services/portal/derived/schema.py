@@ -1,0 +1,78 @@
+"""The messages between the portal and its worker process."""
+
+from dataclasses import dataclass
+from enum import StrEnum
+from typing import Final
+
+REJECTED: Final = 3  # the worker's exit status for invalid files; its output is then the reason
+TILE: Final = 96  # the width and height of a sample image, in pixels
+
+
+class Output(StrEnum):
+    """What the worker can compute."""
+
+    PREVIEW = "preview"
+    TABLE = "table"
+    ONNX = "onnx"
+
+
+@dataclass(frozen=True)
+class Job:
+    """The files of one computation; empty if the project has none. `content` is the data set or the model.
+
+    `is_approximate` means that the preprocessing was recovered from a description, which has six significant digits.
+    """
+
+    output: Output
+    architecture: bytes = b""
+    evaluator: bytes = b""
+    preprocessing: bytes = b""
+    content: bytes = b""
+    base: bytes = b""
+    is_approximate: bool = False
+
+
+@dataclass(frozen=True)
+class Bar:
+    """A bin of a histogram or a category, with its number of rows."""
+
+    label: str
+    count: int
+
+
+@dataclass(frozen=True)
+class Column:
+    """Statistics of a column over all rows. `kind` is "number", "date" or "category".
+
+    `missing` is None if missing values were filled in before publication. `cells` are the first rows.
+    """
+
+    name: str
+    kind: str
+    is_target: bool
+    rows: int
+    missing: int | None
+    bars: tuple[Bar, ...]
+    statistics: dict[str, str]
+    cells: tuple[str | None, ...]
+
+
+@dataclass(frozen=True)
+class Preview:
+    """The contents of a Data tab. Every part is optional, and has a bounded size.
+
+    `recipe` says how inputs and targets are generated or augmented, and `source` is a Python evaluator. `sprite` is a
+    PNG file with one tile for each of `captions`, side by side.
+    """
+
+    figures: dict[str, str]
+    columns: tuple[Column, ...] = ()
+    omitted_columns: int = 0
+    sprite: bytes = b""
+    captions: tuple[str, ...] = ()
+    passages: tuple[str, ...] = ()
+    recipe: tuple[tuple[str, str], ...] = ()
+    source: str = ""
+    tensors: tuple[tuple[str, str], ...] = ()
+    data_bytes: int = 0
+    table_name: str = ""  # the file that `Output.TABLE` produces; empty if the data set is not a table

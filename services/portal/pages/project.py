@@ -1,0 +1,85 @@
+"""A project's Overview and Rules tabs."""
+
+import asyncio
+from dataclasses import dataclass
+from functools import partial
+from typing import Any, Final
+
+from aiohttp import web
+from sqlalchemy import distinct, func, select
+from sqlalchemy.ext.asyncio import AsyncConnection
+
+from services.portal.api.endpoints import Question
+from services.portal.derived.runner import MAX_MODEL_BYTES
+from services.portal.pages.description import write_description
+from services.portal.pages.markdown import render_markdown
+from services.portal.pages.server import PageServer
+from services.portal.projection.reads import queries
+from services.portal.projection.reads.queries import Part
+from services.portal.projection.tables import facts
+from services.portal.schemas import Terms
+from zarathustra.chain.port import Deployment
+from zarathustra.core.facts import events
+from zarathustra.core.project import RewardRule
+
+PODIUM: Final = Part(limit=3)
+MAX_WINS: Final = 10
+SMALLEST_WEIGHT_BYTES: Final = 2  # float16
+
+
+@dataclass(frozen=True)
+class RewardRange:
+    """The least and the most that a winner gets. `full_gain` is the smallest proven gain that earns the most."""
+
+    least: str
+    most: str
+    full_gain: int
+
+
+def build_routes(server: PageServer, deployment: Deployment) -> list[web.RouteDef]:
+    return [
+        web.get("/projects/{project}", server.show("project.html", find_overview)),
+        web.get("/projects/{project}/rules", server.show("rules.html", partial(find_rules, deployment))),
+    ]
+
+
+async def find_overview(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    form = await queries.read_parameters_form(connection, project.project_id)
+    champions = await queries.list_champions(connection, project.project_id)
+    return {
+        "project": project,
+        "form": form,
+        "is_exportable": form is None or form.parameters * SMALLEST_WEIGHT_BYTES <= MAX_MODEL_BYTES,
+        "description": await asyncio.to_thread(render_markdown, write_description(project)),
+        "rewards": compute_reward_range(project.terms),
+        "entrants": await count_entrants(connection, project.project_id) if project.competition else None,
+        "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,
+        "wins": [one for one in champions if one.reward][-MAX_WINS:],
+    }
+
+
+async def find_rules(deployment: Deployment, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    project = await queries.find_project(connection, asked.get_number("project"))
+    return {
+        "project": project,
+        "form": await queries.read_parameters_form(connection, project.project_id),
+        "rewards": compute_reward_range(project.terms),
+        "release": deployment.get_release(project.project_id),
+    }
+
+
+def compute_reward_range(terms: Terms) -> RewardRange:
+    """Return what the contract pays for the minimum gain, and what it pays at most."""
+    most, rate = int(terms.max_reward), int(terms.reward_rate)
+    if terms.reward_rule == RewardRule.FIXED.name or rate * terms.min_gain >= most:
+        return RewardRange(terms.max_reward, terms.max_reward, terms.min_gain)
+    return RewardRange(str(rate * terms.min_gain), terms.max_reward, -(-most // max(rate, 1)))
+
+
+async def count_entrants(connection: AsyncConnection, project_id: int) -> int:
+    """Count the accounts for which a model was registered in a competition."""
+    query = select(func.count(distinct(facts.c.account))).where(
+        facts.c.project_id == project_id, facts.c.type == events.ModelRegistered.__name__, facts.c.is_live
+    )
+    return await connection.scalar(query) or 0

@@ -1,0 +1,30 @@
+"""The default description of a project: its prediction problem in Markdown, for the owner to extend."""
+
+from collections.abc import Sequence
+from typing import Final
+
+from zarathustra.formats.metadata import clean_text
+from zarathustra.formats.preprocessing import ImagePreprocessing, Supervised
+
+MAX_NAMES: Final = 12
+MAX_NAME_LENGTH: Final = 60
+
+
+def describe_problem(preprocessing: Supervised) -> str:
+    """Say in one paragraph what a model has to predict, and from which inputs."""
+    target = preprocessing.target
+    if isinstance(preprocessing, ImagePreprocessing):
+        channels, height, width = preprocessing.shape
+        source = f"{'greyscale' if channels == 1 else 'colour'} images of {width} × {height} pixels"
+    else:
+        names = list(dict.fromkeys(column.name for column in preprocessing.columns))
+        source = f"{len(names):,} columns: {_list_names(names)}" if len(names) > 1 else _list_names(names)
+    classes = f" There are {len(target.classes):,} classes: {_list_names(target.classes)}." if target.classes else ""
+    return f"Predict {_list_names([target.name])} from {source}.{classes}"
+
+
+def _list_names(names: Sequence[str]) -> str:
+    """List names as code, so that Markdown takes them literally."""
+    shown = [f"`{clean_text(name).replace('`', '')[:MAX_NAME_LENGTH]}`" for name in names[:MAX_NAMES]]
+    *first, last = shown if len(names) <= MAX_NAMES else [*shown, f"{len(names) - MAX_NAMES:,} more"]
+    return f"{', '.join(first)} and {last}" if first else last

@@ -1,1 +1,1 @@
-"""Portal: shows the marketplace to everybody, as web pages and as a read-only API."""
+"""Portal service: the marketplace's website and read-only JSON API."""

@@ -1,4 +1,4 @@
-"""`python -m services.portal`."""
+"""Entry point of the portal: `python -m services.portal`."""
 
 from services.portal.settings import Settings
 from services.portal.wiring import start

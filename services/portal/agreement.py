@@ -1,4 +1,4 @@
-"""Compares the projection with the chain again and again: a mistake of bus, indexer or fold must not stay unseen."""
+"""Background check that the portal's database matches the chain, to catch bugs in the bus, indexer or reducers."""
 
 import asyncio
 from collections.abc import Sequence
@@ -16,13 +16,14 @@ from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
 PAUSE_SECONDS: Final = 10.0
-MAX_TOLD: Final = 10  # differences in one line of the log
+MAX_TOLD: Final = 10  # differences in one log line
 
 
 class Agreement:
-    """Compares one part after the other, each at the newest block that the projection has in full.
+    """Background job that compares the database with the contracts, one batch of submissions at a time.
 
-    `block`: the last one at which no difference was found. `differences`: what differs now, in words.
+    Each comparison uses the newest block that is fully indexed. `block` is the last block at which no difference was
+    found, and `differences` describes the current ones.
     """
 
     def __init__(self, database: Database, deployment: Deployment, rpc: Rpc | None, runtime: Runtime) -> None:
@@ -34,13 +35,13 @@ class Agreement:
         self._runtime = runtime
         self._after = START
         self._suspected: frozenset[str] = frozenset()
-        differing = runtime.metrics.gauge("differences", "Values that the chain has otherwise than the portal")
+        differing = runtime.metrics.gauge("differences", "Values in the portal that differ from the chain")
         differing.set_function(lambda: len(self.differences))
         agreed = runtime.metrics.gauge("agreed_block", "The last block at which portal and chain agreed")
         agreed.set_function(lambda: self.block or 0)
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Compare until stopped: a job of the service."""
+        """Keep comparing until the service stops."""
         while not stop.is_set():
             if self._rpc is not None and self._runtime.health.is_ready:
                 try:
@@ -50,13 +51,14 @@ class Agreement:
             await pause(stop, PAUSE_SECONDS)
 
     async def compare(self, rpc: Rpc) -> None:
-        """Compare the next part, or again the one that differed. Raises Retry."""
-        async with self._database.write() as connection:  # nothing else writes in the meantime
+        """Compare the next batch with the chain, or repeat the last one if it differed. Raises Retry."""
+        async with self._database.write() as connection:  # the write lock keeps the snapshot consistent
             snapshot = await take_snapshot(connection, self._deployment, self._after)
         if snapshot is None:
             return
         found = frozenset(await find_differences(rpc, snapshot))
-        # An event and the indexer's word that its block is finished may come in either order. So one look is no proof.
+        # An event and the indexer's checkpoint for its block can arrive in either order, so a difference counts only if
+        # it is seen twice.
         lasting = sorted(found & self._suspected)
         self._suspected = found
         if lasting and lasting != self.differences:
@@ -68,11 +70,11 @@ class Agreement:
 
 
 async def find_differences(rpc: Rpc, snapshot: Snapshot) -> Sequence[str]:
-    """Return what the chain says otherwise after the snapshot's block. Raises Retry."""
+    """Describe each value in the snapshot that differs from the chain at the snapshot's block. Raises Retry."""
     try:
         answers = await fetch_views(rpc, snapshot.block_hash, [claim.view for claim in snapshot.claims])
     except Invalid as error:  # the contract does not know a project or submission
-        return [f"the chain lacks what is shown: {error}"]
+        return [f"the portal shows something that is not on the chain: {error}"]
     return [
         difference
         for claim, answer in zip(snapshot.claims, answers, strict=True)

@@ -1,4 +1,4 @@
-"""The web pages' handlers: read the projection, fill a template."""
+"""The routes of all HTML pages and their static files."""
 
 from typing import Final
 
@@ -22,7 +22,7 @@ FOREVER: Final = {"Cache-Control": "public, max-age=31536000, immutable"}
 
 
 class Pages:
-    """Shows the projection to people."""
+    """The portal's HTML pages, which share one renderer and one response cache."""
 
     def __init__(
         self,
@@ -44,7 +44,7 @@ class Pages:
         self._wallet = WalletPages(self._server, database, deployment, downloads.settings, downloads.has_network)
 
     def build_routes(self) -> list[web.RouteDef]:
-        """Build a route for each page, and for the files that pages link to."""
+        """Build the routes of all pages and static files."""
         return [
             *home.build_routes(self._server),
             *leaderboard.build_routes(self._server),
@@ -58,14 +58,15 @@ class Pages:
         ]
 
     def show_problem(self, problem: Problem) -> bytes:
-        """Return the page that tells a person what went wrong. It needs no database."""
+        """Render an error page. This needs no database, so it also works during an outage."""
         return self.renderer.render("problem.html", problem=problem)
 
 
 async def on_static(request: web.Request) -> web.Response:
-    """Answer with a file that pages link to."""
+    """Serve a stylesheet, script or icon. Only a URL with the file's current hash may be cached."""
     name = request.match_info["name"]
     if name not in STATIC:
         raise Invalid(Reason.NOT_FOUND, "no such file")
-    headers = FOREVER if request.path == address_static(name) else {"Cache-Control": "no-store"}  # of another release
+    # Another release's URL.
+    headers = FOREVER if request.path == address_static(name) else {"Cache-Control": "no-store"}
     return web.Response(body=read_static(name), content_type=STATIC[name], charset="utf-8", headers=headers)

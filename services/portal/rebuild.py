@@ -1,6 +1,6 @@
-"""`python -m services.portal.rebuild`: let the portal fill its database again, from the first record on the bus.
+"""Empties the portal's database, so that the next start rebuilds it from the first record on the bus.
 
-It has the portal's settings. Run it while the portal is stopped.
+Stop the portal, then run `python -m services.portal.rebuild` with the portal's settings.
 """
 
 from services.portal.projection.database import empty_database
@@ -10,7 +10,7 @@ from zarathustra.runtime.lifecycle import Runtime, run_service
 
 
 async def rebuild(settings: Settings, runtime: Runtime) -> None:
-    """Remove what the portal keeps."""
+    """Drop the portal's tables."""
     await empty_database(get_database_url(settings))
     runtime.log.info("The next start of the portal fills its database again")
 

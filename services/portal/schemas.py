@@ -1,6 +1,6 @@
-"""What the API answers, and what pages show. The OpenAPI document is generated from these classes.
+"""The API's response types, which the pages use too. The OpenAPI document is generated from them.
 
-Amounts are decimal text, because they are larger than a JavaScript number. Bytes are hexadecimal text behind 0x.
+Amounts are decimal strings, because they exceed JavaScript's safe integers. Bytes are 0x-prefixed hexadecimal strings.
 """
 
 from dataclasses import dataclass, field
@@ -14,30 +14,30 @@ from zarathustra.kit.measures import Ceilings, Measure
 
 T = TypeVar("T")
 
-Amount = Annotated[str, Meta(description="In the smallest unit of the project's token; the coin's is 10⁻¹⁸.")]
-Score = Annotated[int, Meta(description="In 10⁻⁶; higher is better.")]
-Account = Annotated[str, Meta(description="An address on the chain: 0x and 40 hexadecimal digits.")]
+Amount = Annotated[str, Meta(description="In the smallest unit of the project's token; wei for ETH.")]
+Score = Annotated[int, Meta(description="In millionths; higher is better.")]
+Account = Annotated[str, Meta(description="An Ethereum address: 0x and 40 hexadecimal digits.")]
 Hash = Annotated[str, Meta(description="0x and 64 hexadecimal digits.")]
-CidText = Annotated[str, Meta(description="The name of an artefact on IPFS.")]
-Block = Annotated[int, Meta(description="A block's number.")]
+CidText = Annotated[str, Meta(description="The IPFS CID of a file.")]
+Block = Annotated[int, Meta(description="A block number.")]
 
 
 @dataclass(frozen=True)
 class Terms:
-    """What a project promised when it was created. It never changes."""
+    """A project's rules, which are fixed on chain when it is created."""
 
     architecture_cid: CidText
     parameters_cid: CidText
     evaluator_cid: CidText
     reward_rule: Annotated[str, Meta(description="FIXED pays max_reward; LINEAR pays by the gain, up to max_reward.")]
     max_reward: Amount
-    reward_rate: Annotated[Amount, Meta(description="LINEAR: for each 10⁻⁶ of the gain's lower bound.")]
+    reward_rate: Annotated[Amount, Meta(description="LINEAR: the reward for each millionth of proven gain.")]
     bond: Amount
-    fee: Annotated[Amount, Meta(description="What one evaluation costs.")]
+    fee: Annotated[Amount, Meta(description="The operators' fee for one evaluation.")]
     min_gain: Score
     worse_tolerance: Score
     rounds: int
-    quorum_bps: Annotated[int, Meta(description="In 1/10,000 of the stake.")]
+    quorum_bps: Annotated[int, Meta(description="The stake that a verdict needs, in basis points.")]
     seed_delay: Annotated[int, Meta(description="Blocks from the opening of a task to its seed block.")]
     max_attempts: int
     attempt_blocks: int
@@ -48,28 +48,28 @@ class Terms:
 
 @dataclass(frozen=True)
 class About:
-    """What the owner says about the project. Nobody has checked it, and its links lead where the owner chose."""
+    """A project's metadata, as written by its owner. Neither the text nor the links are verified."""
 
     title: str
     description: str
     licence: str
     tags: tuple[str, ...]
     links: dict[str, str]
-    drop_box: Annotated[str, Meta(description="Where contributors put parameters; empty: nowhere.")]
+    drop_box: Annotated[str, Meta(description="The URL of the project's own upload service, or empty.")]
     preprocessing_cid: Annotated[CidText | None, Meta(description="How raw rows become the model's inputs.")] = None
 
 
 @dataclass(frozen=True)
 class ParametersForm:
-    """What a project's parameters have to be: a safetensors file with exactly these tensors, or with its own graph."""
+    """The format of a project's model files: safetensors with exactly these tensors, or with the model's own graph."""
 
     max_bytes: int
-    tensors: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each.")]
+    tensors: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each tensor.")]
     inputs: Annotated[dict[str, tuple[int, ...]], Meta(description="The shape of each, for one sample.")] = field(
         default_factory=dict
     )
-    parameters: Annotated[int, Meta(description="How many numbers the model has, frozen ones included.")] = 0
-    engine: Annotated[str, Meta(description="What computes it, such as float32.")] = ""
+    parameters: Annotated[int, Meta(description="The number of weights, including frozen ones.")] = 0
+    engine: Annotated[str, Meta(description="The engine that runs the model, such as float32.")] = ""
     ops: Annotated[
         tuple[str, ...], Meta(description="The ops that a model's own graph may use; empty with a fixed architecture.")
     ] = ()
@@ -80,7 +80,7 @@ class ParametersForm:
 
 @dataclass(frozen=True)
 class Token:
-    """What a token's contract calls itself, and how many decimals people write. Nobody has checked the name."""
+    """A token's symbol and decimals, as its contract reports them. The symbol is not verified."""
 
     symbol: str
     decimals: int
@@ -88,7 +88,7 @@ class Token:
 
 @dataclass(frozen=True)
 class Submission:
-    """A challenger, and what became of it."""
+    """A model that was submitted to a project, with its result."""
 
     project_id: int
     index: Annotated[int, Meta(description="Within its project; 0 is the owner's baseline.")]
@@ -98,23 +98,23 @@ class Submission:
     committed_at: datetime
     settled_at: datetime | None = None
     parameters_cid: CidText | None = None
-    champion_score: Annotated[Score | None, Meta(description="Of the champion, on the same data.")] = None
+    champion_score: Annotated[Score | None, Meta(description="The champion's score on the same data.")] = None
     challenger_score: Score | None = None
-    gain_lower_bound: Annotated[Score | None, Meta(description="The gain is at least this, with confidence.")] = None
+    gain_lower_bound: Annotated[Score | None, Meta(description="The lower confidence bound of the gain.")] = None
     reward: Amount | None = None
     reward_status: Annotated[str | None, Meta(description="WITHHELD, DISPUTED, PAID or RETURNED.")] = None
     committed_block: Block | None = None
     reveal_until: Annotated[
-        Block | None, Meta(description="The last block in which the hidden model can be revealed, once that time runs.")
+        Block | None, Meta(description="The last block for the reveal; null until the reveal period starts.")
     ] = None
     payer: Annotated[Account | None, Meta(description="Who paid the bond, if not the contributor.")] = None
     reward_until: Annotated[Block | None, Meta(description="Until when a withheld reward can be disputed.")] = None
     bond_returned: Annotated[
-        Amount | None, Meta(description="What came back of the bond; null: nothing, or the market does not say.")
+        Amount | None, Meta(description="The refunded part of the bond; null if none, or if not reported.")
     ] = None
     claim_number: Annotated[
         int | None,
-        Meta(description="In a competition, the claim that it verifies. That claim says what became of the bond."),
+        Meta(description="In a competition, the claim that it verifies. The bond is recorded on that claim."),
     ] = None
     reopened: Annotated[int, Meta(description="How often it got another task because it had no verdict.")] = 0
 
@@ -135,19 +135,21 @@ class Claim:
     locked: Annotated[Amount, Meta(description="The part of the bond that is neither lost nor refunded yet.")]
     lost: Amount = "0"
     refunded: Annotated[Amount, Meta(description="Paid straight to the author, so there is nothing to withdraw.")] = "0"
-    submission_index: Annotated[int | None, Meta(description="The submission that verifies it, once entered.")] = None
+    submission_index: Annotated[int | None, Meta(description="The submission that verifies the claim.")] = None
     outcome: Annotated[
         str | None,
-        Meta(description="Once it ended: UNREVEALED also for a missed turn; FAILED and IMPROVED if overturned."),
+        Meta(
+            description="Null until it ends. A missed turn is UNREVEALED; an overturned claim is FAILED but IMPROVED."
+        ),
     ] = None
 
 
 @dataclass(frozen=True)
 class Competition:
-    """A competition on a hidden test set, as of the newest block.
+    """The state of a competition with a hidden test set, as of the newest block.
 
-    No rule prevents this: the owner knows the test rows, and can call the competition off or win it itself. It gets
-    nobody's model that way, but entrants have worked for nothing.
+    The owner knows the test rows, and no rule stops it from calling the competition off or winning it. The owner gets
+    nobody's model that way, but the entrants have worked for nothing.
     """
 
     phase: Annotated[
@@ -181,9 +183,9 @@ class Competition:
 
 
 class DataSource(StrEnum):
-    """Where the test data of a project come from.
+    """The source of a project's test data.
 
-    GENERATED: afresh for each evaluation, from a seed that is drawn after the reveal.
+    GENERATED: sampled for each evaluation, from a random seed that is chosen after the reveal.
     PUBLIC: a published data set, which contributors can download and memorize.
     GATE: a file that the project's gate, a contract of the owner's choice, names for each submission.
     HIDDEN: a competition's test set, which only the owner has until registration has closed.
@@ -199,17 +201,17 @@ class DataSource(StrEnum):
 
 @dataclass(frozen=True)
 class Project:
-    """A project and its champion."""
+    """A project with its rules, its remaining funds and its best model (the champion)."""
 
     project_id: int
     status: Annotated[str, Meta(description="BASELINE, OPEN, CLOSED, SUSPENDED or CANCELLED.")]
     owner: Account
-    token: Annotated[Account, Meta(description="The zero address is the chain's coin.")]
+    token: Annotated[Account, Meta(description="The token of all payments; the zero address means ETH.")]
     created_at: datetime
     created_block: Block
-    open_until: Annotated[Block, Meta(description="The first block that takes no commits.")]
+    open_until: Annotated[Block, Meta(description="The first block that accepts no submissions.")]
     pool_left: Annotated[
-        Amount, Meta(description="What rewards can be paid from; 0 once a closed project has none to evaluate.")
+        Amount, Meta(description="The reward pool; 0 once a closed project has no pending submission.")
     ]
     champion_index: Annotated[int | None, Meta(description="The best submission; 0 is the owner's baseline.")]
     champion_score: Annotated[Score | None, Meta(description="While the baseline is the champion, `baseline_score`.")]
@@ -220,31 +222,31 @@ class Project:
     submission_count: Annotated[int, Meta(description="Without the baseline.")]
     metadata_cid: CidText
     terms: Terms
-    about: About | None = None  # None until the metadata is fetched, and when it is refused
+    about: About | None = None  # None until the metadata is fetched, or if it is invalid
     budget_left: Annotated[
-        Amount, Meta(description="What evaluations can be paid from, at least: fees that nobody earned come on top.")
+        Amount, Meta(description="The budget for evaluation fees. Fees that nobody earned may come on top.")
     ] = "0"
-    paid: Annotated[Amount, Meta(description="To contributors so far.")] = "0"
-    reward: Annotated[Amount, Meta(description="The most that a model can win that is entered now.")] = "0"
+    paid: Annotated[Amount, Meta(description="The total of rewards paid so far.")] = "0"
+    reward: Annotated[Amount, Meta(description="The highest reward for a model that is submitted now.")] = "0"
     winners: Annotated[int, Meta(description="How many more rewards the project can pay.")] = 0
-    obstacle: Annotated[str, Meta(description="Why nothing can be won; empty if something can.")] = ""
+    obstacle: Annotated[str, Meta(description="Why a new model cannot win; empty if it can.")] = ""
     score_to_beat: Annotated[
         Score | None, Meta(description="The champion's score plus the minimum gain; null in a competition.")
     ] = None
-    measure: Measure | None = None  # None as `about`
-    unit: Annotated[Token | None, Meta(description="Of all amounts; null: the token has not said.")] = None
+    measure: Measure | None = None  # None until the evaluator is fetched, or if it is invalid
+    unit: Annotated[Token | None, Meta(description="The token's symbol and decimals; null if unknown.")] = None
     target_scale: Annotated[
-        float | None, Meta(description="The unit of errors in scores, in the target's own; `measure` includes it.")
+        float | None, Meta(description="Converts errors to the target's unit; `measure` already includes it.")
     ] = None
     test_data: DataSource = DataSource.UNKNOWN
     gate: Annotated[Account | None, Meta(description="The contract that says when submissions are revealed.")] = None
-    competition: Annotated[Competition | None, Meta(description="Of a project with a hidden test set.")] = None
-    ceilings: Annotated[Ceilings | None, Meta(description="Of an open-architecture project.")] = None
+    competition: Annotated[Competition | None, Meta(description="Set if the project has a hidden test set.")] = None
+    ceilings: Annotated[Ceilings | None, Meta(description="The model limits of an open-architecture project.")] = None
 
 
 @dataclass(frozen=True)
 class Why:
-    """A reason: why something did not go on, and what to do."""
+    """A reason code with a short and a long explanation, which says what went wrong and what to do."""
 
     code: str
     short: str
@@ -253,7 +255,7 @@ class Why:
 
 @dataclass(frozen=True)
 class TimelineStep:
-    """One stage that the submission reached; the last one is where it is."""
+    """One step in a submission's history. The last step is its current stage."""
 
     stage: str
     text: str
@@ -266,7 +268,7 @@ class TimelineStep:
 
 @dataclass(frozen=True)
 class CastVote:
-    """What one operator answered to one evaluation, as its message says."""
+    """One operator's vote on one evaluation, taken from the operator's signed message."""
 
     operator: Account
     attempt: int
@@ -277,31 +279,31 @@ class CastVote:
 
 @dataclass(frozen=True)
 class Forecast:
-    """When a submission will probably be final, if its project's evaluations take as long as the latest ones."""
+    """The estimated time of a submission's verdict, based on the project's latest evaluations."""
 
     ahead: Annotated[int, Meta(description="Earlier submissions of the project that are not final.")]
-    usual_at: Annotated[datetime, Meta(description="With the middle of those times.")]
-    slow_at: Annotated[datetime, Meta(description="With a time that nine of ten kept.")]
-    evaluations: Annotated[int, Meta(description="How many it is judged by.")]
+    usual_at: Annotated[datetime, Meta(description="Estimated from the median evaluation time.")]
+    slow_at: Annotated[datetime, Meta(description="Estimated from the 90th percentile.")]
+    evaluations: Annotated[int, Meta(description="The number of evaluations behind the estimate.")]
 
 
 @dataclass(frozen=True)
 class SubmissionStory:
-    """A submission with all that happened to it."""
+    """A submission with its full history and the operators' votes."""
 
     submission: Submission
     explanation: Annotated[str, Meta(description="What the outcome means, and what to do next.")]
     timeline: tuple[TimelineStep, ...]
     votes: tuple[CastVote, ...]
     report_cid: Annotated[CidText | None, Meta(description="The evaluation's report: scores of every round.")]
-    forecast: Annotated[Forecast | None, Meta(description="Of a revealed submission that is not final.")]
+    forecast: Annotated[Forecast | None, Meta(description="Set while a revealed submission awaits its verdict.")]
     reason: Annotated[Why | None, Meta(description="Why the operators could not score it, as the report says.")] = None
     claim: Annotated[Claim | None, Meta(description="In a competition, the claim that it verifies.")] = None
 
 
 @dataclass(frozen=True)
 class LeaderboardRow:
-    """A rank among the scored submissions. The project's `test_data` says what they were scored on.
+    """A scored submission and its rank. The project's `test_data` says which data it was scored on.
 
     A competition's baseline has no rank, because it was scored on training rows.
     """
@@ -314,27 +316,27 @@ class LeaderboardRow:
 
 @dataclass(frozen=True)
 class Entry:
-    """A submission, as the account that entered it wants to know it."""
+    """A submission from its contributor's point of view: the next step, its deadline, and any loss."""
 
     submission: Submission
-    title: Annotated[str, Meta(description="Of its project.")]
-    next_step: Annotated[str, Meta(description="What is to be done or comes by itself; empty: nothing.")]
+    title: Annotated[str, Meta(description="The project's title.")]
+    next_step: Annotated[str, Meta(description="What to do next, or what happens next; empty if nothing.")]
     deadline: Annotated[Block | None, Meta(description="The last block in which the contributor can do it.")]
     token: Account
-    lost: Annotated[Amount, Meta(description="What did not come back of the bond.")]
+    lost: Annotated[Amount, Meta(description="The lost part of the bond.")]
     reason: Why | None
     unit: Token | None
 
 
 @dataclass(frozen=True)
 class Balance:
-    """What an account has, won and lost in one token."""
+    """An account's withdrawable credit, winnings and losses in one token."""
 
     token: Account
     credit: Annotated[Amount, Meta(description="What the account can withdraw now.")] = "0"
     won: Annotated[Amount, Meta(description="Rewards that were paid.")] = "0"
     withheld: Annotated[Amount, Meta(description="Rewards whose verdicts can still be disputed.")] = "0"
-    lost: Annotated[Amount, Meta(description="What did not come back of bonds.")] = "0"
+    lost: Annotated[Amount, Meta(description="The total lost from bonds.")] = "0"
     unit: Token | None = None
     locked: Annotated[Amount, Meta(description="Bonds of claims that are neither lost nor refunded yet.")] = "0"
 
@@ -355,30 +357,30 @@ class Participation:
 
 @dataclass(frozen=True)
 class AccountSummary:
-    """What an account did in the marketplace. An address that did nothing is one too."""
+    """An account's activity and balances. An address without any activity has an empty summary."""
 
     account: Account
-    submissions: Annotated[dict[str, int], Meta(description="By outcome; those that are not final by status.")]
+    submissions: Annotated[dict[str, int], Meta(description="Counts by outcome, or by status if not final.")]
     balances: tuple[Balance, ...]
-    operators: Annotated[tuple[Account, ...], Meta(description="That it owns, or signs for.")]
-    projects: Annotated[tuple[int, ...], Meta(description="That it owns, the newest first.")]
+    operators: Annotated[tuple[Account, ...], Meta(description="Operators that it owns or signs for.")]
+    projects: Annotated[tuple[int, ...], Meta(description="Projects that it owns, the newest first.")]
     competitions: Annotated[tuple[Participation, ...], Meta(description="The newest first.")] = ()
 
 
 @dataclass(frozen=True)
 class Work:
-    """What an operator did so far."""
+    """An operator's total numbers of evaluations, votes and abstentions."""
 
     evaluations: Annotated[int, Meta(description="Its evaluations that settled a task.")] = 0
     rejected: Annotated[int, Meta(description="Its evaluations that the others rejected.")] = 0
     votes: int = 0
-    agreed: Annotated[int, Meta(description="Votes that are those of a verdict.")] = 0
+    agreed: Annotated[int, Meta(description="Votes that match the final verdict.")] = 0
     abstentions: int = 0
 
 
 @dataclass(frozen=True)
 class Operator:
-    """An operator, and how it worked."""
+    """An operator with its status, stake and activity."""
 
     operator_id: Account
     owner: Account
@@ -394,7 +396,7 @@ class PendingSlash:
     """A slash of restaked stake that EigenLayer has not executed yet."""
 
     case_id: Hash
-    bps: Annotated[int, Meta(description="The part that is slashed, in 1/10,000.")]
+    bps: Annotated[int, Meta(description="The slashed fraction, in basis points.")]
     block: Block
 
 
@@ -411,9 +413,9 @@ class Restaked:
 
 @dataclass(frozen=True)
 class LatenessCount:
-    """Votes that came at most so long after the evaluation that they judge, and later than the column before."""
+    """One bucket of the vote latency histogram. Latency is the time from an evaluation to the vote on it."""
 
-    up_to_seconds: Annotated[int | None, Meta(description="null: the last column has no end.")]
+    up_to_seconds: Annotated[int | None, Meta(description="The bucket's upper limit; null for the last bucket.")]
     votes: int
 
 
@@ -421,13 +423,13 @@ class LatenessCount:
 class AbstentionCount:
     """How often an operator abstained for one reason."""
 
-    reason: Annotated[Why | None, Meta(description="null: a reason that this version does not know.")]
+    reason: Annotated[Why | None, Meta(description="Null if this version does not know the reason.")]
     count: int
 
 
 @dataclass(frozen=True)
 class Earning:
-    """Fees of an operator in one token."""
+    """An operator's fees in one token."""
 
     token: Account
     amount: Amount
@@ -436,7 +438,7 @@ class Earning:
 
 @dataclass(frozen=True)
 class WorkingDay:
-    """An operator's votes of one day (UTC), and how soon they came after the evaluations."""
+    """An operator's number of votes on one day (UTC), and their median latency."""
 
     day: date
     votes: int
@@ -445,19 +447,19 @@ class WorkingDay:
 
 @dataclass(frozen=True)
 class Conduct:
-    """How an operator worked, by its latest 1,000 votes and abstentions, and by all of its claims."""
+    """An operator's track record, from its latest 1,000 votes and abstentions and all of its fee claims."""
 
     operator: Operator
     lateness: tuple[LatenessCount, ...]
     abstentions: tuple[AbstentionCount, ...]
-    earnings: Annotated[tuple[Earning, ...], Meta(description="What it claimed.")]
-    unclaimed: Annotated[tuple[Earning, ...], Meta(description="About what it can claim now.")] = ()
+    earnings: Annotated[tuple[Earning, ...], Meta(description="The fees that it has claimed.")]
+    unclaimed: Annotated[tuple[Earning, ...], Meta(description="The estimated fees that it can claim now.")] = ()
     days: Annotated[tuple[WorkingDay, ...], Meta(description="The latest days with votes, the newest first.")] = ()
 
 
 @dataclass(frozen=True)
 class Task:
-    """The unit of work that a revealed submission opens."""
+    """An on-chain request to the operators to evaluate one revealed submission."""
 
     task_id: Hash
     project_id: int
@@ -471,11 +473,11 @@ class Task:
 
 @dataclass(frozen=True)
 class Change:
-    """Something that happened, or that the chain took back."""
+    """An entry in the event stream: a contract event, an operator's message, or a retraction after a reorg."""
 
-    sequence: Annotated[int, Meta(description="Its place in the stream: what `after` takes.")]
+    sequence: Annotated[int, Meta(description="The position in the stream; pass it as `after` to resume.")]
     type: Annotated[str, Meta(description="The name of the contract event or message.")]
-    is_retraction: Annotated[bool, Meta(description="A reorganisation of the chain undid an earlier change.")]
+    is_retraction: Annotated[bool, Meta(description="Whether this undoes an earlier event after a reorg.")]
     at: datetime
     project_id: int | None
     submission_index: int | None
@@ -485,7 +487,7 @@ class Change:
 
 @dataclass(frozen=True)
 class Paid:
-    """What contributors were paid in one token."""
+    """The total of rewards paid to contributors in one token."""
 
     token: Account
     amount: Amount
@@ -494,36 +496,36 @@ class Paid:
 
 @dataclass(frozen=True)
 class Stats:
-    """The marketplace in numbers."""
+    """Totals for the whole marketplace."""
 
-    block: Annotated[Block | None, Meta(description="The newest block that was taken in.")]
+    block: Annotated[Block | None, Meta(description="The newest indexed block.")]
     block_at: datetime | None
     projects: dict[str, int]
-    submissions: Annotated[dict[str, int], Meta(description="By outcome; those that are not final by status.")]
+    submissions: Annotated[dict[str, int], Meta(description="Counts by outcome, or by status if not final.")]
     operators: Annotated[dict[str, int], Meta(description="By status.")]
     open_tasks: int
-    paid: Annotated[tuple[Paid, ...], Meta(description="To contributors so far, the chain's coin first.")] = ()
+    paid: Annotated[tuple[Paid, ...], Meta(description="Rewards paid so far, by token, ETH first.")] = ()
 
 
 @dataclass(frozen=True)
 class Health:
-    """Whether the answers are current."""
+    """The portal's sync status: how far it lags, and whether it matches the chain."""
 
     is_ready: bool
     waiting_for: dict[str, str]
     chain_id: int
     block: Block | None
     block_at: datetime | None
-    records_behind: Annotated[int, Meta(description="Records on the bus that are not taken in yet.")]
+    records_behind: Annotated[int, Meta(description="Records on the bus that are not processed yet.")]
     agreed_block: Annotated[
         Block | None, Meta(description="The last block at which a comparison with the chain found no difference.")
     ]
-    difference: Annotated[Why | None, Meta(description="Set while answers differ from the chain.")]
+    difference: Annotated[Why | None, Meta(description="Set while the portal's data differs from the chain.")]
 
 
 @dataclass(frozen=True)
 class Page(Generic[T]):
-    """Part of a list. Ask again with `after` set to `next`; null: this is the end."""
+    """One page of a list. To get the next page, pass `next` as the `after` parameter; it is null on the last page."""
 
     items: tuple[T, ...]
     next: str | None

@@ -1,7 +1,7 @@
-"""What a token calls itself, and how many decimals people write: read from its contract once.
+"""Reads an ERC-20 token's symbol and decimals from its contract.
 
-A token is a stranger's contract. A name that could be taken for something else is not shown; then amounts are in the
-token's smallest unit.
+A token contract is untrusted. A symbol that could mislead, such as "ETH", is rejected, and pages then show amounts in
+the token's smallest unit.
 """
 
 import re
@@ -23,7 +23,7 @@ WORD: Final = 32  # bytes
 
 
 def _build_abi(output: str) -> Abi:
-    """Return the two views; some old tokens answer with `bytes32` where the standard has `string`."""
+    """Build the ABI of `symbol` and `decimals`. Some old tokens return `bytes32` instead of the standard `string`."""
     outputs = {"symbol": output, "decimals": "uint8"}
     views = [
         {"type": "function", "name": name, "inputs": [], "outputs": [{"name": "", "type": kind}]}
@@ -37,17 +37,17 @@ OLD_ABI: Final = _build_abi("bytes32")
 
 
 async def fetch_token(rpc: Rpc, address: str) -> Token:
-    """Return how people write amounts of a token. Raises Invalid(BAD_FORMAT) for one that does not say, and Retry."""
+    """Fetch a token's symbol and decimals. Raises Invalid(BAD_FORMAT) if they are missing or unusable, and Retry."""
     if parse_address(address) == ZERO_ADDRESS:
         return COIN
-    symbol, decimals = await _ask(rpc, address, "symbol"), await _ask(rpc, address, "decimals")
+    symbol, decimals = await _call_view(rpc, address, "symbol"), await _call_view(rpc, address, "decimals")
     name = symbol.rstrip(b"\0").decode("ascii", "replace") if isinstance(symbol, bytes) else str(symbol)
     if not SYMBOL.fullmatch(name) or name.upper() == COIN.symbol or not 0 <= decimals <= MAX_DECIMALS:
-        raise Invalid(Reason.BAD_FORMAT, "the token has no name that can be shown", token=address)
+        raise Invalid(Reason.BAD_FORMAT, "the token's symbol or decimals cannot be shown", token=address)
     return Token(name, decimals)
 
 
-async def _ask(rpc: Rpc, address: str, function: str) -> Any:
+async def _call_view(rpc: Rpc, address: str, function: str) -> Any:
     view = ViewCall(Contract(ABI, parse_address(address)), function)
     try:
         answer = bytes(await rpc.w3.eth.call(view.to_transaction()))

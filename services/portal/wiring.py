@@ -1,4 +1,4 @@
-"""Joins the portal's parts: the bus, the projection, what owners say about projects, and what is served from them."""
+"""Assembles the portal: the bus consumer, the database, the background jobs and the HTTP routes."""
 
 from collections.abc import Iterable
 from contextlib import nullcontext
@@ -40,13 +40,13 @@ from zarathustra.store.fetch import Fetcher
 from zarathustra.store.port import ArtefactSource
 
 DEFAULT_DATABASE: Final = "sqlite:///portal.sqlite"
-MAX_BODIES: Final = 50  # of 40 kB, most of them, but a stranger can have some of 1 MB
-MAX_STREAMS: Final = 50  # of one address, which may be an office; one reader must not take all places of the feed
+MAX_BODIES: Final = 50  # cached responses; most have about 40 kB, but an attacker can request some of 1 MB
+MAX_STREAMS: Final = 50  # per IP address, which an office may share; one client must not use up the feed's slots
 
 
 @dataclass(frozen=True)
 class Portal:
-    """What runs, and what is served."""
+    """An assembled portal: its background jobs, HTTP routes and middlewares."""
 
     jobs: dict[str, Job]
     routes: Iterable[web.RouteDef]
@@ -54,7 +54,7 @@ class Portal:
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Connect to Kafka, the database, IPFS and the chain, and serve until stopped."""
     record = load_record(settings.deployment_file)
     nodes = open_nodes(settings.eth_rpc_urls, record, runtime.metrics) if settings.eth_rpc_urls else nullcontext()
     async with (
@@ -72,7 +72,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 def get_database_url(settings: Settings) -> str:
-    """Return the address of the database that the settings name."""
+    """Return the configured database URL; by default an SQLite file in the working directory."""
     return settings.database_url.reveal() if settings.database_url else DEFAULT_DATABASE
 
 
@@ -87,14 +87,15 @@ def build_portal(
     rpc: Rpc | None = None,
     record: DeploymentRecord | None = None,
 ) -> Portal:
-    """Build the service over open adapters, real or fake.
+    """Build the portal from open adapters, real or fake.
 
-    Without `rpc` nothing is compared with the chain, and there are no receipts; without `record` no network file.
+    Without `rpc`, the portal does not compare its data with the chain and serves no receipts. Without `record`, it
+    serves no network file.
     """
     feed, bodies = Feed(database, runtime), Bodies(MAX_BODIES)
 
     def announce() -> None:
-        bodies.clear()  # first: who is woken asks again
+        bodies.clear()  # first, because clients reload as soon as they are notified
         feed.announce()
 
     follower = Follower(consumer, database, deployment, runtime, announce=announce)
@@ -105,7 +106,7 @@ def build_portal(
     downloads = Downloads(database, artefacts, settings, record=record, rpc=rpc)
     restaking = RestakingReader(rpc, deployment, runtime, announce)
     pages = Pages(database, bodies, deployment, agreement, downloads, restaking=restaking)
-    shares, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
+    rate_limiter, streams = RateLimiter(settings.requests_per_minute), ConcurrencyLimiter(MAX_STREAMS)
 
     def name_reader(request: web.Request) -> str:
         return name_client(request, settings.client_address_header)
@@ -127,5 +128,5 @@ def build_portal(
             "probes": lambda: keep_probing({"bus": probe_bus(consumer)}, runtime),
         },
         routes=[*take_turns(answers, name_reader), web.get("/v1/events", on_events), *files],
-        middlewares=build_middlewares(lambda request: shares.take(name_reader(request)), pages.show_problem),
+        middlewares=build_middlewares(lambda request: rate_limiter.take(name_reader(request)), pages.show_problem),
     )

@@ -1,1 +1,1 @@
-"""The API: what it answers, in which form, and how equal questions are answered once."""
+"""The read-only JSON API: endpoints, the event stream, response caching and error handling."""

@@ -1,4 +1,4 @@
-"""Equal questions are answered once. After each change all readers of a page ask again, nearly at the same time."""
+"""Response cache that coalesces identical requests. After each change, all readers of a page reload at once."""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Hashable
@@ -9,26 +9,29 @@ T = TypeVar("T")
 
 
 class SharedAnswers(Generic[K, T]):
-    """Keeps answers until `clear`, and at most `limit` of them: anyone can ask any number of questions."""
+    """Single-flight cache that keeps results until `clear`.
+
+    It holds at most `limit` results, because anyone can send any number of different requests.
+    """
 
     def __init__(self, limit: int) -> None:
         self._limit = limit
         self._answers: dict[K, asyncio.Future[T]] = {}
 
     async def get(self, question: K, find: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """Return the answer; `find` runs only for the first who asks. Raises what it raises, and forgets that."""
+        """Return the cached result, calling `find` only for the first request. Its exceptions propagate, uncached."""
         answer = self._answers.get(question)
         if answer is None:
             if len(self._answers) >= self._limit:
                 self._answers.clear()
             answer = self._answers[question] = asyncio.ensure_future(find())
         try:
-            return await asyncio.shield(answer)  # a reader that leaves must not cancel it for the others
+            return await asyncio.shield(answer)  # a client that disconnects must not cancel it for the others
         except Exception:
             if self._answers.get(question) is answer:
                 del self._answers[question]
             raise
 
     def clear(self) -> None:
-        """Forget everything: what it followed from has changed."""
+        """Drop all cached results, because the underlying data has changed."""
         self._answers.clear()

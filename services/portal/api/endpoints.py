@@ -1,4 +1,4 @@
-"""The API: one table of endpoints, from which the routes and the OpenAPI document are built."""
+"""The table of API endpoints, from which both the routes and the OpenAPI document are built."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from dataclasses import dataclass, field, fields, replace
@@ -41,7 +41,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.web.problems import Problem
 
-MAX_NUMBER: Final = 2**63 - 1  # what a database's integer holds
+MAX_NUMBER: Final = 2**63 - 1  # the largest SQL BIGINT
 NUMBER: Final = {"type": "integer", "minimum": 0, "maximum": MAX_NUMBER}
 ADDRESS: Final = {"type": "string", "pattern": "^0x[0-9a-fA-F]{40}$"}
 PARAMETERS: Final[Mapping[str, tuple[str, Mapping[str, object]]]] = {
@@ -49,38 +49,38 @@ PARAMETERS: Final[Mapping[str, tuple[str, Mapping[str, object]]]] = {
     "submission": ("A submission's number in its project; 0 is the owner's baseline.", NUMBER),
     "operator": ("An operator's address.", {"type": "string", "pattern": "^0x[0-9a-f]{40}$"}),
     "task": ("A task's id.", {"type": "string", "pattern": "^0x[0-9a-f]{64}$"}),
-    "after": ("Where to go on: the `next` of a list's last part, or the `sequence` of a change.", {"type": "string"}),
-    "limit": ("Most entries of the part.", {"type": "integer", "minimum": 1, "maximum": queries.MAX_LIMIT}),
+    "after": ("A cursor: the previous page's `next`, or the `sequence` of an event.", {"type": "string"}),
+    "limit": ("The maximum page size.", {"type": "integer", "minimum": 1, "maximum": queries.MAX_LIMIT}),
     "account": ("An account's address.", ADDRESS),
-    "contributor": ("Only those of this address.", ADDRESS),
+    "contributor": ("Only submissions from this address.", ADDRESS),
     "prefix": ("Only CIDs that start like this. Send a few characters to keep your own secret.", {"type": "string"}),
     "tag": ("Only projects with this tag.", {"type": "string"}),
-    "kind": ("Only projects whose measure is of this kind, such as `regression`.", {"type": "string"}),
-    "token": ("Only projects that pay in this token; the zero address is the chain's coin.", ADDRESS),
+    "kind": ("Only projects of this kind, such as `regression`.", {"type": "string"}),
+    "token": ("Only projects that pay in this token; the zero address means ETH.", ADDRESS),
     "text": ("Only projects with this text in title, description or tags.", {"type": "string"}),
 }
 PAGING: Final = ("after", "limit")
 WISHES: Final = tuple(field.name for field in fields(Wish))
-MAX_OPTION: Final = 200  # characters: a tag has 120 at most
+MAX_OPTION: Final = 200  # characters; a tag has at most 120
 
 
 @dataclass(frozen=True)
 class Question:
-    """What a reader asks: the values in the path, which part of a list, and what else was chosen."""
+    """A parsed request: its path parameters, the requested page of a list, and other query parameters."""
 
     path: Mapping[str, str]
     part: Part
     options: Mapping[str, str] = field(default_factory=dict)
 
     def get_number(self, name: str) -> int:
-        """Return a number of the path. Raises Invalid(BAD_ARGUMENT)."""
+        """Parse a path parameter as a non-negative integer. Raises Invalid(BAD_ARGUMENT)."""
         text = self.path[name]
         if not (text.isascii() and text.isdecimal() and len(text) < 20 and int(text) <= MAX_NUMBER):
             raise Invalid(Reason.BAD_ARGUMENT, f"{name} is not a number", found=text[:64])
         return int(text)
 
     def get_bytes(self, name: str, length: int) -> bytes:
-        """Return bytes of the path, written as 0x and hexadecimal digits. Raises Invalid(BAD_ARGUMENT)."""
+        """Parse a hexadecimal path parameter of `length` bytes. Raises Invalid(BAD_ARGUMENT)."""
         text = self.path[name]
         try:
             value = bytes.fromhex(text.removeprefix("0x"))
@@ -93,25 +93,25 @@ class Question:
 
 @dataclass(frozen=True)
 class Endpoint:
-    """One question that the API answers. `answer` is the type that `find` returns."""
+    """One GET endpoint of the API. `find` loads the response, and `answer` is the response's type."""
 
     path: str
     summary: str
     answer: Any
     find: Callable[[AsyncConnection, Question], Awaitable[Any]]
-    options: tuple[str, ...] = ()  # by which a list can be chosen from
-    is_shared: bool = True  # false: it may change although the projection does not
+    options: tuple[str, ...] = ()  # query parameters that filter a list
+    is_shared: bool = True  # cacheable; false if the response can change while the database does not
     content_type: str = JSON
     encode: Callable[[Any], bytes] = msgspec.json.encode
 
     @property
     def has_parts(self) -> bool:
-        """Whether the answer is a list that comes in parts."""
+        """Whether the response is a paginated list."""
         return getattr(self.answer, "__origin__", None) is Page
 
 
 def read_wish(options: Mapping[str, str]) -> Wish:
-    """Return what a reader looks for. Raises Invalid(BAD_ARGUMENT) for a token that is no address."""
+    """Build a project filter from query parameters. Raises Invalid(BAD_ARGUMENT) if `token` is not an address."""
     if "token" in options:
         read_account_name(options["token"])
     return Wish(**options)
@@ -140,7 +140,7 @@ async def find_claims(connection: AsyncConnection, asked: Question) -> Page[Clai
 
 
 def read_account_name(text: str) -> str:
-    """Return an address as answers write it. Raises Invalid(BAD_ARGUMENT)."""
+    """Normalize an address to the form that responses use. Raises Invalid(BAD_ARGUMENT)."""
     try:
         return format_address(parse_address(text))
     except ValueError as error:
@@ -155,14 +155,14 @@ ENDPOINTS: Final = (
     Endpoint("projects", "Projects, the newest first", Page[Project], lambda db, q: queries.list_projects(db, q.part)),
     Endpoint(
         "offers",
-        "Projects in which something can be won, the highest reward first",
+        "Open projects that can pay a reward, the highest reward first",
         Page[Project],
         lambda db, q: list_offers(db, read_wish(q.options), q.part),
         options=WISHES,
     ),
     Endpoint(
         "accounts/{account}",
-        "What an account entered, won, lost and can withdraw",
+        "An account's activity and balances",
         AccountSummary,
         lambda db, q: read_account(db, q.get_bytes("account", 20)),
     ),
@@ -174,16 +174,19 @@ ENDPOINTS: Final = (
     ),
     Endpoint(
         "projects/{project}/parameters",
-        "What its parameters have to be",
+        "The format of a project's model files",
         ParametersForm,
         lambda db, q: queries.find_parameters_form(db, q.get_number("project")),
     ),
     Endpoint(
-        "projects/{project}/leaderboard", "Its scored submissions, the best first", Page[LeaderboardRow], find_leaders
+        "projects/{project}/leaderboard",
+        "A project's scored submissions, best first",
+        Page[LeaderboardRow],
+        find_leaders,
     ),
     Endpoint(
         "projects/{project}/leaderboard.csv",
-        "The same as one table",
+        "A project's leaderboard as CSV",
         str,
         find_table,
         content_type="text/csv",
@@ -191,7 +194,7 @@ ENDPOINTS: Final = (
     ),
     Endpoint(
         "projects/{project}/submissions",
-        "Its submissions, the newest first",
+        "A project's submissions, the newest first",
         Page[Submission],
         find_submissions,
         options=("contributor",),
@@ -202,7 +205,7 @@ ENDPOINTS: Final = (
         SubmissionStory,
         lambda db, q: read_story(db, q.get_number("project"), q.get_number("submission")),
     ),
-    Endpoint("projects/{project}/claims", "The claims in its competition, the best first", Page[Claim], find_claims),
+    Endpoint("projects/{project}/claims", "A competition's claims, the highest first", Page[Claim], find_claims),
     Endpoint("operators", "Operators, by address", Page[Operator], lambda db, q: queries.list_operators(db, q.part)),
     Endpoint(
         "operators/{operator}",
@@ -212,18 +215,18 @@ ENDPOINTS: Final = (
     ),
     Endpoint(
         "operators/{operator}/conduct",
-        "How it worked: lateness, abstentions by reason, earnings",
+        "An operator's vote latency, abstentions and earnings",
         Conduct,
         lambda db, q: read_conduct(db, q.get_bytes("operator", 20)),
     ),
     Endpoint("tasks", "Tasks, the newest first", Page[Task], lambda db, q: queries.list_tasks(db, q.part)),
     Endpoint("tasks/{task}", "One task", Task, lambda db, q: queries.find_task(db, q.get_bytes("task", 32))),
-    Endpoint("stats", "The marketplace in numbers", Stats, find_stats),
+    Endpoint("stats", "Totals for the whole marketplace", Stats, find_stats),
 )
 
 
 def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int], agreement: Agreement) -> Endpoint:
-    """Build the endpoint that says how current the answers are. `count_behind`: records that are not taken in yet."""
+    """Build the endpoint that reports the portal's sync status. `count_behind` returns the consumer lag."""
 
     async def find(connection: AsyncConnection, _asked: Question) -> Health:
         stats = await queries.read_stats(connection)
@@ -239,7 +242,7 @@ def build_health(runtime: Runtime, chain_id: int, count_behind: Callable[[], int
             difference=explain(Reason.PROJECTION_DIFFERS) if agreement.differences else None,
         )
 
-    return Endpoint("health", "How current the answers are", Health, find, is_shared=False)
+    return Endpoint("health", "The portal's sync status", Health, find, is_shared=False)
 
 
 def build_api(database: Database, bodies: Bodies, endpoints: Sequence[Endpoint]) -> list[web.RouteDef]:
@@ -254,7 +257,7 @@ def build_api(database: Database, bodies: Bodies, endpoints: Sequence[Endpoint])
 
 
 def read_question(request: web.Request, *, has_parts: bool, options: Sequence[str] = ()) -> Question:
-    """Return what is asked for. Raises Invalid(BAD_ARGUMENT), also for an option of no meaning."""
+    """Parse a request's parameters. Raises Invalid(BAD_ARGUMENT) for an invalid or unknown one."""
     given = dict(request.query)
     after, limit = (given.pop(name, None) for name in PAGING) if has_parts else (None, None)
     if unknown := given.keys() - options:
@@ -269,17 +272,17 @@ def read_question(request: web.Request, *, has_parts: bool, options: Sequence[st
 
 
 def build_document(endpoints: Sequence[Endpoint]) -> dict[str, Any]:
-    """Build the OpenAPI 3.1 document from the endpoints and the classes of their answers."""
+    """Build the OpenAPI 3.1 document from the endpoints and their response types."""
     types = [*(endpoint.answer for endpoint in endpoints), Change, Problem]
     schemas, components = msgspec.json.schema_components(types, ref_template="#/components/schemas/{name}")
     *answers, change, wrong = schemas
-    problem = {"description": "A problem", "content": {"application/problem+json": {"schema": wrong}}}
+    problem = {"description": "An error", "content": {"application/problem+json": {"schema": wrong}}}
     paths = {
         API + endpoint.path: {"get": _describe(endpoint, schema, problem)}
         for endpoint, schema in zip(endpoints, answers, strict=True)
     }
     stream = {
-        "summary": "What happens, as server-sent events; the data of each is a Change",
+        "summary": "A stream of server-sent events, each with a Change as its data",
         "operationId": "events",
         "parameters": [_describe_parameter("after", "query")],
         "responses": {

@@ -1,4 +1,4 @@
-"""The stream of everything that happens, as server-sent events. A reader that comes back goes on where it was."""
+"""The `/v1/events` stream of server-sent events. A client that reconnects resumes where it left off."""
 
 import asyncio
 from contextlib import suppress
@@ -15,58 +15,58 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.lifecycle import Runtime
 
-MAX_CHANGES: Final = 200  # in one write
-MAX_READERS: Final = 1_000  # each holds a connection; past this, others are asked to come back
+MAX_CHANGES: Final = 200  # events per write
+MAX_READERS: Final = 1_000  # each holds a connection; further clients get status 429
 MAX_CHUNKS: Final = 1_000
-HEARTBEAT_SECONDS: Final = 15.0  # below the minute after which proxies drop a silent connection
+HEARTBEAT_SECONDS: Final = 15.0  # proxies typically drop a connection after a silent minute
 
 
 class Chunk(NamedTuple):
-    """Changes as they are sent, and the place of the last one."""
+    """A batch of encoded server-sent events, and the sequence number of the last one."""
 
     content: bytes
     last: int
 
 
 class Feed:
-    """Sends changes to all readers. Those at the same place, which is nearly all, share one query."""
+    """Broadcasts changes to all stream clients. Clients at the same position, usually all, share one query."""
 
     def __init__(self, database: Database, runtime: Runtime) -> None:
         self._database = database
         self._stop = runtime.stop
         self._chunks = SharedAnswers[int, Chunk](MAX_CHUNKS)
         self._news = asyncio.Event()  # replaced at each change
-        self._one_at_a_time = asyncio.Lock()  # many who read the whole history must not keep pages waiting
+        self._one_at_a_time = asyncio.Lock()  # clients that replay the whole history must not slow down pages
         self._readers = 0
-        readers = runtime.metrics.gauge("event_readers", "Readers that follow the stream of events")
+        readers = runtime.metrics.gauge("event_readers", "Clients connected to the event stream")
         readers.set_function(lambda: self._readers)
 
     def announce(self) -> None:
-        """Wake all readers: the projection changed."""
+        """Wake all stream clients, because the database has changed."""
         self._chunks.clear()
         self._news.set()
         self._news = asyncio.Event()
 
     async def on_events(self, request: web.Request) -> web.StreamResponse:
-        """Answer `GET /v1/events`: what happened since `after`, then what happens, until the reader leaves."""
+        """Handle `GET /v1/events`: replay the events since `after`, then stream new ones until the client leaves."""
         if self._readers >= MAX_READERS:
-            raise Invalid(Reason.TOO_MANY_REQUESTS, "too many readers follow the stream", limit=MAX_READERS)
+            raise Invalid(Reason.TOO_MANY_REQUESTS, "the event stream has too many clients", limit=MAX_READERS)
         after = await self._find_start(request)
         headers = {"Content-Type": "text/event-stream", "Cache-Control": "no-store", "X-Accel-Buffering": "no"}
         response = web.StreamResponse(headers={**headers, "Access-Control-Allow-Origin": "*"})
         await response.prepare(request)
         self._readers += 1
         try:
-            with suppress(ConnectionError, Retry):  # the reader left, or the database did: then browsers come back
+            with suppress(ConnectionError, Retry):  # the client left, or the database is down; browsers reconnect
                 await self._send(response, after)
         finally:
             self._readers -= 1
         return response
 
     async def _find_start(self, request: web.Request) -> int:
-        """Return the place after which to begin: where a browser lost the connection, `after`, or now.
+        """Return the sequence number to start after: `Last-Event-ID`, else `after`, else the newest event.
 
-        A place that is not reached yet is from before the database was filled again: then it is now, too.
+        A number beyond the newest event dates from before a rebuild of the database, so it also means the newest.
         """
         text = request.headers.get("Last-Event-ID") or request.query.get("after")
         if text is not None and not (text.isascii() and text.isdecimal() and len(text) < 19):
@@ -77,7 +77,7 @@ class Feed:
 
     async def _send(self, response: web.StreamResponse, after: int) -> None:
         while not self._stop.is_set():
-            news = self._news  # taken before the query, so that no change falls between the two
+            news = self._news  # read before the query, so that no change is missed in between
             chunk = await self._chunks.get(after, partial(self._fetch, after))
             if chunk.content:
                 await response.write(chunk.content)
@@ -92,7 +92,7 @@ class Feed:
         return Chunk(b"".join(frames), changes[-1].sequence if changes else after)
 
     async def _wait(self, news: asyncio.Event) -> bool:
-        """Wait for news or the end of the service; return False when neither came in time."""
+        """Wait for a change or for shutdown. Return False if the heartbeat interval passes first."""
         waits = {asyncio.ensure_future(event.wait()) for event in (news, self._stop)}
         done, _ = await asyncio.wait(waits, timeout=HEARTBEAT_SECONDS, return_when=asyncio.FIRST_COMPLETED)
         for wait in waits:

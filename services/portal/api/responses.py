@@ -1,4 +1,4 @@
-"""What every answer of the portal has in common: its headers, and problems in words."""
+"""HTTP behaviour shared by all routes: security and caching headers, rate limits, and error responses."""
 
 import hashlib
 from collections.abc import Callable, Iterable
@@ -24,14 +24,15 @@ from zarathustra.runtime.web.problems import (
 API: Final = "/v1/"
 JSON: Final = "application/json"
 BINARY: Final = "application/octet-stream"
-PACKET_BYTES: Final = 1_400  # smaller answers arrive no sooner when they are compressed
+PACKET_BYTES: Final = 1_400  # a smaller response fits in one packet, so compression gains nothing
 RETRY_AFTER: Final = {429: "60", 503: "5"}  # seconds, by status
-MAX_ANSWERED: Final = 5  # questions at one time: half of the database's places for readers
-UNCOUNTED: Final = frozenset({"/livez", "/readyz", "/metrics"})  # an operator's own probes
+MAX_ANSWERED: Final = 5  # concurrent requests: half of the database's read connections
+# Health probes and metrics are exempt from the rate limit.
+UNCOUNTED: Final = frozenset({"/livez", "/readyz", "/metrics"})
 
 
 def build_policy(*reachable: str) -> str:
-    """Build a page's policy: all that is in it is our own, and it asks nobody but us and the `reachable` origins."""
+    """Build a Content Security Policy that loads only our own files, and may also connect to `reachable` origins."""
     connect = " ".join(("'self'", *reachable))
     return (
         f"default-src 'none'; script-src 'self'; style-src 'self'; img-src 'self'; connect-src {connect}; "
@@ -47,40 +48,43 @@ HEADERS: Final = {
 }
 
 Bodies = SharedAnswers[str, bytes]
-"""The bodies of answers, by path and query."""
+"""The cache of response bodies, by path and query."""
 
 TakeShare = Callable[[web.Request], None]
-"""Count a request. Raises Invalid(TOO_MANY_REQUESTS) when its reader has used up the share."""
+"""Count a request. Raises Invalid(TOO_MANY_REQUESTS) if its client exceeds the rate limit."""
 
 ShowProblem = Callable[[Problem], bytes]
-"""Build the page that tells a person about a problem."""
+"""Render an error page."""
 
 
 def respond(request: web.Request, body: bytes, content_type: str) -> web.Response:
-    """Answer with `body`, or with 304 if the reader has it already."""
+    """Build a response with an ETag, or a 304 response if the client already has this body."""
     tag = hashlib.sha256(body).hexdigest()[:32]
     if is_known(request, tag):
         return web.Response(status=304, headers=tag_answer(tag))
     response = web.Response(body=body, content_type=content_type, charset="utf-8", headers=tag_answer(tag))
     if len(body) > PACKET_BYTES:
-        response.enable_compression()  # all of it is public, so its length gives nothing away
+        response.enable_compression()  # safe from length attacks, because all content is public
         response.headers["Vary"] = "Accept-Encoding"
-        response.force_close()  # aiohttp holds the last answer of an idle connection in memory, for up to an hour
+        response.force_close()  # aiohttp keeps an idle connection's last response in memory for up to an hour
     return response
 
 
 def tag_answer(tag: str) -> dict[str, str]:
-    """Return the headers of an answer that may be kept, but not used without asking."""
+    """Return the headers that let a client cache a response, but require it to revalidate."""
     return {"ETag": f'"{tag}"', "Cache-Control": "no-cache"}
 
 
 def is_known(request: web.Request, tag: str) -> bool:
-    """Return whether the reader has kept the answer."""
+    """Return whether the request's `If-None-Match` header matches an ETag."""
     return any(known.value in (tag, "*") for known in request.if_none_match or ())
 
 
 def take_turns(routes: Iterable[web.RouteDef], name_reader: Callable[[web.Request], str]) -> list[web.RouteDef]:
-    """Let readers take turns to be answered: some answers take seconds, and each reader may ask ten times a second."""
+    """Limit the routes' concurrency, and serve waiting clients round-robin.
+
+    Some responses take seconds, and the rate limit still allows each client ten requests a second.
+    """
     turns = FairSemaphore(MAX_ANSWERED)
 
     def wait(handler: Any) -> Handler:
@@ -95,7 +99,7 @@ def take_turns(routes: Iterable[web.RouteDef], name_reader: Callable[[web.Reques
 
 
 def build_middlewares(take_share: TakeShare, show_problem: ShowProblem) -> tuple[Middleware, ...]:
-    """Build what stands before every handler. People get problems as a page, programs as JSON."""
+    """Build the middlewares for headers, rate limits and errors. Errors are JSON in the API, and HTML elsewhere."""
 
     @web.middleware
     async def add_headers(request: web.Request, handler: Handler) -> web.StreamResponse:
@@ -103,11 +107,11 @@ def build_middlewares(take_share: TakeShare, show_problem: ShowProblem) -> tuple
         if not response.prepared:
             response.headers.update({**HEADERS, **response.headers})
             if request.path.startswith(API):
-                response.headers["Access-Control-Allow-Origin"] = "*"  # all of it is public, and nothing can be changed
+                response.headers["Access-Control-Allow-Origin"] = "*"  # the API is public and read-only
         return response
 
     @web.middleware
-    async def tell_problems(request: web.Request, handler: Handler) -> web.StreamResponse:
+    async def handle_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
         try:
             if request.path not in UNCOUNTED:
                 take_share(request)
@@ -119,15 +123,15 @@ def build_middlewares(take_share: TakeShare, show_problem: ShowProblem) -> tuple
         except web.HTTPException as error:
             if error.status < 400:
                 raise
-            response = _refuse(request, describe_wrong_address(error, request.method), show_problem)
+            response = _render_error(request, describe_wrong_address(error, request.method), show_problem)
             response.headers.update(list_allowed(error))
             return response
-        return _refuse(request, problem, show_problem)
+        return _render_error(request, problem, show_problem)
 
-    return add_headers, tell_problems
+    return add_headers, handle_errors
 
 
-def _refuse(request: web.Request, problem: Problem, show_problem: ShowProblem) -> web.Response:
+def _render_error(request: web.Request, problem: Problem, show_problem: ShowProblem) -> web.Response:
     headers = {"Cache-Control": "no-store"}
     if problem.status in RETRY_AFTER:
         headers["Retry-After"] = RETRY_AFTER[problem.status]

@@ -20,7 +20,10 @@ PAUSE_SECONDS: Final = 60.0
 
 
 class RestakingReader:
-    """Keeps `operators` current, by operator id. It stays empty without a node. `announce` is called after a change."""
+    """Polls the chain for restaked stake, and keeps it in `operators` by operator id.
+
+    Without an RPC node, `operators` stays empty. `announce` is called after each change.
+    """
 
     def __init__(self, rpc: Rpc | None, deployment: Deployment, runtime: Runtime, announce: Callable[[], None]) -> None:
         self.operators: Mapping[str, Restaked] = {}

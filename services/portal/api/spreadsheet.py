@@ -1,4 +1,4 @@
-"""The leaderboard as a table for spreadsheets and scripts."""
+"""Exports a leaderboard as CSV."""
 
 import csv
 from collections.abc import Iterable
@@ -7,7 +7,7 @@ from typing import Final
 
 from services.portal.schemas import LeaderboardRow
 
-# Scores stay whole numbers in 10⁻⁶, as everywhere in the API.
+# Scores are integers in millionths, as everywhere in the API.
 COLUMNS: Final = (
     "rank",
     "submission",

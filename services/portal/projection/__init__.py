@@ -1,1 +1,1 @@
-"""The topics of the bus as tables, which pages and API read."""
+"""The portal's read model: SQL tables built from the records on the bus, which the pages and the API query."""

@@ -1,4 +1,4 @@
-"""What the projection says, beside the call with which the chain says it too."""
+"""Pairs values in the portal's database with the contract calls that should return the same, for `agreement.py`."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
@@ -24,19 +24,19 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import PROJECTS_OF_MARKET, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import BlockHash, BlockNumber, ProjectId
 
-MAX_SUBMISSIONS: Final = 200  # of one comparison: each is a call
+MAX_SUBMISSIONS: Final = 200  # per comparison; each needs one contract call
 
 START: Final[Place] = (0, -1)
 
 
 class Count(NamedTuple):
-    """How many projects there are."""
+    """The number of projects in a market."""
 
     projects: int
 
 
 class Claim(NamedTuple):
-    """What the projection says of one thing. `parse` reads the chain's answer, whose fields `values` names."""
+    """The expected result of one contract call. `parse` decodes the result, and `values` has its expected fields."""
 
     about: str
     view: ViewCall
@@ -44,7 +44,7 @@ class Claim(NamedTuple):
     values: Mapping[str, object]
 
     def find_differences(self, answer: Any) -> Sequence[str]:
-        """Return, in words, what the chain has otherwise."""
+        """Describe each field in which the contract's result differs from the expected value."""
         stored = self.parse(answer)
         return [
             f"{self.about}: {name} is {getattr(stored, name)!r}, shown is {value!r}"
@@ -55,7 +55,7 @@ class Claim(NamedTuple):
 
 @dataclass(frozen=True)
 class Snapshot:
-    """What the projection says after one block. `last`: the submission after which the next snapshot goes on."""
+    """The expected contract state after one block. The next snapshot continues after the submission `last`."""
 
     block: BlockNumber
     block_hash: BlockHash
@@ -64,10 +64,10 @@ class Snapshot:
 
 
 async def take_snapshot(connection: AsyncConnection, deployment: Deployment, after: Place) -> Snapshot | None:
-    """Return what the projection says of some submissions, their projects, and all operators.
+    """Collect the expected contract state of a batch of submissions, their projects, and all operators.
 
-    None while it has no block, or holds events of a later one than the indexer has finished. Nothing may write in the
-    meantime.
+    Returns None before the first block, and while the database has events beyond the indexer's checkpoint. The caller
+    must hold the write lock.
     """
     tip = (await connection.execute(select(state.c.block_number, state.c.block_hash))).one()
     newest = await connection.scalar(select(func.max(facts.c.block_number)).where(facts.c.is_live))
@@ -104,7 +104,7 @@ async def take_snapshot(connection: AsyncConnection, deployment: Deployment, aft
 
 
 def find_last(entered: Sequence[Submission]) -> Place:
-    """Return where the next snapshot goes on: after these, or at the start when these are the last ones."""
+    """Return the cursor for the next snapshot: this batch's last submission, or the start after the final batch."""
     return (entered[-1].project_id, entered[-1].index) if len(entered) == MAX_SUBMISSIONS else START
 
 
@@ -118,7 +118,7 @@ def claim_project(deployment: Deployment, project: Project) -> Claim:
         "status": ProjectStatus[project.status],
         "owner": parse_address(project.owner),
         "open_until": project.open_until,
-        "submission_count": project.submission_count + 1,  # with the baseline
+        "submission_count": project.submission_count + 1,  # the contract counts the baseline
         "champion_index": project.champion_index or 0,
         "champion_score": project.champion_score or 0,
     }

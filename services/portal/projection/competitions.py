@@ -1,7 +1,7 @@
-"""Competitions and their claims, folded from the events of the Holdout contract. Pure functions.
+"""Pure reducers that build competitions and their claims from the events of the Holdout contract.
 
-Events do not tell the whole phase: deadlines pass without one. So the tables store the phase after the last event, and
-`advance_phase` brings it up to the newest block when it is read.
+Events alone do not determine the phase, because deadlines pass without one. The tables therefore store the phase after
+the last event, and `advance_phase` updates it to the newest block on every read.
 """
 
 from collections.abc import Iterable, Mapping
@@ -63,7 +63,10 @@ def _change_competition(old: Competition, fact: events.Fact, time_s: int) -> Com
 
 
 def advance_phase(stored: Competition, *, now_s: int, paused_until_s: int, is_open: bool) -> Competition:
-    """Return the competition at a block, as `competitionOf` does. `is_open`: the market still takes submissions."""
+    """Update a competition's phase to a block's time, as the contract's `competitionOf` does.
+
+    `is_open` says whether the project still accepts submissions.
+    """
     phase = _find_phase(stored, to_date(now_s), is_open=is_open)
     turn_until = None
     if phase is Phase.TURN and stored.turn_until is not None:  # a pause restarts the turn
@@ -85,7 +88,7 @@ def _find_phase(stored: Competition, now: datetime, *, is_open: bool) -> Phase:
 
 
 def fold_claim(made: events.ClaimMade, later: Iterable[events.Fact], *, bond: str, registered_s: int) -> Claim:
-    """Return a claim after all of its events. `bond` is its project's."""
+    """Build a claim from its `ClaimMade` event and all later events. `bond` is the project's bond."""
     claim = Claim(
         project_id=made.project_id,
         number=made.number,
@@ -115,5 +118,5 @@ def _change_claim(old: Claim, fact: events.Fact) -> Claim:
 
 
 def to_date(seconds: int) -> datetime:
-    """Convert a time on chain, in Unix seconds. An owner can choose a later one than `datetime` holds."""
+    """Convert Unix seconds to a date, capped at the maximum of `datetime`, which an owner's deadline can exceed."""
     return datetime.fromtimestamp(min(seconds, LAST_SECOND), UTC)

@@ -1,4 +1,4 @@
-"""The database of the projection: an SQLite file, or PostgreSQL."""
+"""Opens and migrates the portal's database, which is an SQLite file or PostgreSQL."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Iterator
@@ -15,25 +15,25 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.sqlite_errors import is_full
 
-MAX_READING: Final = 10  # of SQLAlchemy's 15 connections: else a thousand readers would keep the writer out
-RECYCLE_S: Final = 180  # balancers forget connections that are idle for four minutes
-IDLE_S: Final = 60.0  # a portal that is silent so long in a write has frozen or lost its machine
+MAX_READING: Final = 10  # of SQLAlchemy's 15 connections, so that readers cannot starve the writer
+RECYCLE_S: Final = 180  # load balancers drop connections that are idle for four minutes
+IDLE_S: Final = 60.0  # a portal that is idle this long within a write has frozen, or lost its machine
 
-# Of PostgreSQL's codes: the disk is full; and what passes, such as a restart, too many connections, or a database that
-# its provider lets nobody write while its disk is almost full.
+# PostgreSQL error codes. FULL is a full disk. PASSING are temporary failures, such as a restart, too many connections,
+# or a provider that makes the database read-only while its disk is almost full.
 FULL: Final = "53100"
 PASSING: Final = ("08", "25006", "25P03", "25P04", "40", "53", "55", "57", "58")
 NOT_ALLOWED: Final = ("42501", "3F000")  # no privilege, or no schema to create tables in
 
 
 class Database:
-    """Many readers, one writer at a time."""
+    """Database handle that allows many concurrent readers and one writer."""
 
     def __init__(self, engine: AsyncEngine) -> None:
         self.idle_s = IDLE_S
         self._engine = engine
         self._reading = asyncio.Semaphore(MAX_READING)
-        self._writing = asyncio.Lock()  # SQLite has one writer
+        self._writing = asyncio.Lock()  # SQLite allows only one writer
 
     @asynccontextmanager
     async def read(self) -> AsyncIterator[AsyncConnection]:
@@ -44,19 +44,20 @@ class Database:
 
     @asynccontextmanager
     async def write(self) -> AsyncIterator[AsyncConnection]:
-        """Yield a connection in a transaction: all of it is kept, or nothing. Raises Retry(DATABASE_UNREACHABLE)."""
+        """Yield a connection in a transaction that holds the write lock. Raises Retry(DATABASE_UNREACHABLE)."""
         with _database_errors():
             async with self._writing, self._engine.begin() as connection:
-                if connection.dialect.name == "postgresql":  # else each portal would read what another is changing
+                # Several portals can share it, and must not interleave writes.
+                if connection.dialect.name == "postgresql":
                     await take_write_lock(connection, idle_s=self.idle_s)
                 yield connection
 
 
 @asynccontextmanager
 async def open_database(url: str) -> AsyncIterator[Database]:
-    """Open the database, and make the tables that it lacks.
+    """Open the database, and create any missing tables.
 
-    Raises Invalid(BAD_SETTING) for an address that cannot work, and Retry(DATABASE_UNREACHABLE).
+    Raises Invalid(BAD_SETTING) for an unusable URL, and Retry(DATABASE_UNREACHABLE).
     """
     async with _open_engine(url) as engine:
         database = Database(engine)
@@ -65,7 +66,7 @@ async def open_database(url: str) -> AsyncIterator[Database]:
 
 
 async def empty_database(url: str) -> None:
-    """Remove the tables of this version; the next `open_database` makes them anew. Raises as `open_database`."""
+    """Drop this version's tables, which the next `open_database` creates again. Raises like `open_database`."""
     async with _open_engine(url) as engine:
         await _set_up(Database(engine), tables.drop_all)
 
@@ -89,7 +90,7 @@ async def _open_engine(url: str) -> AsyncIterator[AsyncEngine]:
 
 
 async def _set_up(database: Database, change: Callable[[Connection], None]) -> None:
-    """Make the first write. A refused login or a missing privilege is a wrong setting then."""
+    """Run the first write, and report a rejected login or a missing privilege as a configuration error."""
     try:
         async with database.write() as connection:
             await connection.run_sync(change)
@@ -114,10 +115,10 @@ def _prepare(connection: Connection) -> None:
 
 
 def _take_over(connection: Connection, prefix: str) -> None:
-    """Copy from an earlier version's tables what nobody else may have kept: old votes, and what metadata said.
+    """Copy the data that may exist nowhere else from an earlier version's tables: old votes and cached metadata.
 
-    Rows that were copied from another version are skipped. On PostgreSQL the old tables stay, because a portal of that
-    version may use them. An SQLite file has one portal.
+    Rows that were already copied from another version are skipped. On PostgreSQL the old tables stay, because a portal
+    of that version may still use them. On SQLite they are dropped, because a file has only one portal.
     """
     earlier = MetaData()
     earlier.reflect(connection, only=lambda name, _: name.startswith(prefix))
@@ -127,7 +128,8 @@ def _take_over(connection: Connection, prefix: str) -> None:
         messages = select(*(old.c[name] for name in names)).where(old.c.block_number.is_(None), is_new)
         connection.execute(insert(facts).from_select(names, messages.order_by(old.c.sequence)))
     if (old := earlier.tables.get(f"{prefix}files")) is not None:
-        is_read = (old.c.kind == METADATA) & (old.c.document != b"null")  # this version may take what that one refused
+        # This version may accept files that were rejected.
+        is_read = (old.c.kind == METADATA) & (old.c.document != b"null")
         metadata = select(old).where(is_read, old.c.cid.not_in(select(files.c.cid)))
         connection.execute(insert(files).from_select(old.c.keys(), metadata))
     if connection.dialect.name == "sqlite":
@@ -141,7 +143,7 @@ def _replace_if_closed(connection: Any, _record: object, _proxy: object) -> None
 
 
 def _set_up_sqlite(connection: Any, _record: object) -> None:
-    """Let readers go on while the writer works."""
+    """Enable write-ahead logging, so that readers are not blocked by the writer."""
     cursor = connection.cursor()
     cursor.execute("PRAGMA journal_mode=WAL")
     cursor.close()
@@ -149,7 +151,7 @@ def _set_up_sqlite(connection: Any, _record: object) -> None:
 
 @contextmanager
 def _database_errors() -> Iterator[None]:
-    """Tell a database that does not answer or has no room from a mistake in a query, which is a bug."""
+    """Convert database outages and full disks to Retry. Other errors are bugs in a query, and propagate."""
     try:
         yield
     except OSError as error:

@@ -1,7 +1,7 @@
-"""Takes records into the tables. What is taken again changes nothing; what is retracted leaves no trace in an answer.
+"""Applies bus records to the tables. Duplicates change nothing, and a retracted event leaves no trace in a response.
 
-record ─▶ a row of `facts` ─▶ the answers that it touches are built again, once for each batch
-                                └─ from the newest stage before it: see `stages.py`
+record ─▶ a row of `facts` ─▶ the affected documents are rebuilt, once for each batch
+                                └─ starting from the newest earlier snapshot: see `stages.py`
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -48,9 +48,9 @@ from zarathustra.core.facts.messages import AttestationSigned, Message, task_of
 from zarathustra.core.types import ZERO32, OperatorId
 from zarathustra.wire.codec import encode
 
-MAX_MESSAGES: Final = 64  # of one operator about one task: it can sign any number of votes, and pages show them
+MAX_MESSAGES: Final = 64  # per operator and task; an operator can sign any number of votes, and pages show them all
 
-# What an answer about a project is built from. Facts of single submissions are left out, but for champions and money.
+# The events that a project's document is built from. Submission events count only if they affect champion or money.
 PROJECT_FACTS: Final = frozenset(
     kind.__name__
     for kind in (
@@ -100,7 +100,7 @@ class TakenMessage(NamedTuple):
 
 
 async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent]) -> None:
-    """Take chain events and retractions, which come in the order of the bus, and update all answers."""
+    """Store chain events and retractions, given in bus order, and rebuild the documents that they affect."""
     batch = await _open_batch(connection, taken)
     for record, time_ms in taken:
         if isinstance(record, Retracted):
@@ -124,7 +124,7 @@ async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent]) 
 
 
 async def fold_message(connection: AsyncConnection, taken: TakenMessage) -> bool:
-    """Take an operator's message. Return False if its task or its sender is not known (yet)."""
+    """Store an operator's message. Return False if its task or its sender is not known yet."""
     place = await _find_place(connection, task_of(taken.message))
     if place is None or not await _is_operator(connection, taken.sender):
         return False
@@ -150,7 +150,7 @@ async def fold_message(connection: AsyncConnection, taken: TakenMessage) -> bool
 
 
 async def note_tip(connection: AsyncConnection, tip: Header) -> None:
-    """Keep the newest block that the indexer took in."""
+    """Store the newest block that the indexer has processed."""
     values = {"block_number": tip.number, "block_hash": tip.block_hash, "block_ms": tip.timestamp_s * 1000}
     await connection.execute(update(state).values(values))
 
@@ -160,15 +160,15 @@ async def note_tip(connection: AsyncConnection, tip: Header) -> None:
 
 @dataclass
 class _Batch:
-    """What records change in `facts`."""
+    """The pending changes to the table `facts` from one batch of records."""
 
-    live: dict[str, dict[str, Any]]  # rows that count, by record id, of the events in question
-    indices: dict[bytes, int]  # the submission of each task in question
-    rows: list[dict[str, Any]] = field(default_factory=list)  # to insert, in their order
-    ended: list[int] = field(default_factory=list)  # the sequences of rows that no longer count
+    live: dict[str, dict[str, Any]]  # the unretracted rows of this batch's events, by record id
+    indices: dict[bytes, int]  # the submission index of each task in this batch
+    rows: list[dict[str, Any]] = field(default_factory=list)  # to insert, in order
+    ended: list[int] = field(default_factory=list)  # the sequence numbers of retracted rows
 
     def add(self, event: ChainEvent, time_ms: int) -> None:
-        """Take an event, unless it is known."""
+        """Add an event to the batch, unless it is a duplicate."""
         record_id = str(chain_record_id(event))
         if record_id in self.live:
             return
@@ -200,7 +200,7 @@ class _Batch:
         self.rows.append(self.live[record_id])
 
     def retract(self, retracted: Retracted, time_ms: int) -> None:
-        """Take an event back, if it counts."""
+        """Retract an event after a reorg, unless it is unknown or already retracted."""
         row = self.live.pop(str(chain_record_id(retracted.event)), None)
         if row is None:
             return
@@ -213,7 +213,7 @@ class _Batch:
 
 
 async def _open_batch(connection: AsyncConnection, taken: Iterable[TakenEvent]) -> _Batch:
-    """Return what the tables know of the events. Events of a task name only the task; its opening came before."""
+    """Start a batch by loading its events' existing rows, and the submission of each task that they mention."""
     named = [one.record.event if isinstance(one.record, Retracted) else one.record for one in taken]
     ids = [str(chain_record_id(event)) for event in named]
     tasks = {getattr(event.fact, "task_id", ZERO32) for event in named}
@@ -226,7 +226,7 @@ async def _open_batch(connection: AsyncConnection, taken: Iterable[TakenEvent]) 
 
 
 def _find_index(fact: events.Fact) -> int | None:
-    """Return the submission that a fact names. The baseline begins with its project."""
+    """Return the index of the submission that an event refers to. Creating a project creates its baseline, 0."""
     match fact:
         case events.ProjectCreated():
             return 0
@@ -252,7 +252,7 @@ def _find_cid(fact: events.Fact) -> str | None:
 
 
 def _find_account(fact: events.Fact) -> bytes | None:
-    """Return the account whose page a fact belongs on."""
+    """Return the account on whose page an event belongs, if any."""
     match fact:
         case events.Credited() | events.Withdrawn():
             return fact.account
@@ -263,20 +263,20 @@ def _find_account(fact: events.Fact) -> bytes | None:
 
 
 async def _find_place(connection: AsyncConnection, task_id: bytes) -> RowMapping | None:
-    """Return the submission of a task; None if no event has opened it."""
+    """Return a task's project and submission index; None if the task has not been opened."""
     rows = await connection.execute(_select_places().where(facts.c.task_id == task_id))
     place: RowMapping | None = rows.mappings().first()
     return place
 
 
 def _select_places() -> Select[Any]:
-    """Select the submissions of tasks, by the events that opened them."""
+    """Build a SELECT of each task's project and submission index, from the `TaskOpened` events."""
     places = select(facts.c.task_id, facts.c.project_id, facts.c.submission_index)
     return places.where(facts.c.type == events.TaskOpened.__name__, facts.c.is_live)
 
 
 async def _is_operator(connection: AsyncConnection, key: bytes) -> bool:
-    """Return whether a signing key is, or was, that of an operator."""
+    """Return whether an address is, or was, an operator's signing key."""
     registered = select(facts.c.sequence).where(
         facts.c.type == events.OperatorRegistered.__name__, facts.c.operator == key, facts.c.is_live
     )
@@ -284,7 +284,7 @@ async def _is_operator(connection: AsyncConnection, key: bytes) -> bool:
 
 
 def _name_vote(fact: events.Fact | Message) -> str | None:
-    """Return the vote that a fact casts or certifies, so that both can be compared."""
+    """Encode a vote or a verdict as the evaluation hash with + or -, so that the two can be compared in SQL."""
     match fact:
         case AttestationSigned():
             return fact.evaluation_hash.hex() + ("+" if fact.approved else "-")
@@ -296,7 +296,7 @@ def _name_vote(fact: events.Fact | Message) -> str | None:
             return None
 
 
-# ---- answers
+# ---- documents
 
 
 async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Place]) -> None:
@@ -332,7 +332,7 @@ async def _refresh_submissions(connection: AsyncConnection, places: Sequence[Pla
 
 
 def _find_failed_report(seen: Iterable[Dated]) -> str | None:
-    """Return the report of an evaluation that ended without scores: it says why."""
+    """Return the report CID of an evaluation that ended without scores. That report has the failure reason."""
     facts_of_it = [dated.fact for dated in seen]
     settled = [fact.outcome for fact in facts_of_it if isinstance(fact, events.SubmissionSettled)]
     reports = [fact.proof_of_task for fact in facts_of_it if isinstance(fact, events.TaskSubmitted)]
@@ -381,7 +381,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
 
 
 async def _count_submissions(connection: AsyncConnection, project_ids: Iterable[int]) -> dict[int, int]:
-    """Return the index of each project's newest submission: they are numbered from the baseline, 0."""
+    """Count each project's submissions without the baseline. The count equals the highest submission index."""
     baseline = submissions.alias()
     newest = select(func.max(submissions.c.index)).where(submissions.c.project_id == baseline.c.project_id)
     query = select(baseline.c.project_id, newest.scalar_subquery())
@@ -416,7 +416,7 @@ async def _refresh_accounts(connection: AsyncConnection, changes: Mapping[bytes,
 
 
 async def _refresh_pause(connection: AsyncConnection) -> None:
-    """Store when the last pause of the contracts ends or ended, as `Administration.pausedUntil` has it."""
+    """Store when the contracts' last pause ends or ended, matching `Administration.pausedUntil`."""
     until = 0
     for fact, _block, time_ms in await read_events(connection, facts.c.type.in_(PAUSE_FACTS)):
         until = fact.until if isinstance(fact, events.Paused) else time_ms // 1_000
@@ -424,7 +424,7 @@ async def _refresh_pause(connection: AsyncConnection) -> None:
 
 
 def _group(rows: Iterable[Row], column: str) -> dict[Any, list[Row]]:
-    """Return the rows by a column."""
+    """Group rows by the value of a column."""
     groups: dict[Any, list[Row]] = {}
     for row in rows:
         groups.setdefault(row[column], []).append(row)
@@ -432,7 +432,7 @@ def _group(rows: Iterable[Row], column: str) -> dict[Any, list[Row]]:
 
 
 async def _read_submissions(connection: AsyncConnection, places: Sequence[Place]) -> dict[int, Submission]:
-    """Return submissions by their projects; `places` has at most one of each."""
+    """Load submissions, keyed by project id. `places` must have at most one submission per project."""
     documents = await connection.scalars(select(submissions.c.document).where(_PLACE.in_(places)))
     found = [msgspec.json.decode(document, type=Submission) for document in documents]
     return {one.project_id: one for one in found}

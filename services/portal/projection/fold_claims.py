@@ -1,4 +1,4 @@
-"""Keeps the table `claims` in step with the events. A competition can have any number, so each has its own row."""
+"""Updates the table `claims` from events. A competition can have any number of claims, so each has its own row."""
 
 from collections.abc import Iterable, Mapping
 
@@ -16,7 +16,7 @@ from zarathustra.core.facts import events
 
 
 async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], projects: Mapping[int, Project]) -> None:
-    """Rebuild the claims that are named in new rows of `facts`, be they events or retractions."""
+    """Rebuild the claims that new rows of `facts` refer to, whether those rows are events or retractions."""
     changed = {(row["project_id"], row["claim_number"]) for row in rows if row["claim_number"] is not None}
     if not changed:
         return

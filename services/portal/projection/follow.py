@@ -1,7 +1,7 @@
-"""Reads the bus into the projection, batch by batch: fetch → fold in one transaction → keep the offsets.
+"""The consumer loop that fills the database: fetch a batch, apply it in a transaction, and store the offsets.
 
-Events of the chain come first. A message is taken when all events that were on the bus before it are: then its task and
-its sender are known, or it is a stranger's.
+Chain events come first. An operator's message is applied only after all events that were on the bus before it. By then
+its task and sender must be known, or the message is dropped as untrusted.
 """
 
 import asyncio
@@ -40,18 +40,18 @@ OF_OPERATORS: Final = frozenset({Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CE
 TOPICS: Final = (*sorted(OF_THE_CHAIN), *sorted(OF_OPERATORS))
 
 MAX_BATCH: Final = 500  # records in one transaction
-MAX_WAITING: Final = 2_000  # messages; anyone can name tasks that do not exist, and past this no more are fetched
+MAX_WAITING: Final = 2_000  # messages; anyone can name tasks that do not exist, so fetching pauses at this limit
 FETCH_SECONDS: Final = 0.5
 RETRY_SECONDS: Final = 2.0
-PATIENCE_MS: Final = 10_000  # for the event that opened a message's task, which may come from another broker
-MAX_TIME_MS: Final = 253_402_300_799_999  # the end of the year 9999: no later time can be shown
+PATIENCE_MS: Final = 10_000  # how long a message waits for its task's event, which may come from another broker
+MAX_TIME_MS: Final = 253_402_300_799_999  # the end of the year 9999, the latest time that `datetime` holds
 PROJECTION: Final = "projection"
 
 T = TypeVar("T")
 
 
 class Follower:
-    """Keeps the projection current. It alone writes facts and answers."""
+    """Bus consumer that keeps the database current. It is the only writer of events and derived documents."""
 
     def __init__(
         self,
@@ -62,23 +62,23 @@ class Follower:
         *,
         announce: Callable[[], None],
     ) -> None:
-        """`announce` is called after each batch."""
+        """Set up the consumer loop. `announce` is called after each applied batch."""
         self._consumer = consumer
         self._database = database
         self._deployment = deployment
         self._domain = Domain(deployment.chain_id, deployment.attestation_center)
         self._runtime = runtime
         self._announce = announce
-        self._waiting: list[Delivery] = []  # fetched, not in the database yet
+        self._waiting: list[Delivery] = []  # fetched, but not yet in the database
         self._fetched: dict[Partition, int] = {}  # the next offset to fetch
         self._kept: dict[Partition, int] = {}
-        self._taken = runtime.metrics.counter("records", "Records taken into the projection", ["topic"])
-        self._refused = runtime.metrics.counter("refused_records", "Records left out", ["topic", "reason"])
-        behind = runtime.metrics.gauge("records_behind", "Records on the bus that are not taken in yet")
+        self._taken = runtime.metrics.counter("records", "Records that the portal has processed", ["topic"])
+        self._refused = runtime.metrics.counter("refused_records", "Records dropped as invalid", ["topic", "reason"])
+        behind = runtime.metrics.gauge("records_behind", "Records on the bus that are not processed yet")
         behind.set_function(self.count_behind)
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Follow the bus until stopped. What fails because bus or database does not answer is tried again."""
+        """Consume the bus until stopped, and retry while the bus or the database is unavailable."""
         self._runtime.health.wait_for(PROJECTION, "reading the bus")
         while not stop.is_set():
             self._runtime.note_turn("follow")
@@ -90,7 +90,7 @@ class Follower:
                 await pause(stop, RETRY_SECONDS)
 
     async def catch_up(self) -> None:
-        """Fetch once, and take what can be taken. Raises Retry; nothing is lost then."""
+        """Fetch one batch, and apply all records that are ready. Raises Retry without losing any record."""
         fetched = await self._consumer.fetch(max_records=MAX_BATCH, timeout_s=FETCH_SECONDS)
         self._waiting += fetched
         self._fetched |= {one.get_partition(): one.offset + 1 for one in fetched}
@@ -99,10 +99,10 @@ class Follower:
             await self._take_messages()
             self._runtime.health.fulfil(PROJECTION)
         self._limit_messages()
-        await self._keep_offsets()
+        await self._store_offsets()
 
     def count_behind(self) -> int:
-        """Return how many records the bus has that the database has not, as far as the bus has said."""
+        """Return the consumer lag: the number of records known to be on the bus but not yet in the database."""
         return len(self._waiting) + sum(self._consumer.get_lag(part) or 0 for part in self._consumer.get_assignment())
 
     async def _take_events(self) -> None:
@@ -118,21 +118,21 @@ class Follower:
         self._finish(deliveries)
 
     async def _take_messages(self) -> None:
-        """Take the messages; those of unknown tasks wait a little, then they are left out."""
+        """Apply the waiting messages. A message about an unknown task waits briefly, and is then dropped."""
         if not self._waiting:
             return
         read = [(one, message) for one in self._waiting if (message := self._read(one, self._read_message)) is not None]
         async with self._database.write() as connection:
             unknown = [one for one, message in read if not await fold_message(connection, message)]
-        # The sender chose the time: one in the future must not make us wait until then.
+        # The sender chooses the timestamp, so a future one must not make the message wait until then.
         young = [one for one in unknown if abs(self._runtime.now_ms() - one.timestamp_ms) < PATIENCE_MS]
         for one in unknown:
             if one not in young:
-                self._refuse(one, Reason.UNKNOWN_TASK)
+                self._count_dropped(one, Reason.UNKNOWN_TASK)
         self._finish([one for one in self._waiting if one not in young])
 
     def _finish(self, deliveries: Sequence[Delivery]) -> None:
-        """Forget what is in the database, or will never be."""
+        """Remove records that were applied or dropped from the waiting list, and announce the change."""
         places = {(one.get_partition(), one.offset) for one in deliveries}
         self._waiting = [one for one in self._waiting if (one.get_partition(), one.offset) not in places]
         for one in deliveries:
@@ -142,14 +142,14 @@ class Follower:
     # ---- one record
 
     def _read(self, delivery: Delivery, parse: Callable[[Delivery], T | None]) -> T | None:
-        """Return what is in a record; None for one that is malformed or of another kind."""
+        """Parse a record; None if it is of another kind, or malformed, which is counted in a metric."""
         try:
             return parse(delivery)
         except Invalid as error:
-            self._refuse(delivery, error.reason)
+            self._count_dropped(delivery, error.reason)
             return None
 
-    def _refuse(self, delivery: Delivery, reason: Reason) -> None:
+    def _count_dropped(self, delivery: Delivery, reason: Reason) -> None:
         self._refused.labels(topic=delivery.record.topic, reason=reason.code).inc()
 
     def _read_event(self, delivery: Delivery) -> TakenEvent | None:
@@ -162,7 +162,7 @@ class Follower:
         return TakenEvent(record, parse_time(delivery.record.headers.get(Header.TIME, b"")))
 
     def _read_tip(self, delivery: Delivery) -> BlockHeader | None:
-        """Return the newest block in a checkpoint. One in parts is left out, and so are an indexer's marks."""
+        """Return the newest block in an indexer checkpoint. Sharded checkpoints and other records are skipped."""
         if (
             delivery.record.key != self._deployment.chain_id.to_bytes(8, "big")
             or delivery.record.topic != Topic.INDEXER_CHECKPOINT
@@ -190,8 +190,8 @@ class Follower:
         parts = [part for part in self._consumer.get_assignment() if part.topic in OF_OPERATORS]
         (self._consumer.pause if len(self._waiting) >= MAX_WAITING else self._consumer.resume)(parts)
 
-    async def _keep_offsets(self) -> None:
-        """Keep, per partition, the first offset that is not in the database."""
+    async def _store_offsets(self) -> None:
+        """Store, for each partition, the first offset that is not in the database yet."""
         found = dict(self._fetched)
         for one in self._waiting:
             found[one.get_partition()] = min(found[one.get_partition()], one.offset)
@@ -206,13 +206,13 @@ class Follower:
 
 
 async def read_offsets(database: Database) -> dict[Partition, int]:
-    """Return where to go on: the next offset of each partition that was read."""
+    """Load the offset at which to resume each partition."""
     async with database.read() as connection:
         return {Partition(row.topic, row.number): row.next for row in await connection.execute(select(offsets))}
 
 
 def parse_time(text: bytes) -> int:
-    """Return the milliseconds in a record's header. Raises Invalid(UNPARSABLE)."""
+    """Parse the timestamp in a record's header, in milliseconds. Raises Invalid(UNPARSABLE)."""
     if not text.isdigit() or len(text) > len(str(MAX_TIME_MS)):
         raise Invalid(Reason.UNPARSABLE, "record has no time")
     validate_range("time", int(text), 0, MAX_TIME_MS)
@@ -220,7 +220,7 @@ def parse_time(text: bytes) -> int:
 
 
 def find_author(message: Message) -> OperatorId | None:
-    """Return the operator that a message names as its author; None where it names none."""
+    """Return the operator that a message names as its author; None if its type has no author."""
     match message:
         case EvaluationProposed():
             return message.evaluation.performer

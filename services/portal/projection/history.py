@@ -1,4 +1,4 @@
-"""The chain's events as the tables hold them: what was not retracted, in chain order."""
+"""Reads stored chain events in chain order, leaving out those that a reorg retracted."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any, TypeVar
@@ -15,14 +15,14 @@ K = TypeVar("K")
 
 
 async def read_events(connection: AsyncConnection, chosen: ColumnElement[bool]) -> Sequence[Dated]:
-    """Return the events among the chosen rows of `facts`."""
+    """Load the unretracted chain events that match a condition on `facts`, in chain order."""
     return (await group_events(connection, chosen, lambda _row: None)).get(None, [])
 
 
 async def group_events(
     connection: AsyncConnection, chosen: ColumnElement[bool], name: Callable[[RowMapping], K]
 ) -> Mapping[K, Sequence[Dated]]:
-    """Return the same in groups, by what `name` returns for each row."""
+    """Load the unretracted chain events that match a condition, grouped by the key that `name` gives each row."""
     is_event = facts.c.block_number.is_not(None)
     query = select(facts).where(chosen, facts.c.is_live, is_event).order_by(facts.c.block_number, facts.c.log_index)
     groups: dict[K, list[Dated]] = {}
@@ -32,11 +32,11 @@ async def group_events(
 
 
 def to_dated(row: Mapping[Any, Any]) -> Dated:
-    """Return the event in a row of `facts`."""
+    """Decode the event in a row of `facts`, with its block number and time."""
     return Dated(decode_event(row["value"]).fact, row["block_number"], row["time_ms"])
 
 
 async def read_rotated_keys(connection: AsyncConnection) -> dict[bytes, bytes]:
-    """Return the operators that replaced their signing key, by each later key."""
+    """Map each rotated-in signing key to the id of its operator."""
     rotated = [dated.fact for dated in await read_events(connection, facts.c.type == SigningKeyRotated.__name__)]
     return {fact.signing_key: fact.operator for fact in rotated if isinstance(fact, SigningKeyRotated)}

@@ -1,4 +1,4 @@
-"""What a project's rewards and evaluations can be paid from, by its events. Pure functions."""
+"""Pure functions that compute a project's reward pool, evaluation budget and lost bonds from its events."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -17,10 +17,10 @@ LOSES_BOND: Final = frozenset({Outcome.WORSE, Outcome.INVALID, Outcome.UNREVEALE
 
 @dataclass(frozen=True)
 class Money:
-    """What is left, what running tasks hold included, and what was paid to contributors.
+    """A project's remaining pool and budget, including amounts reserved for running tasks, and its paid rewards.
 
-    Amounts are decimal text, because they are longer than JSON's integers. Before contracts 0.3.0 the chain's budget is
-    a little larger: fees that no operator earned return to it, and no event reports them.
+    Amounts are decimal strings, because they exceed JSON's integers. Before contracts 0.3.0 the budget on chain is
+    slightly larger: fees that no operator earned return to it, and no event reports them.
     """
 
     pool: str = "0"
@@ -30,10 +30,10 @@ class Money:
 
 
 def fold_money(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Money:
-    """Return what is left after the project's next events; those of one transaction come together."""
+    """Apply a project's next events to its funds. The events of one transaction must be passed together."""
     pool, budget, paid = int(before.pool), int(before.budget), int(before.paid)
     withheld = {index: int(amount) for index, amount in before.withheld.items()}
-    missed: SubmissionIndex | None = None  # a near miss whose fee the owner pays, while that keeps nobody out
+    missed: SubmissionIndex | None = None  # a near miss; the owner pays its fee, unless `BondReturned` says otherwise
     for fact in seen:
         match fact:
             case events.ProjectCreated():
@@ -59,9 +59,9 @@ def fold_money(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Mone
 
 
 def find_lost(submission: Submission, terms: Terms, claim: Claim | None = None) -> int:
-    """Return what did not come back of the submission's bond; 0 while that is open. The baseline has none.
+    """Return the lost part of a submission's bond. It is 0 before the verdict, and for the baseline, which has none.
 
-    In a competition the market returns bonds to the Holdout contract, so only the `claim` says what its author lost.
+    In a competition the market returns bonds to the Holdout contract, so only the `claim` records its author's loss.
     """
     if claim is not None:
         return int(claim.lost) if claim.submission_index == submission.index else 0

@@ -16,15 +16,15 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
 LOCK: Final = 0x706F7274616C  # "portal": the key of the advisory lock
-ANSWER_S: Final = 120.0  # a server that was replaced says nothing, and TCP would wait a quarter of an hour for it
+ANSWER_S: Final = 120.0  # a replaced server never responds, and TCP would wait a quarter of an hour for it
 CONNECT_S: Final = 20  # for each host, unless the URL has `connect_timeout`
 
 # The errors of asyncpg itself. SQLAlchemy 2.0 passes some of them on unwrapped.
 DRIVER_ERRORS: Final = (asyncpg.PostgresError, asyncpg.InterfaceError, asyncpg.InternalClientError)
-# SQLSTATE classes of a refused login that waiting does not fix: a password, a database, a parameter or its value.
+# SQLSTATE classes of login errors that a retry cannot fix: a wrong password, database, parameter or value.
 LASTING: Final = ("22", "28", "3D", "42")
 
-# asyncpg would send these parameters of other clients to the server, which refuses them.
+# Parameters of other clients. asyncpg would pass them on to the server, which rejects them.
 IGNORED: Final = re.compile(
     "keepalives.*|tcp_user_timeout|fallback_application_name|client_encoding|load_balance_hosts|channel_binding"
     "|gssencmode|gssdelegation|sslcompression|sslsni|sslcertmode|m(in|ax)_protocol_version|prepared_statement_cache_size"
@@ -34,10 +34,10 @@ UNSUPPORTED: Final = re.compile("(gssencmode|sslcertmode)=require|(require_auth|
 FILES: Final = ("sslrootcert", "sslcert", "sslkey", "sslcrl")
 # User, password, hosts, database, query. An @ in a query's value does not end a password.
 URL: Final = re.compile(r"\w+://(?:(?![^@]*[?&]\w+=[^&@]*@)([^:/?]*)(?::([^@]*))?@)?([^/?]*)(?:/([^?]*))?(?:\?(.*))?")
-# A socket's folder, an IPv6 address with or without brackets, or another host; then perhaps a port.
+# A socket's folder, an IPv6 address with or without brackets, or a host name, followed by an optional port.
 HOST: Final = re.compile(r"(/[^:]*|\[[^]]+\]|[0-9a-fA-F]*:[0-9a-fA-F]*:[0-9a-fA-F:.]*|[^:@]*)(?::(.*))?")
 
-# SET LOCAL, because a pooler such as PgBouncer refuses startup parameters, and shares sessions.
+# The timeout is set per transaction, because a pooler such as PgBouncer rejects startup parameters and shares sessions.
 TRY_LOCK: Final = text(
     "SELECT pg_try_advisory_xact_lock(:lock), set_config('idle_in_transaction_session_timeout', :idle_ms, true)"
 )
@@ -51,7 +51,7 @@ END_FROZEN: Final = text(
 
 
 class RefusedError(Retry):
-    """The server refused the login for a reason that will not pass. At startup, that is a wrong setting."""
+    """PostgreSQL rejected the login permanently. At startup, this is reported as a configuration error."""
 
 
 @dataclass(frozen=True)
@@ -63,18 +63,19 @@ class Server:
     timeout_s: float
 
     async def connect(self) -> Any:
-        """Connect to the first host that answers. asyncpg's own failover waits for a silent one until it gives up.
+        """Connect to the first host that responds. asyncpg's own failover spends its whole timeout on a silent host.
 
-        No statement has a name: a pooler gives each transaction another connection, which would not know it.
+        Prepared statements are unnamed, because a pooler gives each transaction a different server connection.
         """
         context = ssl.create_default_context() if self.parameters.get("sslrootcert") == "system" else None
         for host, port in self.hosts:
-            dsn = f"postgresql://?{urlencode({**self.parameters, 'host': host, 'port': port})}"  # it drops empty ones
+            # Empty values are ignored.
+            dsn = f"postgresql://?{urlencode({**self.parameters, 'host': host, 'port': port})}"
             try:
                 return await asyncpg.connect(
                     dsn, ssl=context, timeout=self.timeout_s, command_timeout=ANSWER_S, statement_cache_size=0
                 )
-            except (OSError, ValueError, *DRIVER_ERRORS) as error:  # ValueError: a parameter, or the certificate
+            except (OSError, ValueError, *DRIVER_ERRORS) as error:  # ValueError: a bad parameter or certificate
                 cause = str(error) or type(error).__name__
                 if isinstance(error, ValueError) or str(getattr(error, "sqlstate", "")).startswith(LASTING):
                     raise RefusedError(Reason.DATABASE_UNREACHABLE, "log in to PostgreSQL", error=cause) from error
@@ -84,7 +85,7 @@ class Server:
 def parse_server(url: str) -> Server:
     """Parse a URL as libpq does. Raises Invalid(BAD_SETTING); the message never has the password."""
     if not (found := URL.fullmatch(url)):
-        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL is no address")
+        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL is not a valid URL")
     *parts, query = found.groups(default="")
     named = zip(("user", "password", "host", "dbname"), map(unquote, parts), strict=True)
     pairs = parse_qsl(query)
@@ -92,7 +93,7 @@ def parse_server(url: str) -> Server:
     if hosts := [value for name, value in pairs if name == "host"]:  # SQLAlchemy's URLs repeat it
         parameters["host"] = ",".join(hosts)
     _validate(parameters)
-    if mode := parameters.pop("ssl", None):  # the name of SQLAlchemy and JDBC
+    if mode := parameters.pop("ssl", None):  # its name in SQLAlchemy and JDBC
         parameters["sslmode"] = {"true": "require", "false": "disable"}.get(mode, mode)
     if parameters.pop("requiressl", "0") == "1":
         parameters.setdefault("sslmode", "require")
@@ -122,13 +123,13 @@ def _take_hosts(parameters: dict[str, str]) -> tuple[tuple[str, str], ...]:
         port = (found and found[2]) or ports[at % len(ports)]
         if not found or (port and not (port.isdecimal() and int(port) < 2**16)):
             raise Invalid(Reason.BAD_SETTING, "DATABASE_URL has a wrong host or port; write @ in a password as %40")
-        host = address if address and parameters.get("sslmode") != "verify-full" else found[1]  # which needs the name
+        host = address if address and parameters.get("sslmode") != "verify-full" else found[1]  # TLS needs the name
         hosts.append((f"[{host}]" if ":" in host and host[0] not in "/[" else host, port))
     return tuple(hosts)
 
 
 async def take_write_lock(connection: AsyncConnection, *, idle_s: float) -> None:
-    """Wait for other portals' transactions, and end one that has been silent for `idle_s`, as ours would be ended."""
+    """Take the advisory lock that serializes portals' writes, terminating a holder that was idle for `idle_s`."""
     if await connection.scalar(TRY_LOCK, {"lock": LOCK, "idle_ms": str(round(idle_s * 1_000))}):
         return
     await connection.execute(END_FROZEN, {"lock": LOCK, "idle_s": idle_s})

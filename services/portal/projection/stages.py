@@ -1,10 +1,10 @@
-"""Follows what projects and operators are, block by block: a change costs what it changed, however long the history is.
+"""Snapshots ("stages") of projects, operators and accounts, so that an update replays only the newest events.
 
-Anyone can add to a project's history, for 1 wei a time. So what a project was after a block is kept, and the next
-answer reads only the events after it. A stage holds for as long as no event up to its block comes or goes.
+Anyone can lengthen a project's history for 1 wei per event. So its state after a block is stored, and the next update
+reads only the events after that block. A snapshot is valid until an event up to its block is added or retracted.
 
-    stages  ──┬────┬─────────┬──▶        a reorganisation from block b on: those of b and later are dropped, and the
-              7    9    b    12          events after 9 are read again
+      stages  ──┬────┬─────────┬──▶        a reorg from block b on drops the snapshots of b and later,
+                7    9    b    12          and the events after 9 are replayed
 """
 
 from collections.abc import Callable, Iterable, Mapping, Sequence
@@ -19,7 +19,7 @@ from services.portal.projection.tables import facts, stages
 from services.portal.projection.views import Dated
 from zarathustra.core.types import BlockNumber
 
-# Of one subject all stages in so many blocks are kept, and one before. Deeper reorganisations read the whole history.
+# A subject keeps its snapshots of this many recent blocks, and one older one. A deeper reorg replays its whole history.
 KEPT_BLOCKS: Final = 128
 
 S = TypeVar("S")
@@ -28,7 +28,7 @@ Row = Mapping[str, Any]
 
 
 class Kind(NamedTuple, Generic[S]):
-    """Projects, or operators: the column of `facts` that names one, its events' types, and what they make of it."""
+    """A kind of snapshotted subject, such as projects: its key column in `facts`, its event types, and its reducer."""
 
     column: Column[Any]
     types: frozenset[str]
@@ -36,7 +36,7 @@ class Kind(NamedTuple, Generic[S]):
     fold: Callable[[S, Sequence[Dated]], S]
 
     def name(self, key: object) -> str:
-        """Return the name of a project or operator among the stages."""
+        """Return a subject's key in the table `stages`."""
         return f"{self.column.name} {key.hex() if isinstance(key, bytes) else key}"
 
     def select_events(self, keys: Iterable[object]) -> ColumnElement[bool]:
@@ -49,7 +49,7 @@ class _Stage(NamedTuple):
 
 
 async def advance(connection: AsyncConnection, kind: Kind[S], changes: Mapping[Any, Sequence[Row]]) -> dict[Any, S]:
-    """Return the newest stage of each project or operator in `changes`, which has the rows that were just inserted."""
+    """Update and return the state of each subject in `changes`, which maps its key to its newly inserted rows."""
     newest = await _read_newest(connection, [kind.name(key) for key in changes])
     unknown = [key for key in changes if kind.name(key) not in newest]
     histories = await group_events(connection, kind.select_events(unknown), lambda row: row[kind.column.name])
@@ -82,13 +82,13 @@ async def _read_newest(connection: AsyncConnection, names: Sequence[str]) -> dic
 
 
 async def _go_back(connection: AsyncConnection, name: str, block: BlockNumber) -> _Stage | None:
-    """Forget the stages from a block on, in which an event came or went. Return the newest that is left."""
+    """Delete a subject's snapshots from `block` on, and return the newest one that remains."""
     await connection.execute(delete(stages).where(stages.c.subject == name, stages.c.block_number >= block))
     return (await _read_newest(connection, [name])).get(name)
 
 
 async def _keep(connection: AsyncConnection, rows: Sequence[dict[str, Any]]) -> None:
-    """Keep new stages, and forget those that no usual reorganisation reaches."""
+    """Store new snapshots, and delete those that are too old for any usual reorg to need."""
     await connection.execute(insert(stages), rows)
     theirs = stages.c.subject == bindparam("name")
     settled = select(func.max(stages.c.block_number)).where(theirs, stages.c.block_number <= bindparam("settled"))

@@ -1,8 +1,9 @@
-"""The projection's tables. `facts` is what was read from the bus; the others follow from it.
+"""The portal's SQL tables. `facts` stores the records from the bus, and the other tables are derived from it.
 
-Raise VERSION when a table or the meaning of a row changes: the next start then makes tables with other names and reads
-the topics again. Portals of the earlier version keep theirs, also in the same database. What the bus may have forgotten
-is taken over from there: see `database.py`. A new table or index needs no new version: each start adds what is missing.
+Raise VERSION when a table or the meaning of a row changes. The next start then creates tables with a new prefix and
+reads the topics again, while portals of the earlier version keep their tables, even in the same database. Data that the
+bus may have expired is copied from those: see `database.py`. A new table or index needs no new version, because each
+start creates any that are missing.
 """
 
 from collections.abc import Mapping
@@ -32,7 +33,7 @@ Place = tuple[int, int]
 
 tables = MetaData()
 
-# How far the bus is read: the next offset of each partition.
+# The consumer's position: the next offset of each partition.
 offsets = Table(
     f"{PREFIX}offsets",
     tables,
@@ -41,26 +42,26 @@ offsets = Table(
     Column("next", BigInteger, nullable=False),
 )
 
-# One row.
+# Global state, in a single row.
 state = Table(
     f"{PREFIX}state",
     tables,
     Column("id", Integer, primary_key=True),
-    Column("block_number", BigInteger),  # the newest block that the indexer took in
+    Column("block_number", BigInteger),  # the newest block that the indexer has processed
     Column("block_hash", LargeBinary(32)),
     Column("block_ms", BigInteger),
     Column("paused_until", BigInteger, nullable=False, default=0),  # Unix seconds: the end of the contracts' last pause
 )
 
-# Chain events, their retractions and operators' messages, in the order in which they came. A row is never deleted, so
-# `sequence` is the place in the stream of events that readers follow.
+# Chain events, their retractions and operators' messages, in order of arrival. Rows are never deleted, so `sequence`
+# also serves as the cursor of the event stream.
 facts = Table(
     f"{PREFIX}facts",
     tables,
     Column("sequence", BigInteger().with_variant(Integer, "sqlite"), primary_key=True),
     Column("record_id", String(36), nullable=False),
-    Column("type", String(64), nullable=False),  # of the fact; a retraction has that of its event
-    Column("is_live", Boolean, nullable=False),  # false: retracted, or itself a retraction
+    Column("type", String(64), nullable=False),  # the event or message type; a retraction has its event's
+    Column("is_live", Boolean, nullable=False),  # false for retracted events and for retractions
     Column("is_retraction", Boolean, nullable=False),
     Column("time_ms", BigInteger, nullable=False),
     Column("block_number", BigInteger),  # null for a message
@@ -70,9 +71,7 @@ facts = Table(
     Column("project_id", BigInteger),
     Column("submission_index", BigInteger),
     Column("task_id", LargeBinary(32)),
-    Column(
-        "operator", LargeBinary(20)
-    ),  # whom an event is about, by name; of a vote, evaluation or verdict the signing key
+    Column("operator", LargeBinary(20)),  # an operator id, or the signing key of a vote, evaluation or verdict
     Column("account", LargeBinary(20)),  # whose credit in the market changed, or the author of a registered model
     Column("commitment", LargeBinary(32)),
     Column("claim_number", BigInteger),
@@ -91,7 +90,7 @@ facts = Table(
     Index(f"{PREFIX}facts_account_block", "account", "block_number"),
 )
 
-# What a project, an operator or an account was after a block, as its own events say: then only later ones are read.
+# Snapshots of a project, an operator or an account after a block, so that only later events need replaying.
 stages = Table(
     f"{PREFIX}stages",
     tables,
@@ -100,8 +99,8 @@ stages = Table(
     Column("document", LargeBinary, nullable=False),  # JSON
 )
 
-# `document` is the answer of the API as JSON. The other columns are for order and choice. Amounts are too large for a
-# database's integers, so they are text of so many digits, which sorts as the numbers do.
+# `document` is the API response as JSON, and the other columns are for sorting and filtering. Amounts exceed SQL
+# integers, so they are stored as zero-padded text of this many digits, which sorts numerically.
 AMOUNT_DIGITS: Final = 29
 projects = Table(
     f"{PREFIX}projects",
@@ -114,7 +113,7 @@ projects = Table(
     Column("token", String(42), nullable=False),
     Column("open_until", BigInteger, nullable=False),
     Column("has_winner", Boolean, nullable=False),
-    Column("reward", String(AMOUNT_DIGITS), nullable=False),  # the most that its money can pay the next winner
+    Column("reward", String(AMOUNT_DIGITS), nullable=False),  # the highest reward that its funds can pay next
     Column("paid", String(AMOUNT_DIGITS), nullable=False),  # to contributors so far
     Column("document", LargeBinary, nullable=False),
     Index(f"{PREFIX}projects_reward", "status", "reward"),
@@ -127,12 +126,12 @@ submissions = Table(
     Column("status", String(16), nullable=False),  # the outcome, once there is one
     Column("is_final", Boolean, nullable=False),
     Column("contributor", String(42), nullable=False),
-    Column("parameters_cid", String(64)),  # null: hidden
-    Column("report_cid", String(64)),  # of an evaluation without scores: it says why
+    Column("parameters_cid", String(64)),  # null until the reveal
+    Column("report_cid", String(64)),  # only if the evaluation failed; the report has the reason
     Column("score", BigInteger),  # null: not evaluated, or not comparable
-    Column("is_copy", Boolean, nullable=False),  # of a model that another submission of the project stands for
+    Column("is_copy", Boolean, nullable=False),  # another submission of the project has the same model
     Column("is_overturned", Boolean, nullable=False),
-    Column("is_best", Boolean, nullable=False),  # of its contributor in the project; see `ranking.py`
+    Column("is_best", Boolean, nullable=False),  # its contributor's best in the project; see `ranking.py`
     Column("document", LargeBinary, nullable=False),
     Index(f"{PREFIX}submissions_score", "project_id", "score", "index"),
     Index(f"{PREFIX}submissions_best", "project_id", "is_best", "score", "index"),
@@ -171,7 +170,7 @@ accounts = Table(
     Column("document", LargeBinary, nullable=False),  # its credits by token
 )
 
-# What is kept of files, by CID, and of tokens, by address: it never changes, so no retraction reaches it.
+# The table `files` caches data about files by CID, and about tokens by address. Reorgs cannot affect it. Its kinds:
 METADATA: Final = "metadata"
 ARCHITECTURE: Final = "architecture"
 OPEN_TERMS: Final = "open_terms"  # the small part of an architecture that every list of projects reads
@@ -185,7 +184,7 @@ files = Table(
     tables,
     Column("kind", String(16), primary_key=True),
     Column("cid", String(129), primary_key=True),
-    Column("document", LargeBinary, nullable=False),  # JSON; null for a file that is refused
+    Column("document", LargeBinary, nullable=False),  # JSON; null for an invalid file
     Column("preprocessing_cid", String(64)),  # that a metadata file links to
 )
 

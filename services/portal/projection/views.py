@@ -1,7 +1,7 @@
-"""What a project, a submission and an operator are, from their events in chain order. Pure functions.
+"""Pure reducers that compute the state of projects, submissions, accounts and operators from their events.
 
-What one is follows from all of its events, in chain order: from what it was after a block, and the events after that
-block. So neither the order in which records came nor a retraction can leave a trace.
+A state depends only on the subject's events in chain order, applied to a snapshot after some block. Neither the order
+in which records arrived nor a retraction can therefore leave a trace.
 """
 
 from collections.abc import Container, Iterable, Sequence
@@ -24,7 +24,7 @@ SCORED: Final = frozenset({Outcome.IMPROVED.name, Outcome.NOT_IMPROVED.name, Out
 
 
 class Dated(NamedTuple):
-    """An event's fact, its block and the block's time."""
+    """A contract event with its block number and the block's time."""
 
     fact: events.Fact
     block: BlockNumber
@@ -33,7 +33,7 @@ class Dated(NamedTuple):
 
 @dataclass(frozen=True)
 class ProjectStage:
-    """What a project is after some of its events. Its answer follows from this and from its submissions."""
+    """Snapshot of a project after some of its events. `answer_project` combines it with its submissions."""
 
     project: Project | None = None
     champion_index: int | None = None  # None before the baseline is evaluated
@@ -42,20 +42,20 @@ class ProjectStage:
 
 @dataclass(frozen=True)
 class AccountStage:
-    """What the market credited to an account and did not pay out yet, by token."""
+    """Snapshot of an account's withdrawable credit in the markets, by token."""
 
     credits: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True)
 class OperatorStage:
-    """What an operator is after some of its events; None before it registered."""
+    """Snapshot of an operator after some of its events. `operator` is None until it has registered."""
 
     operator: Operator | None = None
 
 
 def fold_submission(seen: Iterable[Dated]) -> Submission | None:
-    """Return the submission; None without the event that created it."""
+    """Build a submission from its events; None if the event that created it is missing."""
     found: Submission | None = None
     payer = None
     for fact, block, time_ms in seen:
@@ -69,7 +69,7 @@ def fold_submission(seen: Iterable[Dated]) -> Submission | None:
 
 
 def fold_project(before: ProjectStage, seen: Sequence[Dated]) -> ProjectStage:
-    """Return the stage after the project's next events, and those of its champions and rewards."""
+    """Apply a project's next events, including changes of champion and rewards, to its snapshot."""
     found, champion_index = before.project, before.champion_index
     for fact, block, time_ms in seen:
         match fact:
@@ -96,9 +96,10 @@ def answer_project(
     is_awaited: bool,
     best_claim: Claim | None = None,
 ) -> Project | None:
-    """Return the project as it is shown; None if it was not created. `is_awaited`: a submission of it is not final.
+    """Build a project's API document from its snapshot; None if the project was not created.
 
-    Nobody can win what a closed project has left then. Its owner may take it out, and no event says of which project.
+    `is_awaited` says whether it has a pending submission. A closed project without one shows no remaining funds: nobody
+    can win them, and the owner's withdrawal emits no event that names the project.
     """
     if stage.project is None:
         return None
@@ -125,12 +126,12 @@ def answer_project(
 
 
 def add(score: int | None, gain: int) -> int | None:
-    """Return the score that is higher by `gain`; None for none."""
+    """Add a gain to a score that may be None."""
     return None if score is None else score + gain
 
 
 def build_offer(project: Project, block: BlockNumber | None) -> Offer:
-    """Return what the project offers to those who enter a model after the block `block`; None: no block is known."""
+    """Return what a project offers for a model that is submitted after `block`, which is None if unknown."""
     return Offer(
         status=ProjectStatus[project.status],
         is_over=block is not None and block >= project.open_until,
@@ -142,7 +143,7 @@ def build_offer(project: Project, block: BlockNumber | None) -> Offer:
 
 
 def fold_account(before: AccountStage, seen: Iterable[Dated]) -> AccountStage:
-    """Return the stage after the account's next credits and withdrawals."""
+    """Apply an account's next credits and withdrawals to its snapshot."""
     owed = {token: int(amount) for token, amount in before.credits.items()}
     for fact, _block, _time_ms in seen:
         match fact:
@@ -156,7 +157,7 @@ def fold_account(before: AccountStage, seen: Iterable[Dated]) -> AccountStage:
 
 
 def fold_operator(before: OperatorStage, seen: Iterable[Dated]) -> OperatorStage:
-    """Return the stage after the operator's next events. Votes are no part of it."""
+    """Apply an operator's next events to its snapshot. Votes are counted elsewhere."""
     found = before.operator
     for fact, _block, time_ms in seen:
         match fact:
@@ -175,11 +176,11 @@ def fold_operator(before: OperatorStage, seen: Iterable[Dated]) -> OperatorStage
 
 
 def find_stakes(seen: Iterable[Dated], versions: Container[SetVersion]) -> dict[SetVersion, dict[OperatorId, Wei]]:
-    """Return the stakes in sealed operator sets, by signing key; those that are not known are missing."""
+    """Replay governance events to find each signing key's stake in sealed operator sets. Unknown sets are omitted."""
     found: dict[SetVersion, dict[OperatorId, Wei]] = {}
     stakes: dict[OperatorId, Wei] = {}
     keys: dict[OperatorId, OperatorId] = {}
-    active_from: dict[OperatorId, BlockNumber] = {}  # of those that have not left
+    active_from: dict[OperatorId, BlockNumber] = {}  # only operators that are still active
     for fact, block, _time_ms in seen:
         match fact:
             case events.OperatorRegistered():

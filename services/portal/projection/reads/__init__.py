@@ -1,1 +1,1 @@
-"""What pages and API ask the tables, a module a topic."""
+"""The database queries behind the pages and the API, one module for each topic."""

@@ -31,7 +31,7 @@ class ChainClock:
 
 
 async def read_clock(connection: AsyncConnection) -> ChainClock:
-    """Return the chain's clock, with the block time averaged since the first indexed event."""
+    """Load the newest block, and the average block time since the first indexed event."""
     block, block_ms = (await connection.execute(select(state.c.block_number, state.c.block_ms))).one()
     if block is None or block_ms is None:
         return ChainClock()

@@ -1,4 +1,4 @@
-"""How one operator worked: how late its votes came, why it abstained, what it earned. Of its latest messages only."""
+"""Queries for one operator's track record: vote latency, reasons for abstaining, and earnings."""
 
 from bisect import bisect_left
 from collections import Counter
@@ -23,13 +23,13 @@ from zarathustra.core.facts.events import ChainEvent, Credited, GovernanceFact
 from zarathustra.core.facts.messages import Abstained, AttestationSigned, EvaluationProposed
 from zarathustra.wire.codec import decode_as
 
-MAX_DAYS: Final = 14  # as long as the bus keeps votes
-MAX_MESSAGES: Final = 1_000  # a page shows how an operator works, not its whole past
-LIMITS: Final = (1, 5, 15, 60, 300)  # seconds: the upper ends of the histogram's columns
+MAX_DAYS: Final = 14  # the bus keeps votes this long
+MAX_MESSAGES: Final = 1_000  # the page shows an operator's recent behaviour, not its whole history
+LIMITS: Final = (1, 5, 15, 60, 300)  # the upper limits of the histogram's buckets, in seconds
 
 
 async def read_conduct(connection: AsyncConnection, operator_id: bytes) -> Conduct:
-    """Return how an operator worked. Raises Invalid(NOT_FOUND)."""
+    """Load an operator's track record. Raises Invalid(NOT_FOUND)."""
     operator = await find_operator(connection, operator_id)
     rotated = await read_rotated_keys(connection)
     names = frozenset({operator_id, *(key for key, name in rotated.items() if name == operator_id)})
@@ -47,7 +47,7 @@ async def read_conduct(connection: AsyncConnection, operator_id: bytes) -> Condu
 
 
 def list_days(votes: Iterable[tuple[date, float]]) -> tuple[WorkingDay, ...]:
-    """Return the latest days with votes, the newest first."""
+    """Group vote latencies by day, and return the latest days, the newest first."""
     by_day: dict[date, list[float]] = {}
     for day, seconds in votes:
         by_day.setdefault(day, []).append(seconds)
@@ -61,13 +61,13 @@ async def _name_units(connection: AsyncConnection, earnings: Sequence[Earning]) 
 
 
 def count_lateness(seconds: Iterable[float]) -> tuple[LatenessCount, ...]:
-    """Return the histogram; its last column has no upper end."""
+    """Build the histogram of vote latencies. Its last bucket has no upper limit."""
     counts = Counter(bisect_left(LIMITS, one) for one in seconds)
     return tuple(LatenessCount(limit, counts[place]) for place, limit in enumerate((*LIMITS, None)))
 
 
 async def _read_lateness(connection: AsyncConnection, is_theirs: ColumnElement[bool]) -> Sequence[tuple[date, float]]:
-    """Return the day of each vote, and how soon after the evaluation it came, by the clocks of both senders."""
+    """Return each vote's day and its latency after the evaluation, using the two senders' own timestamps."""
     proposal = facts.alias()
     is_before = and_(
         proposal.c.task_id == facts.c.task_id,
@@ -92,10 +92,11 @@ async def _count_abstentions(
 
 
 async def _sum_earnings(connection: AsyncConnection, operator_id: bytes) -> tuple[Earning, ...]:
-    """Return the fees that the operator's claims were paid, in all markets, by token.
+    """Sum the fees that an operator has claimed, across all markets, by token.
 
-    A claim's credits are the logs directly after it. The rest of its transaction may be about other people: anyone can
-    batch a claim with other calls, and each of those emits an event of its own before it credits anything.
+    Only the `Credited` logs directly after a claim belong to it. The rest of the transaction may concern other
+    accounts: anyone can batch a claim with other calls, and each of those emits its own event before it credits
+    anything.
     """
     claims = await _read_chain(connection, and_(facts.c.operator == operator_id, facts.c.type.in_(FEE_CLAIMS)))
     blocks = {claim.block_number for claim in claims}

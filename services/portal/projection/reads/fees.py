@@ -1,4 +1,4 @@
-"""What an operator earned and has not claimed: the contract knows it only once somebody claims."""
+"""Estimates an operator's unclaimed fees, which the contract computes only when they are claimed."""
 
 from collections import Counter
 from collections.abc import Iterable
@@ -17,7 +17,7 @@ from zarathustra.core.project import PROJECTS_OF_MARKET
 from zarathustra.core.types import SetVersion
 
 FEE_CLAIMS: Final = (events.FeesClaimed.__name__, events.FeesClaimedIn.__name__)
-MAX_VERDICTS: Final = 1_000  # the latest; operators claim more often than that
+MAX_VERDICTS: Final = 1_000  # only the latest verdicts count; operators claim more often than that
 # Percent of a fee, as `contracts/src/libraries/projects/Rewards.sol` splits it.
 PERFORMER, ATTESTERS, AGGREGATOR = 40, 50, 10
 
@@ -25,7 +25,7 @@ PERFORMER, ATTESTERS, AGGREGATOR = 40, 50, 10
 async def estimate_unclaimed(
     connection: AsyncConnection, operator: Operator, names: frozenset[bytes], governance: Iterable[Dated]
 ) -> tuple[Earning, ...]:
-    """Return about what the operator can claim, by token. `names`: the addresses with which it signed."""
+    """Estimate the fees that an operator can claim, by token. `names` are all signing addresses that it has used."""
     cursors = await _read_cursors(connection, names)
     sums = Counter[str]()
     settled = await _read_verdicts(connection)
@@ -45,7 +45,7 @@ async def estimate_unclaimed(
 
 
 async def _read_cursors(connection: AsyncConnection, names: frozenset[bytes]) -> dict[int, int]:
-    """Return the first settlement that is not claimed, by market."""
+    """Return the number of the first unclaimed settlement in each market."""
     claims = await read_events(connection, and_(facts.c.operator.in_(names), facts.c.type.in_(FEE_CLAIMS)))
     found = [dated.fact for dated in claims]
     return {
@@ -56,7 +56,7 @@ async def _read_cursors(connection: AsyncConnection, names: frozenset[bytes]) ->
 
 
 async def _read_verdicts(connection: AsyncConnection) -> list[tuple[int, SetVersion, events.TaskSubmitted]]:
-    """Return the latest verdicts with their projects and operator sets."""
+    """Return the latest verdicts, each with its project id and operator set version."""
     newest = select(facts.c.task_id).where(facts.c.type == events.TaskSubmitted.__name__, facts.c.is_live)
     chosen = newest.order_by(facts.c.sequence.desc()).limit(MAX_VERDICTS)
     seen = await read_events(connection, facts.c.task_id.in_(chosen))
@@ -70,7 +70,7 @@ async def _read_verdicts(connection: AsyncConnection) -> list[tuple[int, SetVers
 
 
 async def _read_terms(connection: AsyncConnection, numbers: set[int]) -> dict[int, tuple[str, int]]:
-    """Return token and fee of projects."""
+    """Return each project's token and evaluation fee."""
     documents = await connection.scalars(select(projects.c.document).where(projects.c.project_id.in_(numbers)))
     found = [msgspec.json.decode(document, type=Project) for document in documents]
     return {project.project_id: (project.token, int(project.terms.fee)) for project in found}

@@ -1,4 +1,4 @@
-"""When a submission will probably be final, judged by how long the project's latest evaluations took."""
+"""Estimates when a submission gets its verdict, from the durations of the project's latest evaluations."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -13,11 +13,11 @@ from services.portal.schemas import Forecast
 from zarathustra.core.facts.events import SubmissionSettled, TaskOpened
 
 MAX_EVALUATIONS: Final = 50
-MIN_EVALUATIONS: Final = 3  # fewer say nothing about the next one
+MIN_EVALUATIONS: Final = 3  # fewer are too few for an estimate
 
 
 async def read_forecast(connection: AsyncConnection, project_id: int, ahead: int) -> Forecast | None:
-    """Return the forecast for a revealed submission with so many before it; None while too little is known."""
+    """Estimate the verdict time of a submission with `ahead` others queued before it; None without enough data."""
     times = {
         name: func.max(case((facts.c.type == kind.__name__, facts.c.time_ms))).label(name)
         for name, kind in {"opened": TaskOpened, "settled": SubmissionSettled}.items()
@@ -38,7 +38,7 @@ async def read_forecast(connection: AsyncConnection, project_id: int, ahead: int
 
 
 def forecast(taken_ms: Sequence[int], ahead: int, *, now_ms: int, begun_ms: int) -> Forecast | None:
-    """Return when the evaluation after `ahead` others ends. The first of them began at `begun_ms`."""
+    """Estimate when the evaluation after `ahead` others ends. The running one began at `begun_ms`."""
     if len(taken_ms) < MIN_EVALUATIONS:
         return None
     ordered = sorted(taken_ms)

@@ -20,7 +20,7 @@ async def count_entries(connection: AsyncConnection, project_id: int, contributo
 
 
 async def read_usages(connection: AsyncConnection, project: Project, shown: Iterable[Submission]) -> dict[int, Usage]:
-    """Return the size and work of models by submission index, as far as they are measured."""
+    """Return the file size and compute cost (work) of the models measured so far, by submission index."""
     if project.ceilings is None:
         return {}
     names = {one.index: f"{project.terms.architecture_cid}/{one.parameters_cid}" for one in shown if one.parameters_cid}

@@ -1,4 +1,4 @@
-"""The projects in which something can be won, as people choose among them."""
+"""Queries and filters for offers: the open projects that can pay a reward."""
 
 from collections import Counter
 from collections.abc import Iterable, Sequence
@@ -14,14 +14,14 @@ from services.portal.projection.tables import AMOUNT_DIGITS, projects, state
 from services.portal.schemas import Page, Paid, Project
 from zarathustra.core.project import ProjectStatus
 
-MAX_OFFERS: Final = 500  # anyone can publish projects: past this, only those with the highest rewards are looked at
+MAX_OFFERS: Final = 500  # anyone can publish projects, so only this many with the highest rewards are loaded
 NOTHING: Final = "0" * AMOUNT_DIGITS
 COIN: Final = "0x" + 40 * "0"
 
 
 @dataclass(frozen=True)
 class Wish:
-    """What a reader looks for. Empty: anything."""
+    """A filter for projects. An empty field matches every project."""
 
     tag: str = ""
     kind: str = ""
@@ -29,7 +29,7 @@ class Wish:
     text: str = ""
 
     def fits(self, project: Project) -> bool:
-        """Whether the project is what is looked for."""
+        """Return whether a project matches all fields of the filter."""
         return (
             (not self.tag or self.tag in list_tags(project))
             and self.kind in {"", find_kind(project)}
@@ -47,7 +47,7 @@ def find_kind(project: Project) -> str | None:
 
 
 async def list_offers(connection: AsyncConnection, wish: Wish, part: Part) -> Page[Project]:
-    """Return projects in which something can be won: those in the chain's coin first, then the highest reward."""
+    """List the matching projects that can be won: those that pay in ETH first, and then by highest reward."""
     (start,) = part.parse(1) or (0,)
     found = [project for project in await read_open(connection) if wish.fits(project) and not project.obstacle]
     end = start + part.limit
@@ -55,7 +55,7 @@ async def list_offers(connection: AsyncConnection, wish: Wish, part: Part) -> Pa
 
 
 async def read_open(connection: AsyncConnection) -> Sequence[Project]:
-    """Return up to MAX_OFFERS projects that take submissions and can pay a winner, in the same order."""
+    """Load up to MAX_OFFERS projects that accept submissions and can pay a winner, by token and highest reward."""
     newest = select(func.coalesce(state.c.block_number, 0)).scalar_subquery()
     order = (projects.c.token != COIN, projects.c.token, projects.c.reward.desc(), projects.c.project_id.desc())
     query = select_projects().where(
@@ -66,7 +66,7 @@ async def read_open(connection: AsyncConnection) -> Sequence[Project]:
 
 
 async def list_others(connection: AsyncConnection, limit: int) -> Sequence[Project]:
-    """Return the other projects, the newest first."""
+    """List the projects that accept no submissions or cannot pay a reward, the newest first."""
     newest = select(func.coalesce(state.c.block_number, 0)).scalar_subquery()
     is_over = or_(
         projects.c.status != ProjectStatus.OPEN.name, projects.c.reward == NOTHING, projects.c.open_until <= newest
@@ -78,7 +78,7 @@ async def list_others(connection: AsyncConnection, limit: int) -> Sequence[Proje
 
 
 async def sum_paid(connection: AsyncConnection) -> Sequence[Paid]:
-    """Return what was paid to contributors so far, by token, the chain's coin first."""
+    """Sum the rewards paid to contributors, by token, with ETH first."""
     rows = await connection.execute(select(projects.c.token, projects.c.paid).where(projects.c.paid > NOTHING))
     sums = Counter[str]()
     for token, paid in rows:
@@ -88,7 +88,7 @@ async def sum_paid(connection: AsyncConnection) -> Sequence[Paid]:
 
 
 def count_choices(offers: Iterable[Project], limit: int) -> dict[str, list[tuple[str, int]]]:
-    """Return what readers can choose by, the most frequent first, each with its number of projects."""
+    """Count projects by tag, kind and token for the filter links, the most frequent values first."""
     found = list(offers)
     counters = {
         "tag": Counter(tag for project in found for tag in list_tags(project)),

@@ -1,4 +1,4 @@
-"""How the network does: how long verdicts take, and when the last one came."""
+"""Network health statistics: how long verdicts take, and when the last one came."""
 
 from collections.abc import Sequence
 from datetime import datetime
@@ -11,20 +11,20 @@ from services.portal.projection.tables import facts
 from services.portal.projection.views import to_time
 from zarathustra.core.facts.events import TaskOpened, TaskSubmitted
 
-MAX_VERDICTS: Final = 100  # the latest: a page shows how the network does now
+MAX_VERDICTS: Final = 100  # only the latest, because the page shows the network's current state
 
 
 class Pulse(NamedTuple):
-    """Of the latest verdicts: when the last one came, and how long they took, by the blocks' times."""
+    """The time of the last verdict, and the median and slow durations of recent ones, by block timestamps."""
 
     last_at: datetime
     usual_seconds: float
-    slow_seconds: float  # nine of ten were faster
+    slow_seconds: float  # the 90th percentile
     verdicts: int
 
 
 async def read_pulse(connection: AsyncConnection) -> Pulse | None:
-    """Return how the network does; None before its first verdict."""
+    """Load the statistics of recent verdicts; None before the network's first verdict."""
     opening = facts.alias()
     is_its = and_(opening.c.task_id == facts.c.task_id, opening.c.type == TaskOpened.__name__, opening.c.is_live)
     opened = select(func.max(opening.c.time_ms)).where(is_its).scalar_subquery()
@@ -35,5 +35,5 @@ async def read_pulse(connection: AsyncConnection) -> Pulse | None:
 
 
 def build_pulse(taken: Sequence[float], last_ms: int) -> Pulse:
-    """Return the pulse of verdicts that took so many seconds, the shortest first."""
+    """Compute verdict statistics from durations in seconds, which must be sorted in ascending order."""
     return Pulse(to_time(last_ms), taken[len(taken) // 2], taken[len(taken) * 9 // 10], len(taken))

@@ -1,6 +1,6 @@
-"""What pages and API read from the projection.
+"""The main database queries for projects, submissions, leaderboards, operators and tasks.
 
-Lists come in parts, the newest or best first. `after` is the `next` of the part before.
+Lists use cursor pagination, with the newest or best item first. The cursor `after` is the previous page's `next`.
 """
 
 from collections import Counter
@@ -71,9 +71,10 @@ from zarathustra.core.types import BlockNumber
 from zarathustra.kit.measures import OWN_CODE, Ceilings, Measure
 from zarathustra.wire.codec import decode_as
 
-MAX_LIMIT: Final = 100  # entries of one part
-MAX_KEPT: Final = 1_000  # projects: each search reads up to 500, and anyone may search ten times a second
-MAX_ROWS: Final = 20_000  # of a table: each request holds them in memory
+MAX_LIMIT: Final = 100  # items per page
+# Decoded projects in the cache; a search reads up to 500, and anyone may search ten times a second.
+MAX_KEPT: Final = 1_000
+MAX_ROWS: Final = 20_000  # rows in a CSV export, which each request holds in memory
 VERDICTS: Final = (events.TaskSubmitted.__name__, events.TaskRejected.__name__)
 
 T = TypeVar("T")
@@ -81,7 +82,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Part:
-    """Which part of a list is asked for."""
+    """Pagination parameters: the cursor and the page size."""
 
     after: str | None = None
     limit: int = 50
@@ -91,12 +92,14 @@ class Part:
             raise Invalid(Reason.BAD_ARGUMENT, f"limit is not between 1 and {MAX_LIMIT}", limit=self.limit)
 
     def parse(self, count: int) -> tuple[int, ...] | None:
-        """Return the `count` numbers that `after` holds; None at the beginning. Raises Invalid(BAD_ARGUMENT)."""
+        """Parse the cursor into `count` integers; None for the first page. Raises Invalid(BAD_ARGUMENT)."""
         if self.after is None:
             return None
         texts = self.after.split("_")
         if len(texts) != count or not all(_is_number(text) for text in texts):
-            raise Invalid(Reason.BAD_ARGUMENT, "after is not what an answer gave as next", after=self.after[:64])
+            raise Invalid(
+                Reason.BAD_ARGUMENT, "after must be the `next` value of the previous page", after=self.after[:64]
+            )
         return tuple(map(int, texts))
 
 
@@ -120,15 +123,15 @@ async def find_project(connection: AsyncConnection, project_id: int) -> Project:
 
 
 async def find_parameters_form(connection: AsyncConnection, project_id: int) -> ParametersForm:
-    """Return what a project's parameters have to be. Raises Invalid(NOT_FOUND), also while that is not known."""
+    """Return the format of a project's model files. Raises Invalid(NOT_FOUND), also until it has been fetched."""
     form = await read_parameters_form(connection, project_id)
     if form is None:
-        raise Invalid(Reason.NOT_FOUND, "no node has served the project's architecture", project=project_id)
+        raise Invalid(Reason.NOT_FOUND, "the project's architecture has not been fetched yet", project=project_id)
     return form
 
 
 async def read_parameters_form(connection: AsyncConnection, project_id: int) -> ParametersForm | None:
-    """Return the same; None while that is not known."""
+    """Return the format of a project's model files; None until its architecture has been fetched."""
     is_wanted = and_(files.c.kind == ARCHITECTURE, files.c.cid == projects.c.architecture_cid)
     query = select(files.c.document).join_from(projects, files, is_wanted).where(projects.c.project_id == project_id)
     return msgspec.json.decode(await connection.scalar(query) or b"null", type=ParametersForm | None)
@@ -161,9 +164,9 @@ async def find_submission(connection: AsyncConnection, project_id: int, index: i
 async def list_leaders(
     connection: AsyncConnection, project: Project, part: Part, *, has_copies: bool = True
 ) -> Page[LeaderboardRow]:
-    """Return the scored submissions of a project, the best first. The baseline is among them, except in a competition.
+    """List a project's scored submissions, the best first. The baseline is included, except in a competition.
 
-    Without `has_copies`, each contributor has only its best submission, and a resubmitted model does not count.
+    With `has_copies=False`, only each contributor's best submission is listed, and resubmitted models are left out.
     """
     place = part.parse(2)
     is_counted: ColumnElement[bool] = true() if has_copies else submissions.c.is_best == true()
@@ -171,7 +174,7 @@ async def list_leaders(
     rank = 1
     if place:
         score, index = place
-        # Each has a plain bound too: PostgreSQL finds a place in an index by that, and not by an "or".
+        # Both conditions also have a plain bound, because PostgreSQL cannot seek in an index with an OR alone.
         is_later = and_(submissions.c.score <= score, or_(submissions.c.score < score, submissions.c.index > index))
         is_chosen = and_(is_counted, is_later)
         is_earlier = and_(submissions.c.score >= score, or_(submissions.c.score > score, submissions.c.index <= index))
@@ -199,13 +202,13 @@ async def _read_leaders(
 
 
 def _is_ranked(project: Project) -> ColumnElement[bool]:
-    """A competition's baseline is left out: it was scored on training rows, and all others on the test set."""
+    """Build the SQL condition for ranked submissions. A competition's baseline was not scored on the test set."""
     is_scored = and_(submissions.c.project_id == project.project_id, submissions.c.score.is_not(None))
     return is_scored if project.competition is None else and_(is_scored, submissions.c.index > 0)
 
 
 async def list_claims(connection: AsyncConnection, project_id: int, part: Part) -> Page[Claim]:
-    """Return the claims in a project's competition, in the order in which they get their turns."""
+    """List a competition's claims in the order of verification, the highest first."""
     query = select(claims.c.document).where(claims.c.project_id == project_id)
     if place := part.parse(3):
         query = query.where(tuple_(-claims.c.gain, claims.c.registered_s, claims.c.number) > (-place[0], *place[1:]))
@@ -234,7 +237,7 @@ async def list_champions(connection: AsyncConnection, project_id: int) -> Sequen
 
 
 async def list_operators(connection: AsyncConnection, part: Part) -> Page[Operator]:
-    """Return operators with what they did, in the order of their addresses."""
+    """List operators with their activity counts, ordered by address."""
     query = select(operators).order_by(operators.c.operator_id).limit(part.limit + 1)
     if part.after is not None:
         query = query.where(operators.c.operator_id > _parse_address(part.after))
@@ -247,7 +250,7 @@ async def list_operators(connection: AsyncConnection, part: Part) -> Page[Operat
 
 
 async def find_operator(connection: AsyncConnection, operator_id: bytes) -> Operator:
-    """Return an operator with what it did. Raises Invalid(NOT_FOUND)."""
+    """Return an operator with its activity counts. Raises Invalid(NOT_FOUND)."""
     document = await connection.scalar(select(operators.c.document).where(operators.c.operator_id == operator_id))
     if document is None:
         raise Invalid(Reason.NOT_FOUND, "no such operator", operator=operator_id.hex())
@@ -256,7 +259,7 @@ async def find_operator(connection: AsyncConnection, operator_id: bytes) -> Oper
 
 
 async def list_tasks(connection: AsyncConnection, part: Part) -> Page[Task]:
-    """Return tasks, the one that opened last first."""
+    """List tasks, the most recently opened first."""
     place = part.parse(1)
     is_opening = and_(facts.c.type == events.TaskOpened.__name__, facts.c.is_live)
     query = select(facts, _task_status().label("status")).where(is_opening)
@@ -286,7 +289,7 @@ async def read_latest_task(connection: AsyncConnection, submission: Submission) 
 
 
 async def read_stats(connection: AsyncConnection) -> Stats:
-    """Return the marketplace in numbers."""
+    """Count projects, submissions and operators by status."""
     tip = (await connection.execute(select(state.c.block_number, state.c.block_ms))).one()
     evaluating = submissions.c.status == SubmissionStatus.EVALUATING.name
     return Stats(
@@ -299,11 +302,11 @@ async def read_stats(connection: AsyncConnection) -> Stats:
     )
 
 
-# ---- parts of queries
+# ---- query helpers
 
 
 def select_projects() -> Any:
-    """Select projects with what their files and tokens say, and with the newest block, which ends their time."""
+    """Build a SELECT of projects with their fetched files, and the newest block, which decides their deadlines."""
     tip = (state.c.block_number, state.c.block_ms, state.c.paused_until)
     query = select(projects.c.document, *(select(column).scalar_subquery().label(column.name) for column in tip))
     source: FromClause = projects
@@ -316,7 +319,7 @@ def select_projects() -> Any:
 
 
 class _Tip(NamedTuple):
-    """The newest block and its time, and the end of the contracts' last pause."""
+    """The newest block and its time, and the time at which the contracts' last pause ends."""
 
     block: BlockNumber | None
     time_s: int
@@ -324,7 +327,7 @@ class _Tip(NamedTuple):
 
 
 class _Files(NamedTuple):
-    """A project's documents in the table `files`, by their kinds; None until they are fetched."""
+    """A project's cached documents from the table `files`, by kind. Each is None until it is fetched."""
 
     metadata: bytes | None
     evaluator: bytes | None
@@ -334,7 +337,7 @@ class _Files(NamedTuple):
 
 
 def read_project(row: RowMapping) -> Project:
-    """Return a selected project."""
+    """Build a project from a row of `select_projects`."""
     tip = _Tip(row["block_number"], (row["block_ms"] or 0) // 1_000, row["paused_until"])
     return _build_project(row["document"], tip, _Files(*(row[kind] for kind in _Files._fields)))
 
@@ -365,7 +368,7 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
 
 
 def _offer_competition(project: Project, offer: Offer, tip: _Tip) -> Project:
-    """Return the project with its current phase. It offers one reward, and only during registration."""
+    """Fill in a competition's current phase and reward. It offers one reward, and only during registration."""
     is_open = not offer.is_over and offer.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN)
     stored = project.competition or Competition(Phase.NONE.name)
     competition = advance_phase(stored, now_s=tip.time_s, paused_until_s=tip.paused_until_s, is_open=is_open)
@@ -389,14 +392,14 @@ def find_data_source(project: Project, measure: Measure | None) -> DataSource:
 
 
 async def read_units(connection: AsyncConnection, tokens: Iterable[str]) -> Mapping[str, Token]:
-    """Return how people write amounts of tokens, of those that say it."""
+    """Return the symbols and decimals of tokens, leaving out tokens that report none."""
     query = select(files.c.cid, files.c.document).where(files.c.kind == TOKEN, files.c.cid.in_(tokens))
     found = {row.cid: msgspec.json.decode(row.document, type=Token | None) for row in await connection.execute(query)}
     return {token: unit for token, unit in found.items() if unit is not None}
 
 
 def find_ceiling(project: Project, measure: Measure | None) -> str:
-    """Return why no model can win by its score; empty if one can, or if the best score is not known."""
+    """Explain why no model can win if the score to beat exceeds the metric's maximum; otherwise return ""."""
     if (
         measure is None
         or measure.best is None
@@ -408,7 +411,7 @@ def find_ceiling(project: Project, measure: Measure | None) -> str:
 
 
 def _task_status() -> ColumnElement[str]:
-    """The status of the task that a row of `facts` opened."""
+    """Build the SQL expression for the status of the task in a `TaskOpened` row of `facts`."""
     end = facts.alias()
 
     def has_ended(kind: type) -> ColumnElement[bool]:
@@ -434,7 +437,7 @@ def _read_task(row: RowMapping) -> Task:
 
 
 async def _count_work(connection: AsyncConnection, names: Sequence[bytes]) -> dict[bytes, Work]:
-    """Count evaluations, votes and abstentions of operators, and the votes that are those of the verdict."""
+    """Count each operator's evaluations, votes, abstentions, and votes that matched the verdict."""
     fields = {
         events.TaskSubmitted.__name__: "evaluations",
         events.TaskRejected.__name__: "rejected",
@@ -465,7 +468,7 @@ async def _count_by(connection: AsyncConnection, column: Column[str], *chosen: C
 
 
 def cut(found: Sequence[T], part: Part, name: Callable[[T], str]) -> Page[T]:
-    """Return the part, from up to one entry more than it has: that one shows that there is a next part."""
+    """Build a page from up to `limit + 1` items. The extra item only shows that there is a next page."""
     items = tuple(found[: part.limit])
     return Page(items, name(items[-1]) if len(found) > part.limit else None)
 
@@ -479,4 +482,6 @@ def _parse_address(text: str) -> bytes:
     try:
         return bytes.fromhex(text.removeprefix("0x"))
     except ValueError as error:
-        raise Invalid(Reason.BAD_ARGUMENT, "after is not what an answer gave as next", after=text[:64]) from error
+        raise Invalid(
+            Reason.BAD_ARGUMENT, "after must be the `next` value of the previous page", after=text[:64]
+        ) from error

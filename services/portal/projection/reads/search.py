@@ -1,4 +1,4 @@
-"""Site search: projects in any state by their text, and whatever a hash or CID refers to."""
+"""Site search: finds projects in any state by their text, and events by a hash or CID."""
 
 from collections.abc import AsyncIterator, Sequence
 from typing import Final, NamedTuple
@@ -19,7 +19,7 @@ BATCH: Final = 1_000  # projects in memory at a time
 
 
 class Mention(NamedTuple):
-    """What a chain event is about. A field is None if the event has no such subject."""
+    """The project, submission, operator and account that a chain event refers to. Each can be None."""
 
     project_id: int | None
     submission_index: int | None

@@ -1,4 +1,4 @@
-"""A submission with all that happened to it, and the stream of everything that happens."""
+"""Queries for a submission's history and votes, and for the event stream."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from itertools import zip_longest
@@ -27,7 +27,7 @@ from zarathustra.core.types import BlockNumber, OperatorId, SetVersion, TaskId, 
 from zarathustra.wire.codec import decode, decode_as, decode_event
 from zarathustra.wire.json_view import to_json_value
 
-# The stages that begin by the time of a block, and those by the time of a message. An evaluation begins by either.
+# The stages that are timed by block timestamps, and those timed by messages. An evaluation can be timed by either.
 CLOCKS: Final = (
     frozenset({Stage.COMMITTED, Stage.REVEALED, Stage.QUEUED, Stage.WAITING_FOR_SEED, Stage.POSTED, Stage.SETTLED}),
     frozenset({Stage.ATTESTED, Stage.CERTIFIED}),
@@ -59,7 +59,7 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
 
 
 def explain_submission(submission: Submission, reason: Reason | None = None) -> str:
-    """Return what a submission's outcome means. A verdict that a dispute overturned keeps the outcome IMPROVED."""
+    """Explain a submission's outcome to its contributor. An overturned verdict still has the outcome IMPROVED."""
     is_claim = submission.claim_number is not None
     if submission.reward_status == "RETURNED":
         bond = " The claim loses its bond." if is_claim else ""
@@ -68,13 +68,13 @@ def explain_submission(submission: Submission, reason: Reason | None = None) -> 
 
 
 async def _read_reason(connection: AsyncConnection, report_cid: str) -> Reason | None:
-    """Return why a report has no scores, as the table `files` keeps it."""
+    """Look up the failure reason of an evaluation report in the table `files`."""
     is_it = and_(files.c.kind == REPORT, files.c.cid == report_cid)
     return parse_reason(await connection.scalar(select(files.c.document).where(is_it)))
 
 
 def parse_reason(document: bytes | None) -> Reason | None:
-    """Return the reason that `files` keeps of a report; None for one that is not ours, or not fetched."""
+    """Parse a report's cached failure reason; None if the code is unknown or the report is not fetched yet."""
     try:
         return Reason.from_code(msgspec.json.decode(document or b"null", type=str | None) or "")
     except KeyError:
@@ -82,7 +82,7 @@ def parse_reason(document: bytes | None) -> Reason | None:
 
 
 class VerdictPlace(NamedTuple):
-    """Where the chain holds the verdict on a submission, and the block that drew its data."""
+    """The location of a verdict on chain, and the block that seeded its test data."""
 
     task_id: TaskId
     transaction_hash: bytes
@@ -91,7 +91,7 @@ class VerdictPlace(NamedTuple):
 
 
 async def find_verdict(connection: AsyncConnection, project_id: int, index: int) -> VerdictPlace | None:
-    """Return where the verdict on a submission is; None while there is none."""
+    """Return the location of a submission's verdict on chain; None if it has no verdict yet."""
     is_about = and_(facts.c.project_id == project_id, facts.c.submission_index == index, facts.c.is_live)
     kinds = (events.TaskOpened.__name__, events.TaskSubmitted.__name__)
     query = select(facts.c.value).where(is_about, facts.c.type.in_(kinds))
@@ -107,13 +107,13 @@ async def find_verdict(connection: AsyncConnection, project_id: int, index: int)
 
 
 async def list_changes(connection: AsyncConnection, after: int, limit: int) -> list[Change]:
-    """Return what happened after a place in the stream, retractions included, in the order in which it came."""
+    """List the events after a sequence number in order of arrival, including retractions."""
     query = select(facts).where(facts.c.sequence > after).order_by(facts.c.sequence).limit(limit)
     return [_read_change(row) for row in (await connection.execute(query)).mappings()]
 
 
 async def find_newest(connection: AsyncConnection) -> int:
-    """Return the last place in the stream; 0 when nothing has happened."""
+    """Return the newest sequence number of the event stream; 0 if it is empty."""
     return await connection.scalar(select(func.max(facts.c.sequence))) or 0
 
 
@@ -142,7 +142,7 @@ def _read_seen(row: RowMapping) -> Seen:
 def _read_message(row: RowMapping) -> Message:
     try:
         return cast(Message, decode(row["type"], row["value"]))
-    except Unknown:  # a later release took it
+    except Unknown:  # stored by a later release
         return cast(Message, events.LaterFact(row["value"]))
 
 
@@ -176,7 +176,7 @@ def _describe_steps(steps: Sequence[Step]) -> tuple[TimelineStep, ...]:
 
 
 def _measure(step: Step, following: Step | None) -> float | None:
-    """Return how long a step lasted; None where that is not known, or would mix the clocks of chain and bus."""
+    """Return a step's duration in seconds; None if it is unknown, or would mix block and message timestamps."""
     if following is None or step.since_ms is None or following.since_ms is None:
         return None
     is_one_clock = any({step.stage, following.stage} <= clock for clock in CLOCKS)
@@ -196,12 +196,12 @@ def _describe_vote(seen: Seen) -> CastVote | None:
 
 
 def explain(reason: Reason) -> Why:
-    """Return a reason in words."""
+    """Convert a reason to its API form, with the code and both explanations."""
     return Why(reason.code, reason.short, reason.long)
 
 
 def explain_code(code: str) -> Why | None:
-    """Return the reason in words; None for a code that is not ours, which an operator can send."""
+    """Look up a reason code's explanations; None for an unknown code, which an operator is free to send."""
     try:
         return explain(Reason.from_code(code))
     except KeyError:

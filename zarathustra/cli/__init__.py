@@ -1,13 +1,13 @@
-"""The command `zarathustra`."""
+"""The `zarathustra` command-line interface."""
 
 import sys
 from typing import Final
 
-INTERRUPTED: Final = 130  # as shells report a program that SIGINT ended
+INTERRUPTED: Final = 130  # the shell's exit status for SIGINT
 
 
 def run() -> None:
-    """The script's entry point. Ctrl-C ends it quietly from the start: loading the packages takes a second."""
+    """Run the CLI. Ctrl-C exits without a traceback, even during the slow imports."""
     try:
         from zarathustra.cli.main import main
     except KeyboardInterrupt:

@@ -1,4 +1,4 @@
-"""`python -m zarathustra.cli`: the command without its installed script."""
+"""Entry point for `python -m zarathustra.cli`."""
 
 from zarathustra.cli import run
 

@@ -1,6 +1,6 @@
-"""Options that several commands share.
+"""Click options and parameter types that several commands share.
 
-An option's value comes from the command line, else from its variable, else from the profile in use.
+The command line takes precedence over environment variables, which take precedence over the active profile.
 """
 
 import math
@@ -42,7 +42,7 @@ from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import find_address, load_ecdsa_keystore
 
-# What commands print with is in `output`; they may take all that they share from here.
+# The printing helpers of `output` are re-exported, so that commands need only one import.
 __all__ = [
     "Steps",
     "echo_answer",
@@ -59,11 +59,12 @@ F = TypeVar("F", bound=Callable[..., Any])
 
 _HASH = re.compile(r"(0x)?[0-9a-fA-F]{64}")
 _WHOLE = re.compile(r"-?[0-9]+")
+_NETWORK_HELP = "The network file, with the RPC URLs and contract addresses. By default, the profile's."
 
 
 @dataclass(frozen=True, kw_only=True)
 class NetworkSettings:
-    """The settings of an operator's services that say what a network file says."""
+    """The environment variables from which an operator's commands build a network, instead of a network file."""
 
     eth_rpc_urls: Secret = setting("the operator's own nodes")
     deployment_file: Path = setting("chain id and contract addresses")
@@ -73,7 +74,7 @@ class NetworkSettings:
 
 @dataclass(frozen=True)
 class Account:
-    """The files of the signing key. `unlock` reads and decrypts them."""
+    """Paths of the user's keystore and password file. `unlock` decrypts the key."""
 
     key_file: Path
     password_file: Path | None
@@ -85,23 +86,23 @@ class Account:
 
     @property
     def address(self) -> Address:
-        """The account's address, without its password if the keystore names it. Raises Invalid(BAD_SETTING)."""
+        """The account's address. No password is needed if the keystore records it. Raises Invalid(BAD_SETTING)."""
         return find_address(self.key_file) or compute_address(self.unlock())
 
     def unlock(self) -> EcdsaSecretKey:
-        """Return the key. Asks for the password when there is no file of it. Raises Invalid(BAD_SETTING)."""
+        """Decrypt the key, prompting for the password if none is stored. Raises Invalid(BAD_SETTING)."""
         return load_ecdsa_keystore(self.key_file, read_password(self.profile, ask_password))
 
 
 def ask_password(question: str, *, is_new: bool = False) -> str:
-    """Ask for a password on a terminal. Raises Invalid(BAD_SETTING) where nobody can be asked."""
+    """Prompt for a password. Raises Invalid(BAD_SETTING) if standard input is not a terminal."""
     if not sys.stdin.isatty():
         raise Invalid(Reason.BAD_SETTING, "there is no terminal to ask for the password: pass --password-file")
     return str(click.prompt(question, hide_input=True, confirmation_prompt=is_new, err=True))
 
 
 class PathType(click.Path):
-    """A path. If it comes from an environment variable, it loses the quotes that `docker run --env-file` leaves."""
+    """A path option. Strips the quotes that `docker run --env-file` leaves around environment variables."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         if param is not None and isinstance(param.envvar, str) and value == os.environ.get(param.envvar):
@@ -113,17 +114,17 @@ class PathType(click.Path):
 
 
 class PlainFileType(PathType):
-    """A file that has an end. A device may have none, and a pipe nobody who writes."""
+    """The path of a regular file. Devices and pipes are rejected, because reading them can block forever."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Path:
         path = Path(os.fsdecode(super().convert(value, param, ctx)))
         if not path.is_file():
-            self.fail(f"{str(path)!r} is no plain file", param, ctx)
+            self.fail(f"{str(path)!r} is not a regular file", param, ctx)
         return path
 
 
 class WholeRange(click.IntRange):
-    """A whole number in plain digits. Python alone would take 1_0 for project 10."""
+    """An integer in plain digits. Python's `int` alone would read 1_0 as project 10."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         if isinstance(value, str) and _WHOLE.fullmatch(value) is None:
@@ -132,7 +133,7 @@ class WholeRange(click.IntRange):
 
 
 class SecondsType(click.FloatRange):
-    """A time in seconds. NaN is none: a wait for it would never end."""
+    """A duration in seconds. NaN is rejected, because such a timeout would never expire."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> float:
         seconds = float(super().convert(value, param, ctx))
@@ -142,7 +143,7 @@ class SecondsType(click.FloatRange):
 
 
 class AddressType(click.ParamType):
-    """An address in hex; its checksum is checked if the case is mixed."""
+    """An Ethereum address. A mixed-case address must have a valid checksum."""
 
     name = "address"
 
@@ -154,18 +155,18 @@ class AddressType(click.ParamType):
 
 
 class OperatorType(AddressType):
-    """An operator: its signing address, or the folder of its keys."""
+    """An operator, given as its signing address or as its key folder."""
 
     name = "operator"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Address:
-        if isinstance(value, str) and os.path.isdir(value):  # unlike Path.is_dir, it takes any text
+        if isinstance(value, str) and os.path.isdir(value):  # unlike Path.is_dir, this never raises
             return Address(KeyFolder(Path(value)).operator_id)
         return super().convert(value, param, ctx)
 
 
 class HashType(click.ParamType):
-    """32 bytes in hex."""
+    """A 32-byte hash in hex, with or without 0x."""
 
     name = "32 bytes of hex"
 
@@ -192,9 +193,9 @@ class AmountType(click.ParamType):
 FOLDER = PathType(file_okay=False, path_type=Path)
 NEW_FILE = PathType(dir_okay=False, path_type=Path)
 FILE = PlainFileType(exists=True, dir_okay=False)
-PASSWORD_FILE = PathType(exists=True, dir_okay=False, path_type=Path)  # also a pipe from a password manager
-ID = WholeRange(min=0, max=MAX_PROJECT)  # of projects
-INDEX = WholeRange(min=0, max=2**32 - 1)  # of submissions
+PASSWORD_FILE = PathType(exists=True, dir_okay=False, path_type=Path)  # may be a pipe from a password manager
+ID = WholeRange(min=0, max=MAX_PROJECT)  # a project id
+INDEX = WholeRange(min=0, max=2**32 - 1)  # a submission index
 SECONDS = SecondsType(min=0)
 ADDRESS = AddressType()
 OPERATOR = OperatorType()
@@ -203,12 +204,12 @@ AMOUNT = AmountType()
 
 
 def network_option(command: F) -> F:
-    """Add --network, as a `Network`."""
+    """Add the --network option, which the command receives as a `Network`."""
     return _add_network_option(command, load_network)
 
 
 def optional_network_option(command: F) -> F:
-    """Add --network, as a `Network`, or as None if neither the option nor the profile names one."""
+    """Add an optional --network. The command receives None if the profile has no network either."""
 
     def find(context: click.Context, _parameter: click.Parameter, value: Path | None) -> Network | None:
         path = value or load_context_profile(context).network
@@ -218,12 +219,12 @@ def optional_network_option(command: F) -> F:
 
 
 def network_file_option(command: F) -> F:
-    """Add --network, as a `NetworkFile`."""
+    """Add the --network option, which the command receives as a `NetworkFile`."""
     return _add_network_option(command, load_network_file)
 
 
 def services_network_option(command: F) -> F:
-    """Add --network, as a `NetworkFile`. Where no file is named, the services' settings in the environment count."""
+    """Add --network as a `NetworkFile`, falling back to the services' environment variables."""
     return _add_network_option(command, load_network_file, find_other=load_services_network)
 
 
@@ -242,11 +243,11 @@ def _add_network_option(
 
 
 def _build_network_option(find: Callable[[click.Context, click.Parameter, Path | None], object]) -> Callable[[F], F]:
-    return click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, callback=find, help="The network file.")
+    return click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, callback=find, help=_NETWORK_HELP)
 
 
 def load_services_network() -> NetworkFile | None:
-    """Return the network that an operator's services use; None if the environment lacks their settings."""
+    """Build the network from the services' environment variables, or return None if they are not set."""
     if os.environ.keys().isdisjoint({"ETH_RPC_URLS", "ETH_RPC_URLS_FILE"}):
         return None
     settings = load_settings(NetworkSettings, os.environ)
@@ -257,13 +258,17 @@ def load_services_network() -> NetworkFile | None:
 
 
 def account_options(command: F) -> F:
-    """Add --key-file and --password-file, as `account`."""
+    """Add --key-file and --password-file, which the command receives together as `account`."""
 
     def find_key(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
         return _require(context, parameter, value or load_context_profile(context).key_file)
 
     key = click.option(
-        "--key-file", envvar="ZARATHUSTRA_KEY_FILE", type=FILE, callback=find_key, help="Your web3 v3 keystore."
+        "--key-file",
+        envvar="ZARATHUSTRA_KEY_FILE",
+        type=FILE,
+        callback=find_key,
+        help="Your encrypted key (a web3 v3 keystore). By default, the profile's.",
     )
     password = click.option(
         "--password-file",
@@ -284,22 +289,22 @@ def account_options(command: F) -> F:
 
 
 def signing_options(command: F) -> F:
-    """Add what most commands take that use an account: the network, the account and --json."""
+    """Add the options of a command that uses an account: --network, the key options and --json."""
     return json_option(account_options(network_option(command)))
 
 
 def owner_options(command: F) -> F:
-    """Add the same, with the network as a `NetworkFile`."""
+    """Add the options of `signing_options`, but pass the network as a `NetworkFile`."""
     return json_option(account_options(network_file_option(command)))
 
 
 def load_context_profile(context: click.Context) -> Profile:
-    """Return the profile in use, with what the environment names in its place."""
+    """Load the active profile, with the overrides from environment variables."""
     return load_profile(context.find_root().params.get("profile"))
 
 
 def _require(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
     if value is None:
-        message = f"name {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
+        message = f"pass {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
         raise click.MissingParameter(message, context, parameter)
     return value

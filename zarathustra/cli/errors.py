@@ -1,4 +1,4 @@
-"""What a failed command prints, and its exit status."""
+"""Error messages and exit statuses of failed commands."""
 
 from typing import Any
 
@@ -15,17 +15,17 @@ def find_status(error: ZarathustraError) -> int:
     """Return the exit status for an error."""
     if error.reason is Reason.STILL_RUNNING:
         return TIMED_OUT
-    is_healed_by_time = isinstance(error, Retry) and error.reason is not Reason.LOW_BALANCE
-    return TRY_LATER if is_healed_by_time else FAILED
+    is_transient = isinstance(error, Retry) and error.reason is not Reason.LOW_BALANCE
+    return TRY_LATER if is_transient else FAILED
 
 
 def describe_error(error: ZarathustraError) -> str:
-    """Return the error, what its reason means, what the contract's error means, and the notes added on the way."""
+    """Format an error for the terminal, with the explanations of its reason and revert, and any notes."""
     return "\n".join((f"zarathustra: {error}", *_explain(error)))
 
 
 def to_document(error: ZarathustraError) -> dict[str, Any]:
-    """Return the same for programs."""
+    """Convert an error to the object that --json prints."""
     return {
         "reason": error.reason.code,
         "message": error.message,

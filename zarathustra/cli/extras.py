@@ -1,4 +1,4 @@
-"""What is installed only with an extra: a missing package is reported by the extra that brings it."""
+"""Errors for missing optional dependencies, which name the pip extra to install."""
 
 from collections.abc import Mapping
 from importlib.util import find_spec
@@ -8,7 +8,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-# Packages by their import names, as far as a command may miss them first.
+# The extra for each import name that can be the first to fail in a command.
 EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
     {
         "aiokafka": "services",
@@ -24,12 +24,12 @@ EXTRAS: Final[Mapping[str, str]] = MappingProxyType(
 
 
 def require_package(name: str) -> None:
-    """Raise Invalid(BAD_SETTING) that names the extra if a package is not installed."""
+    """Raise Invalid(BAD_SETTING), with the pip command to run, if a package is not installed."""
     if find_spec(name) is None:
         raise describe_missing(name)
 
 
 def describe_missing(name: str) -> Invalid:
-    """Return the error for a package of EXTRAS that is not installed."""
+    """Build the error for a missing package that is listed in EXTRAS."""
     command = f"pip install 'zarathustra-avs[{EXTRAS[name]}]'"
     return Invalid(Reason.BAD_SETTING, f"{name} is not installed: {command}")

@@ -1,4 +1,4 @@
-"""Commands that are imported when they are used: `zarathustra --version` needs no cryptography."""
+"""Lazy loading of click commands, which keeps `zarathustra --version` and `--help` fast."""
 
 from collections import UserDict
 from importlib import import_module
@@ -8,7 +8,7 @@ import click
 
 
 class LazyCommands(UserDict[str, Any]):
-    """Commands by name, for a click group. One that is given as `module:name` is imported when it is asked for."""
+    """A click group's commands by name. A command given as `module:name` is imported on first use."""
 
     def __getitem__(self, name: str) -> click.Command:
         found = super().__getitem__(name)

@@ -1,10 +1,12 @@
-"""Publish projects, enter models, look at both, run an operator, and administrate a network.
+"""Host machine-learning competitions, submit models, and run the network that scores them.
 
-`zarathustra config init` keeps the network and your key in a profile. Variables go over it, options over both:
-ZARATHUSTRA_NETWORK, ZARATHUSTRA_KEY_FILE, ZARATHUSTRA_KEY_PASSWORD_FILE. If a command fails, it prints the reason code,
-its explanation, and the meaning of the contract's error if there is one. Exit status: 0 done; 1 refused or failed, also
-for a wrong setting or deployment; 2 wrong usage; 3 a node or service did not answer, so try again later; 4 the wait
-ended before what it waited for.
+Start with `zarathustra config init`, which saves the network and your key in a profile. The variables
+ZARATHUSTRA_NETWORK, ZARATHUSTRA_KEY_FILE and ZARATHUSTRA_KEY_PASSWORD_FILE override the profile, and options override
+both.
+
+A failed command prints a reason code and an explanation. The exit status is 0 for success, 1 for a failure (including a
+wrong setting or deployment), 2 for a usage error, 3 if a node or service did not respond (try again later), and 4 if a
+wait timed out.
 """
 
 import sys
@@ -22,39 +24,39 @@ from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.runtime.version import VERSION
 
-# The first sentence of each command, so that their list is shown without loading them.
+# Each command's module and summary, so that --help can list the commands without importing them.
 PLACES: Final[Mapping[str, tuple[str, str]]] = MappingProxyType(
     {
-        "account": ("contributor.account", "Show and withdraw your credit: what the contracts owe you."),
+        "account": ("contributor.account", "Show your balance, and withdraw what the contracts owe you."),
         "admin": (
             "administrator.admin",
             "Deploy the contracts and administrate them: operators, settings, the pause, disputes.",
         ),
-        "completion": ("reader.completion", "Print the completion script of SHELL."),
-        "config": ("reader.config", "Keep networks and keys in profiles."),
+        "completion": ("reader.completion", "Print the tab-completion script for SHELL."),
+        "config": ("reader.config", "Manage profiles, each of which saves a network and a key."),
         "dead-letters": (
             "operator.dead_letters",
             "Show the records that a service gave up, and let it try them again.",
         ),
-        "devnet": ("start", "Run a whole network on this machine, to try everything without risk."),
-        "network": ("reader.config", "Keep the files of networks."),
+        "devnet": ("start", "Run a local test network with play money."),
+        "network": ("reader.config", "Add and list networks."),
         "operator": ("operator.operator", "Run an operator: keys, stake, state, and what is wrong with it."),
-        "project": ("owner.project", "Publish projects, pay for them, and look at them."),
+        "project": ("owner.project", "Create, publish, download and manage projects and competitions."),
         "reason": ("reader.reason", "Explain a reason code from a log, a metric, a dead letter or a report."),
         "run": ("start", "Run one of an operator's services."),
-        "submission": ("contributor.submission", "Try models, enter them, and follow them to their outcomes."),
+        "submission": ("contributor.submission", "Test and submit models, and track their results."),
         "topics": ("operator.topics", "Create the missing topics."),
         "verify": (
             "reader.verify",
-            "Check what the operators certified of a submission: seed, votes, report, scores and outcome.",
+            "Verify the operators' verdict on a submission by scoring it again locally.",
         ),
     }
 )
-SILENT: Final = frozenset({"completion", "devnet", "reason", "run"})  # they log nothing, and start at once
+SILENT: Final = frozenset({"completion", "devnet", "reason", "run"})  # skip the logging setup, to start faster
 
 
 class Messages(FileIO):
-    """Standard error in a pipe that is closed, or on a full disk: a bond that is paid must still be revealed."""
+    """Standard error that ignores write failures, so that a closed pipe cannot stop a command and cost a bond."""
 
     def write(self, text: Any, /) -> int:
         with suppress(OSError):
@@ -63,10 +65,10 @@ class Messages(FileIO):
 
 
 class Program(click.Group):
-    """The group of all commands."""
+    """The top-level click group."""
 
     def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
-        """List the commands by their first sentences."""
+        """List the commands with their summaries, without importing them."""
         with formatter.section("Commands"):
             formatter.write_dl([(name, summary) for name, (_, summary) in PLACES.items()])
 
@@ -78,7 +80,7 @@ class Program(click.Group):
         {name: f"zarathustra.cli.{module}:{name.replace('-', '_')}" for name, (module, _) in PLACES.items()}
     ),
 )
-@click.option("--profile", envvar="ZARATHUSTRA_PROFILE", help="The profile to use. Default: the one of `config use`.")
+@click.option("--profile", envvar="ZARATHUSTRA_PROFILE", help="The profile to use instead of the active one.")
 @click.option("--log-level", default="WARNING", show_default=True, help="Level of the JSON log on standard error.")
 @click.version_option(VERSION, message="%(version)s")
 @click.pass_context
@@ -90,10 +92,10 @@ def cli(context: click.Context, profile: str | None, log_level: str) -> None:
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
-    """Run one command, and exit with its status. `arguments`: those of the process by default."""
+    """Run one command and exit with its status. `arguments` defaults to `sys.argv`."""
     as_json = "--json" in (sys.argv if arguments is None else arguments)
     if isinstance(sys.stdout, TextIOWrapper):
-        sys.stdout.reconfigure(errors="backslashreplace")  # a title or a path may have what this terminal cannot show
+        sys.stdout.reconfigure(errors="backslashreplace")  # titles and paths can have any character
     if (real := sys.__stderr__) and real is sys.stderr and not real.isatty():
         messages = Messages(real.fileno(), "w", closefd=False)
         sys.stderr = TextIOWrapper(messages, real.encoding, real.errors, write_through=True)
@@ -107,7 +109,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             raise
         _fail(describe_missing(package), as_json=as_json)
     except OSError as error:
-        _fail(Invalid(Reason.UNREADABLE, "use a file or the output", cause=error), as_json=as_json)
+        _fail(Invalid(Reason.UNREADABLE, "cannot access a file or write the output", cause=error), as_json=as_json)
 
 
 def _fail(error: ZarathustraError, *, as_json: bool) -> NoReturn:
@@ -118,7 +120,7 @@ def _fail(error: ZarathustraError, *, as_json: bool) -> NoReturn:
     with outlive_output():
         if as_json:
             echo_json({"error": to_document(error)})
-        click.echo(nl=False)  # flushes: what a full disk has refused would fail again at the exit
+        click.echo(nl=False)  # flush now, or a full disk would raise again at exit
     sys.exit(find_status(error))
 
 

@@ -1,4 +1,4 @@
-"""What commands print, for people and as JSON. It loads nothing but click."""
+"""Terminal and JSON output of commands. This module imports no heavy dependencies."""
 
 import json
 import sys
@@ -15,25 +15,25 @@ from zarathustra.wire.json_view import to_json_value
 
 F = TypeVar("F", bound=Callable[..., Any])
 
-WIDTH: Final = 80  # columns, also where no terminal says how many it has
+WIDTH: Final = 80  # columns; fixed, whatever the terminal's width
 
 
 def json_option(command: F) -> F:
-    """Add --json, as `as_json`."""
-    return click.option("--json", "as_json", is_flag=True, help="Print one JSON document.")(command)
+    """Add the --json flag, which the command receives as `as_json`."""
+    return click.option("--json", "as_json", is_flag=True, help="Print the result as JSON.")(command)
 
 
 @contextmanager
 def outlive_output() -> Iterator[None]:
-    """Go on without an output when nobody reads it any longer, or its disk is full."""
+    """Keep the command running without standard output if the pipe is closed or the disk is full."""
     try:
         yield
     except OSError:
-        sys.stdout = None  # as where there never was one: what its buffer still holds would fail again at the exit
+        sys.stdout = None  # drop the buffer, which would raise again at exit
 
 
 def echo_json(value: object) -> None:
-    """Print a core value as JSON, for programs."""
+    """Print a value as indented JSON."""
     click.echo(json.dumps(to_json_value(value), indent=2, sort_keys=True))
 
 
@@ -45,7 +45,7 @@ def echo_rows(rows: Mapping[str, object]) -> None:
 
 
 def echo_answer(document: object, rows: Mapping[str, object], *, as_json: bool) -> None:
-    """Print an answer: as one JSON document for programs, or as rows for people."""
+    """Print a command's result as JSON if `as_json` is set, and otherwise as two columns."""
     if as_json:
         echo_json(document)
     else:
@@ -53,12 +53,12 @@ def echo_answer(document: object, rows: Mapping[str, object], *, as_json: bool) 
 
 
 def echo_plain(text: str) -> None:
-    """Print lines so that a terminal obeys none of their characters: strangers' words may be in them."""
+    """Print text with its control characters escaped, because it may come from untrusted users."""
     click.echo("\n".join(map(escape, text.split("\n"))))
 
 
 def echo_table(names: Sequence[str], rows: Iterable[Sequence[object]]) -> None:
-    """Print rows below the names of their columns; each column is as wide as its widest value."""
+    """Print a table with a header row and aligned columns."""
     cells = [names, *([str(value) for value in row] for row in rows)]
     widths = [max(map(len, column)) for column in zip(*cells, strict=True)]
     for row in cells:
@@ -82,7 +82,7 @@ def showing_progress(text: str) -> Iterator[None]:
 
 
 def format_time(time_ms: int | None) -> str:
-    """Format a time since the epoch in UTC; empty if it is not known."""
+    """Format Unix milliseconds as a UTC date and time, or return an empty string for None."""
     return "" if time_ms is None else datetime.fromtimestamp(time_ms / 1_000, UTC).strftime("%Y-%m-%d %H:%M")
 
 
@@ -94,16 +94,16 @@ def wrap(text: str, *, indent: int) -> str:
 
 
 class Steps:
-    """What a command does, step by step: a line for each at once, or one JSON document at the end."""
+    """Reports a command's progress: one line per step, or with --json a single document at the end."""
 
     def __init__(self, *, as_json: bool) -> None:
         self.as_json = as_json
         self.document: dict[str, object] = {}
 
     def add(self, name: str, text: object, **facts: object) -> None:
-        """Tell a step to a person as `name` and `text`, and to a program as `facts`.
+        """Print a step as `name` and `text`, and add `facts` to the JSON document.
 
-        The steps that follow are taken whoever reads: a bond that is paid must still be revealed.
+        Output errors are ignored: a command that has paid a bond must still reveal the model.
         """
         self.note(**facts)
         if not self.as_json:
@@ -111,10 +111,10 @@ class Steps:
                 echo_plain(f"{name:<15} {text}")
 
     def note(self, **facts: object) -> None:
-        """Tell facts to programs only."""
+        """Add fields to the JSON document without printing a line."""
         self.document.update(facts)
 
     def finish(self) -> None:
-        """Print the document, if one is wanted."""
+        """Print the JSON document, if --json was given."""
         if self.as_json:
             echo_json(self.document)

@@ -1,4 +1,4 @@
-"""Commands that pay, so that whoever repeats them after an interruption pays once."""
+"""Idempotent payments: a command that is repeated after an interruption pays only once."""
 
 import sys
 from collections.abc import Iterable, Iterator
@@ -15,20 +15,20 @@ from zarathustra.core.types import Address
 from zarathustra.sdk.payment_folder import Payment, PaymentFolder
 from zarathustra.sdk.profiles import find_folder
 
-REPEAT: Final = "repeat the same command: it goes on with this payment, and pays once"
+REPEAT: Final = "repeat the same command: it resumes this payment, and pays only once"
 NOTHING: Final = "nothing was sent"
 
 
 def open_payment(deployment: Deployment, account: Address, about: str, *terms: object) -> Payment:
-    """Open what a command is asked to pay."""
+    """Open the on-disk journal of a payment, or the unfinished one with the same terms."""
     return PaymentFolder(find_folder() / "payments").open(deployment, account, about, *terms)
 
 
 @contextmanager
 def paying_once(*payments: Payment, as_json: bool) -> Iterator[None]:
-    """Run a block that makes the payments and tells the user so. What interrupts it says whether anything was sent."""
+    """Wrap the code that makes payments. If it is interrupted, tell the user whether anything was sent."""
     if _is_begun(payments):
-        click.echo("goes on with    what an interrupted command has sent; to pay once more, run this again", err=True)
+        click.echo("resuming        an interrupted payment; to pay a second time, run this again afterwards", err=True)
     try:
         yield
     except KeyboardInterrupt:

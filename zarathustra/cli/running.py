@@ -1,4 +1,4 @@
-"""Run a command's work on a network: work that only reads, or work with the user's account."""
+"""Run a command's async code against a network, read-only or with the user's key."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -14,17 +14,17 @@ T = TypeVar("T")
 
 
 def read(network: Network, work: Callable[[Reader], Awaitable[T]]) -> T:
-    """Return what `work` returns, which only reads."""
+    """Run `work` with a read-only connection to the network, and return its result."""
     return run_with(open_reader(network), work)
 
 
 def act(network: Network, key: EcdsaSecretKey, work: Callable[[Client], Awaitable[T]]) -> T:
-    """Return what `work` returns, which signs with the key."""
+    """Run `work` with a client that signs transactions with `key`, and return its result."""
     return run_with(open_client(network, key), work)
 
 
 def run_with(opening: AbstractAsyncContextManager[C], work: Callable[[C], Awaitable[T]]) -> T:
-    """Return what `work` returns of what is open meanwhile."""
+    """Enter an async context manager, run `work` with its value, and return the result."""
 
     async def run() -> T:
         async with opening as opened:

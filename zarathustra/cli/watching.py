@@ -1,4 +1,4 @@
-"""Wait for something on chain, and print each change as a line. On a terminal the time runs below it."""
+"""Poll on-chain state and print a line for each change. A terminal also shows the elapsed time."""
 
 import time
 from collections.abc import Awaitable, Callable
@@ -14,7 +14,7 @@ from zarathustra.sdk.reading.watch import poll
 
 __all__ = ["follow", "show_progress"]
 
-MAX_FAILURES: Final = 30  # in a row; a node that restarts is back before that
+MAX_FAILURES: Final = 30  # consecutive failures; enough for a node to restart
 
 T = TypeVar("T")
 
@@ -27,9 +27,10 @@ async def follow(
     seconds: float | None,
     as_json: bool,
 ) -> T:
-    """Return the first value that is done. Print every new description, unless `as_json`.
+    """Poll `fetch` until `is_done`, and return the last value. Each change is printed, unless `as_json` is set.
 
-    Raises Retry(STILL_RUNNING) after `seconds`, and what `fetch` raises when it fails many times in a row.
+    Raises Retry(STILL_RUNNING) after `seconds`, and re-raises the error of `fetch` after MAX_FAILURES failures in a
+    row.
     """
     started, shown, failures = time.monotonic(), "", 0
     answers = poll(fetch)

@@ -92,7 +92,7 @@ async def test_submit__interrupted_while_the_commit_is_on_its_way__resume_pays_o
     if signal_number is not signal.SIGKILL:
         assert interrupted.status == INTERRUPTED
         assert "zarathustra submission resume" in interrupted.err
-        assert "no bond is paid, unless the transaction is still on its way" in interrupted.err
+        assert "no bond is paid, unless the transaction is still pending" in interrupted.err
         assert "Traceback" not in interrupted.err
 
     await shell.rpc.call("evm_setAutomine", True)

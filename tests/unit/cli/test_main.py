@@ -81,7 +81,7 @@ def test_main__terminal_lacks_a_letter__shows_its_code(tmp_path: Path, monkeypat
         (("project", "show", "1_0"), "'1_0' is not a whole number"),
         (("project", "show", "１"), "'１' is not a whole number"),
         (("project", "watch", "1", "--timeout", "nan"), "'nan' is not a number of seconds"),
-        (("project", "show", "1", "--network", "/dev/zero"), "'/dev/zero' is no plain file"),
+        (("project", "show", "1", "--network", "/dev/zero"), "'/dev/zero' is not a regular file"),
         (("operator", "status", "0" * 300), "is not an address"),
     ],
 )

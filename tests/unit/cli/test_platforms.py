@@ -40,7 +40,7 @@ async def test_start_jailed__no_linux__says_so(monkeypatch: pytest.MonkeyPatch) 
 
 
 @pytest.mark.parametrize(
-    ("arguments", "words"), [(["devnet", "demo"], "only Linux"), (["run", "indexer"], "Linux and macOS")]
+    ("arguments", "words"), [(["devnet", "demo"], "needs Linux"), (["run", "indexer"], "use Linux")]
 )
 def test_start__windows__says_where_it_runs(monkeypatch: pytest.MonkeyPatch, arguments: list[str], words: str) -> None:
     monkeypatch.setattr(sys, "platform", "win32")

@@ -42,5 +42,5 @@ async def test_show_models__each_model__is_counted_on_a_terminal_only(
             assert await score(JOB) == RUN
     lines = shown.getvalue().split("\r\x1b[K")[1:]
     assert [line.partition("  ")[0] for line in lines] == (
-        ["trying model 1", "", "trying model 2", ""] if shown.isatty() else []
+        ["scoring model 1", "", "scoring model 2", ""] if shown.isatty() else []
     )

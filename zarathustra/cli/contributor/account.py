@@ -1,4 +1,4 @@
-"""`zarathustra account …`: what you hold, what the market owes you, and what it paid."""
+"""`zarathustra account`: shows an account's balance, credit and payments, and withdraws the credit."""
 
 from collections.abc import Sequence
 
@@ -19,20 +19,23 @@ from zarathustra.sdk.network import Network
 from zarathustra.sdk.reading.credits import fetch_credit
 
 token_option = click.option(
-    "--token", type=ADDRESS, default=format_address(ZERO_ADDRESS), help="A token's address. Default: the chain's coin."
+    "--token",
+    type=ADDRESS,
+    default=format_address(ZERO_ADDRESS),
+    help="The address of an ERC-20 token. By default, ETH.",
 )
 
 
 @click.group()
 def account() -> None:
-    """Show and withdraw your credit: what the contracts owe you."""
+    """Show your balance, and withdraw what the contracts owe you."""
 
 
 @account.command()
 @token_option
 @signing_options
 def show(network: Network, account: Account, token: Address, as_json: bool) -> None:
-    """Show your address, your balance in the chain's coin, and your credit."""
+    """Show your address, your ETH balance, and your credit (the amount that you can withdraw)."""
     address = account.address
 
     async def fetch(reader: Reader) -> tuple[Wei, Wei]:
@@ -52,7 +55,7 @@ def show(network: Network, account: Account, token: Address, as_json: bool) -> N
 @token_option
 @signing_options
 def withdraw_command(network: Network, account: Account, token: Address, as_json: bool) -> None:
-    """Withdraw your whole credit."""
+    """Transfer all your credit to your account: rewards, refunded bonds and leftover escrow."""
     amount = act(network, account.unlock(), lambda client: withdraw(client, token=token))
     rows = {"withdrawn": format_payment(token, amount)}
     echo_answer({"withdrawn": amount, "token": token}, rows, as_json=as_json)
@@ -61,7 +64,7 @@ def withdraw_command(network: Network, account: Account, token: Address, as_json
 @account.command()
 @signing_options
 def history(network: Network, account: Account, as_json: bool) -> None:
-    """List what the market credited to you and paid out."""
+    """List your credits and withdrawals."""
     address = account.address
 
     async def fetch(reader: Reader) -> Sequence[Seen]:

@@ -1,4 +1,4 @@
-"""What `submission submit` and `submission resume` do and print in a competition on a hidden test set."""
+"""The steps and output of `submission submit` and `submission resume` in a competition."""
 
 from functools import partial
 from math import inf
@@ -24,10 +24,10 @@ from zarathustra.sdk.reading.competitions import fetch_measure
 async def register_model(
     client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, steps: Steps
 ) -> None:
-    """Register a model and say what it takes to win."""
+    """Register a model, and print its CID, its ticket and the bond that a claim will need."""
     ticket = await register(client, tickets, project_id, parameters)
     path = tickets.path / ticket.name
-    steps.add("parameters", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
+    steps.add("model", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
     steps.add("ticket", path, ticket=str(path))
     project = await client.reader.market.fetch_stored_project(project_id)
     bond = format_payment(project.token, project.bond)
@@ -37,9 +37,9 @@ async def register_model(
 async def compete(
     client: Client, tickets: TicketFolder, project_id: ProjectId, steps: Steps, wait: float | None
 ) -> None:
-    """Take the account's entries in one competition as far as they can go, and print each stage once.
+    """Advance the account's entries in one competition as far as possible, and print each stage once.
 
-    It waits while a bond is at risk; with `wait` until the end, but for that many seconds at most.
+    This blocks while a bond is at risk. With `wait`, it blocks until the end, for at most that many seconds.
     """
     seconds, market = inf if wait is None else wait, client.reader.market
     project = await retry(
@@ -54,7 +54,7 @@ async def compete(
 
 
 class _Printer:
-    """Prints a position when its stage changes, and an outage when it begins."""
+    """Prints an entrant's position when its stage changes, and a warning when an outage begins."""
 
     def __init__(self, steps: Steps, project: StoredProject, measure: Measure) -> None:
         self._steps = steps

@@ -1,4 +1,4 @@
-"""`zarathustra submission dispute`: ask the resolver to look at a verdict."""
+"""`zarathustra submission dispute`: asks the network's resolver to review a verdict."""
 
 import click
 
@@ -19,10 +19,11 @@ from zarathustra.sdk.network import Network
 @click.argument("index", type=INDEX)
 @signing_options
 def dispute(network: Network, account: Account, project_id: int, index: int, as_json: bool) -> None:
-    """Dispute the verdict that promoted submission INDEX, with the network's bond, while its reward is withheld.
+    """Dispute the verdict that made submission INDEX the champion. This costs a bond, which the network sets.
 
-    Run `zarathustra verify` first: it says whether the verdict holds. If the resolver overturns it, the bond comes back
-    with a reward, and its signers are slashed. If not, the submission's contributor gets the bond.
+    You can dispute only while the reward is withheld. Run `zarathustra verify` first to see whether the verdict is
+    wrong. If the resolver overturns it, you get the bond back with a reward, and the operators that signed it are
+    slashed. Otherwise the submission's contributor gets your bond.
     """
 
     async def run(client: Client) -> tuple[Receipt, TaskId, Wei]:

@@ -21,15 +21,16 @@ from zarathustra.sdk.trying.trials import ScoredOn, Trial, try_model
 @click.command("dry-run")
 @click.argument("project_id", type=ID)
 @click.argument("parameters", type=FILE)
-@click.option("--save", type=NEW_FILE, help="Write the converted model to this file, as the wallet page needs it.")
+@click.option("--save", type=NEW_FILE, help="Save the converted model to this file, to submit it in the portal.")
 @json_option
 @network_option
 def dry_run(network: Network, project_id: int, parameters: Path, save: Path | None, as_json: bool) -> None:
-    """Score the model in PARAMETERS against the champion with the operators' own code. Nothing is sent or paid.
+    """Score the model file PARAMETERS against the champion with the operators' code. Nothing is sent or paid.
 
-    PARAMETERS is any model that `submission submit` takes.
+    PARAMETERS can be any model that `submission submit` accepts.
 
-    In a competition, this scores on training rows until the test set is released, and gives the exact verdict after.
+    In a competition, this uses the training rows until the test set is released. After that, it gives the exact
+    verdict.
     """
     read(network, lambda reader: print_engine_warning(reader, ProjectId(project_id)))
     with showing_progress("downloading the project and scoring the model"):
@@ -44,7 +45,7 @@ def dry_run(network: Network, project_id: int, parameters: Path, save: Path | No
 
 
 def describe_trial(trial: Trial) -> dict[str, str]:
-    """Return the rows that the command prints."""
+    """Return the labelled lines that `dry-run` prints for a result."""
     if trial.measure and trial.outcome is Outcome.NONE:
         return _describe_training_rows(trial, trial.measure)
     if trial.measure and trial.outcome in SCORED and trial.scored_on is ScoredOn.TEST_SET:

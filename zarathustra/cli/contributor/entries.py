@@ -43,10 +43,11 @@ def consent(
     payer: Address,
     file: Path,
 ) -> None:
-    """Let the account PAYER submit the model in PARAMETERS for you, and write your consent to FILE.
+    """Sign an entry for the model file PARAMETERS, so that the account PAYER can pay its bond, and write it to FILE.
 
-    Reward and name stay yours, and FILE tells nothing about the model. You need no coins for this. The ticket is kept:
-    once the bond is paid, `zarathustra submission resume` reveals the model, or `sign-reveal` lets the payer do it.
+    The submission and its reward stay yours, and FILE reveals nothing about the model. You need no ETH for this. Once
+    the bond is paid, reveal the model with `zarathustra submission resume`, or use `sign-reveal` to let the payer do
+    it.
     """
     content, _ = read(network, lambda reader: convert_model(reader, ProjectId(project_id), parameters))
     key = account.unlock()
@@ -60,7 +61,7 @@ def consent(
 @click.argument("file", type=FILE)
 @signing_options
 def pay(network: Network, account: Account, file: Path, as_json: bool) -> None:
-    """Pay the bond of the submission in FILE, which its author signed for you. What is left of it comes back to you."""
+    """Pay the bond for the entry in FILE, which its author made with `sign-entry`. Any refund goes to you."""
     entry = load_entry(file)
     index = act(network, account.unlock(), lambda client: pay_entry(client, entry))
     document = {"project_id": entry.project_id, "index": index, "author": entry.author}

@@ -1,4 +1,4 @@
-"""`zarathustra submission quote`, `list`, `show` and `watch`: what an entry costs, and how far it is."""
+"""`zarathustra submission quote`, `list`, `show` and `watch`: the cost and progress of submissions."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from datetime import timedelta
@@ -48,15 +48,15 @@ from zarathustra.sdk.reading.competitions import is_in_competition
 from zarathustra.sdk.reading.projects import Entry
 from zarathustra.sdk.reading.submissions import Progress, fetch_progress, list_submissions
 
-SHOWN_HASH: Final = 8  # characters; the whole one is in the JSON document
-YEAR: Final = len("2026-")  # left out, so that the table fits
+SHOWN_HASH: Final = 8  # characters; --json prints the full hash
+YEAR: Final = len("2026-")  # the year is cut off so that the table fits
 
 
 @click.command()
 @click.argument("project_id", type=ID)
 @signing_options
 def quote(network: Network, account: Account, project_id: int, as_json: bool) -> None:
-    """Show what it costs to enter a model in a project, and what it can bring."""
+    """Show what it costs to submit a model to a project, and what you can win."""
     address = account.address
 
     async def fetch(reader: Reader) -> tuple[EntryQuote, Project]:
@@ -75,13 +75,15 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
     terms = {"max_reward": params.max_reward, "fee": params.fee, "min_gain": params.min_gain, "ahead": ahead}
     offer = {"reward": found.offer.reward, "obstacle": found.offer.obstacle}
     won = f"up to {format_payment(found.token, found.offer.reward)}; the project can pay {found.offer.winners} winners"
-    kept = "the owner pays the fee" if params.owner_pays_misses else f"less {format_payment(params.token, params.fee)}"
+    kept = (
+        "the owner pays the fee" if params.owner_pays_misses else f"you pay {format_payment(params.token, params.fee)}"
+    )
     rows = {
-        "bond": f"{format_payment(found.token, found.payment)}; comes back with a reward, or after a near miss",
+        "bond": f"{format_payment(found.token, found.payment)}; refunded if your model wins or narrowly misses",
         "after a miss": f"{kept}; a worse or invalid model loses the bond",
         "gas": f"at most {format_ether(found.gas_cost)}",
         "reward": f"none: {found.offer.obstacle}" if found.offer.obstacle else won,
-        "for a gain of": f"{format_score(params.min_gain)} at least",
+        "gain needed": format_score(params.min_gain),
         "queue": f"{ahead} ahead",
         "your balance": format_ether(found.balance),
     }
@@ -93,16 +95,16 @@ def _echo_competition_quote(project_id: int, params: ProjectParams, competition:
     rows = {
         "competition": describe_phase(competition),
         "registering": "gas only",
-        "bond": f"{format_payment(params.token, params.bond)} if you claim a win; lost only by a false or silent claim",
+        "bond": f"{format_payment(params.token, params.bond)} per claim; lost if it is false or you miss your turn",
         "reward": f"up to {format_payment(params.token, params.max_reward)}, for one winner",
-        "for a gain of": f"{format_score(params.min_gain)} at least",
+        "gain needed": format_score(params.min_gain),
     }
     terms = {"bond": params.bond, "max_reward": params.max_reward, "min_gain": params.min_gain}
     echo_answer({"project_id": project_id, **terms, "competition": competition}, rows, as_json=as_json)
 
 
 @click.command("list")
-@click.option("--project", "project_id", type=ID, help="Only those of one project.")
+@click.option("--project", "project_id", type=ID, help="List only the submissions to this project.")
 @json_option
 @tickets_option
 @account_options
@@ -110,7 +112,7 @@ def _echo_competition_quote(project_id: int, params: ProjectParams, competition:
 def list_command(
     network: Network, account: Account, tickets: TicketFolder, project_id: int | None, as_json: bool
 ) -> None:
-    """List your submissions, and say whether one has to be resumed."""
+    """List your submissions, and warn if one must be resumed."""
     address = account.address
     chosen = None if project_id is None else ProjectId(project_id)
     found = tickets.list_open(network.deployment, address)
@@ -137,7 +139,7 @@ def list_command(
     for failure in found.failures:
         click.echo(describe_error(failure), err=True)
     if unfinished:
-        click.echo(f"\ninterrupted: {len(unfinished)}; finish with `{GO_ON}`, or lose a paid bond")
+        click.echo(f"\ninterrupted: {len(unfinished)}; finish with `{GO_ON}`, or you may lose a bond")
 
 
 @click.command()
@@ -146,7 +148,7 @@ def list_command(
 @json_option
 @network_option
 def show(network: Network, project_id: int, index: int, as_json: bool) -> None:
-    """Show a submission: how far it is, each stage with its time, and what its outcome means."""
+    """Show a submission's status, its timeline, and what its outcome means."""
     place = ProjectId(project_id), SubmissionIndex(index)
     _echo_progress(read(network, lambda reader: fetch_progress(reader, *place)), as_json=as_json)
 
@@ -154,7 +156,7 @@ def show(network: Network, project_id: int, index: int, as_json: bool) -> None:
 @click.command()
 @click.argument("project_id", type=ID)
 @click.argument("index", type=INDEX)
-@click.option("--timeout", type=SECONDS, help="Seconds; the exit status is 4 when they are over.")
+@click.option("--timeout", type=SECONDS, help="Give up after this many seconds, with exit status 4.")
 @json_option
 @network_option
 def watch(network: Network, project_id: int, index: int, timeout: float | None, as_json: bool) -> None:
@@ -179,7 +181,7 @@ async def follow_progress(
     seconds: float | None,
     as_json: bool,
 ) -> Progress:
-    """Print each stage until the submission is final. Raises Retry(STILL_RUNNING) with its place."""
+    """Print each stage until the submission is final. Raises Retry(STILL_RUNNING) after `seconds`."""
     try:
         return await follow(
             fetch,
@@ -194,7 +196,7 @@ async def follow_progress(
 
 
 def tell_outcome(steps: Steps, progress: Progress) -> None:
-    """Tell the outcome of a final submission, its scores if it has any, and what to do next."""
+    """Print a final submission's outcome, its scores if it has any, and what to do next."""
     final = progress.submission
     steps.add("outcome", final.outcome.name, outcome=final.outcome)
     if final.outcome in SCORED:
@@ -214,7 +216,7 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
         "submission": f"{progress.index} of project {progress.project_id}",
         "contributor": format_data(submission.contributor),
         "status": progress.status,
-        "parameters": submission.parameters_cid or "hidden until the reveal",
+        "model": submission.parameters_cid or "hidden until the reveal",
     }
     echo_rows({**rows, "report": progress.report_cid} if progress.report_cid else rows)
     click.echo()
@@ -227,7 +229,7 @@ def _echo_progress(progress: Progress, *, as_json: bool) -> None:
 
 
 def _describe_step(step: Step, after: Step | None) -> tuple[str, str, str, str, str]:
-    """Describe a step; it took until the next one, if the times of both are known."""
+    """Return a timeline row. Its duration is the time until the next step, if both times are known."""
     took = ""
     if after is not None and after.since_ms is not None and step.since_ms is not None:
         took = str(timedelta(seconds=(after.since_ms - step.since_ms) // 1_000))

@@ -12,7 +12,7 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.contributing.contributor import is_revealed
 from zarathustra.sdk.contributing.retrying import Notice, retry
 
-INDENT: Final = 16  # of the values that `Steps` prints
+INDENT: Final = 16  # the column where the texts of `Steps` start
 
 
 def print_notice(steps: Steps, notice: Notice) -> None:
@@ -26,7 +26,7 @@ def print_notice(steps: Steps, notice: Notice) -> None:
 
 
 async def print_reveal(reader: Reader, project_id: ProjectId, index: SubmissionIndex, steps: Steps) -> None:
-    """Print whether the chain shows the submission's reveal."""
+    """Check on chain whether the submission was revealed, and print the result."""
     place = f"submission {index} of project {project_id}"
     if await retry(lambda: is_revealed(reader, project_id, index), partial(print_notice, steps)):
         steps.add("revealed", place)

@@ -1,4 +1,4 @@
-"""`zarathustra project pull`: a project's files, as a contributor needs them."""
+"""`zarathustra project pull`: downloads a project's files for training."""
 
 from pathlib import Path
 

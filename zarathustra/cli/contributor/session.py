@@ -1,4 +1,4 @@
-"""One account on one network with its tickets, and what an interrupted command says."""
+"""Runs a contributor's command, and explains how to resume if it is interrupted."""
 
 import asyncio
 import signal
@@ -32,7 +32,7 @@ GO_ON: Final = "zarathustra submission resume"
 
 
 def tickets_option(command: F) -> F:
-    """Add --tickets, as a `TicketFolder`."""
+    """Add the --tickets option, which the command receives as a `TicketFolder`."""
 
     def load(_context: click.Context, _parameter: click.Parameter, value: Path | None) -> TicketFolder:
         return TicketFolder(value or find_folder() / "tickets")
@@ -42,14 +42,15 @@ def tickets_option(command: F) -> F:
         envvar="ZARATHUSTRA_TICKETS",
         type=FOLDER,
         callback=load,
-        help="Folder of the tickets. Default: zarathustra/tickets in $XDG_CONFIG_HOME or ~/.config.",
+        help="The folder for tickets, the files needed to reveal your models. By default, zarathustra/tickets in "
+        "$XDG_CONFIG_HOME or ~/.config.",
     )
     return option(command)
 
 
 @dataclass(frozen=True)
 class Session:
-    """One account on one network, with its tickets."""
+    """A contributor's network, key and ticket folder for the duration of one command."""
 
     network: Network
     key: EcdsaSecretKey
@@ -57,17 +58,17 @@ class Session:
     as_json: bool = False
 
     def list_open(self) -> OpenTickets:
-        """Return the account's open tickets."""
+        """Return the tickets of the account's unfinished submissions."""
         return self.folder.list_open(self.network.deployment, Address(compute_address(self.key)))
 
     def run(self, work: Callable[[Client], Coroutine[Any, Any, None]]) -> None:
-        """Run `work` with the account. When the user or the network ends it, say what is on chain and how to go on."""
+        """Run `work` with a client. After Ctrl-C, SIGTERM or an outage, print the on-chain state and how to resume."""
 
         async def run() -> None:
             async with open_client(self.network, self.key) as client:
                 working = asyncio.ensure_future(work(client))
-                # As asyncio does with SIGINT: an exception raised in any callback would be told as a failure.
-                with suppress(NotImplementedError):  # Windows has no such signal
+                # Cancel the task, as asyncio does on SIGINT. Raising in a callback would be reported as a failure.
+                with suppress(NotImplementedError):  # Windows has no signal handlers
                     asyncio.get_running_loop().add_signal_handler(signal.SIGTERM, working.cancel)
                 await working
 
@@ -84,7 +85,7 @@ class Session:
             raise
 
     def explain(self) -> list[dict[str, object]]:
-        """Print the state of every open ticket, and the command that finishes them; return the same for programs."""
+        """Print the state of each open ticket and the command to resume, and return the states for --json."""
         left = self.list_open().tickets
         if not left:
             click.echo("interrupted     nothing was paid", err=True)
@@ -94,16 +95,16 @@ class Session:
         except (ZarathustraError, TimeoutError):
             standings = [None] * len(left)
         for (path, ticket), standing in zip(left, standings, strict=True):
-            state = "the chain did not say what is paid" if standing is None else describe_standing(standing)
+            state = "cannot check whether the bond is paid" if standing is None else describe_standing(standing)
             click.echo(f"interrupted     project {ticket.project_id}: {state}; ticket {path}", err=True)
-        click.echo(f"go on with      {GO_ON}", err=True)
+        click.echo(f"resume with     {GO_ON}", err=True)
         return [to_facts(path, ticket, standing) for (path, ticket), standing in zip(left, standings, strict=True)]
 
 
 def is_interruption(error: ZarathustraError) -> bool:
-    """Return whether a failure left a paid bond that can still be lost, or something undone that time may heal.
+    """Return whether the user must resume after this error: a paid bond is at risk, or the error is transient.
 
-    A wait that ended first did not.
+    A `--wait` that timed out does not count.
     """
     is_paid = error.details.get("reveal_until") is not None
     return is_paid or (isinstance(error, Retry) and error.reason is not Reason.STILL_RUNNING)
@@ -120,23 +121,23 @@ async def _fetch_all(network: Network, tickets: list[Ticket]) -> list[Standing |
 
 
 def describe_standing(standing: Standing | Position) -> str:
-    """Say in words how far a ticket's submission is."""
+    """Describe the progress of a ticket's submission in one line."""
     if isinstance(standing, Position):
         return standing.status.rstrip(".")
     index, last = standing.index, standing.reveal_until
     if index is None:
-        return "no bond is paid, unless the transaction is still on its way"
+        return "no bond is paid, unless the transaction is still pending"
     if standing.status is SubmissionStatus.FINAL:
         return f"submission {index} is final: {standing.outcome.name}"
     if not standing.is_unfinished:
         return f"submission {index} is revealed; the operators do the rest"
     if last is None:
         return f"submission {index} is committed; it is revealed when its turn comes"
-    return f"submission {index} is committed; reveal it until block {last}, now {standing.head}, or the bond is lost"
+    return f"submission {index} is committed; reveal it by block {last} (now {standing.head}), or the bond is lost"
 
 
 def to_facts(path: Path, ticket: Ticket, standing: Standing | Position | None) -> dict[str, object]:
-    """Say the same in fields; without a `standing`, what the chain knows is null."""
+    """Return a ticket's state as JSON fields. Without a `standing`, the on-chain fields are null."""
     if isinstance(standing, Position):
         return {**to_facts(path, ticket, None), "stage": standing.stage.value}
     return {

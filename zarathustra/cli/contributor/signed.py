@@ -47,9 +47,9 @@ from zarathustra.sdk.network import Network
 def sign(
     network: Network, account: Account, tickets: TicketFolder, project_id: int, index: int, file: Path, upload: bool
 ) -> None:
-    """Sign the reveal of submission INDEX, and write it to FILE, for somebody who is online when its turn comes.
+    """Sign the reveal of submission INDEX and write it to FILE, so that somebody else can send it at your turn.
 
-    FILE contains your model, so give it only to somebody you trust. They upload it at its turn.
+    FILE contains your model, so give it only to somebody you trust. They run `submission send-reveal FILE`.
     """
     key = account.unlock()
     session = Session(network, key, tickets)
@@ -57,7 +57,7 @@ def sign(
     async def work(client: Client) -> None:
         ticket = await _find_unrevealed(client.reader, session, project_id, index)
         path, model = tickets.find_parameters(ticket), None
-        if upload or path is None:  # without a kept model, this only asks the pinning service
+        if upload or path is None:  # with no local copy, this only calls the pinning service
             await hand_in(client, ticket, path)
         else:
             model = read_kept_parameters(ticket, path)
@@ -74,7 +74,7 @@ async def _find_unrevealed(reader: Reader, session: Session, project_id: int, in
             if not standing.is_unfinished:
                 raise Invalid(Reason.BAD_TICKET, f"there is nothing to sign: {describe_standing(standing)}")
             return ticket
-    raise Invalid(Reason.BAD_TICKET, "no open ticket is of this submission", project_id=project_id, index=index)
+    raise Invalid(Reason.BAD_TICKET, "there is no open ticket for this submission", project_id=project_id, index=index)
 
 
 @click.command("send-reveal")
@@ -83,7 +83,7 @@ async def _find_unrevealed(reader: Reader, session: Session, project_id: int, in
 @account_options
 @network_option
 def send(network: Network, account: Account, tickets: TicketFolder, file: Path) -> None:
-    """Wait for the turn of the submission in FILE, and reveal it. This account pays the transaction, and no bond."""
+    """Wait for the turn of the submission in FILE, and reveal it. Your account pays only the gas."""
     signed, steps = load_reveal(file), Steps(as_json=False)
 
     async def work(client: Client) -> None:

@@ -1,4 +1,4 @@
-"""`zarathustra submission …`: try models, enter them, finish what was interrupted, and follow them."""
+"""The `zarathustra submission` command group, with `submit` and `resume`."""
 
 import asyncio
 import sys
@@ -48,14 +48,14 @@ from zarathustra.sdk.reading.submissions import Progress, fetch_progress
 
 
 def wait_option(command: F) -> F:
-    """Add --wait, as a number of seconds; None: do not wait."""
+    """Add the --wait option. The command receives a number of seconds, or None if it should not wait."""
     option = click.option(
         "--wait",
         type=SECONDS,
         metavar="[SECONDS]",
         is_flag=False,
         flag_value=inf,
-        help="Wait for the outcome, at most SECONDS if they are named; the exit status is 4 when they are over.",
+        help="Wait for the outcome. If SECONDS is given, give up after that time, with exit status 4.",
     )
     return option(command)
 
@@ -63,14 +63,14 @@ def wait_option(command: F) -> F:
 extensions_option = click.option(
     "--max-extensions",
     type=click.IntRange(min=0),
-    help="If operators give no verdict, pay one fee each for at most this many further tasks to stay first in the "
+    help="If operators give no verdict, pay one fee each for at most this many more evaluations to stay first in the "
     "queue. By default, as many as the bond would cover.",
 )
 
 
 @click.group()
 def submission() -> None:
-    """Try models, enter them, and follow them to their outcomes."""
+    """Test and submit models, and track their results."""
 
 
 for command in (quote, dry_run, list_command, show, watch, sign, send, consent, pay, dispute):
@@ -96,15 +96,17 @@ def submit(
     max_extensions: int | None,
     as_json: bool,
 ) -> None:
-    """Submit the model in PARAMETERS to a project.
+    """Submit the model file PARAMETERS to a project.
 
-    An open-architecture project takes an ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked
-    against the original. A project with a fixed architecture takes weights: safetensors, or a torch checkpoint.
+    An open-architecture project accepts an ONNX, LightGBM, XGBoost or CatBoost file, which is converted and checked
+    against the original. A project with a fixed architecture accepts weights, as safetensors or a torch checkpoint.
 
-    If the project has a hidden test set, this registers the model for gas only, and the model stays on your machine.
-    Run `zarathustra submission resume` once the test set is released. In other projects it pays the bond, waits for the
-    submission's turn, and reveals the model. If a new champion has left the model no chance by then, the submission is
-    given up for one fee and the model stays private. After the commit, outages are retried until the deadline.
+    In a competition, this registers the model's hash. That costs only gas, and the model stays on your machine. Run
+    `zarathustra submission resume` once the test set is released.
+
+    In a continuous project, this pays the bond, waits for the submission's turn, and reveals the model. If the model
+    cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
+    command retries through outages until the reveal deadline.
 
     A ticket file is saved first. Keep it: the model cannot be revealed without it. If the command is interrupted, run
     it again or run `submission resume`. Neither pays twice.
@@ -123,7 +125,7 @@ def submit(
                 await compete(client, tickets, ProjectId(project_id), steps, wait)
                 steps.finish()
                 return
-            tell, notify = partial(_tell, steps), partial(print_notice, steps)
+            tell, notify = partial(_print_standing, steps), partial(print_notice, steps)
             entered = await enter(client, tickets, ProjectId(project_id), content, tell, notify=notify)
             is_final = await _follow(client, entered, steps, wait, max_extensions)
             steps.finish()
@@ -149,12 +151,12 @@ def resume(
 ) -> None:
     """Continue all of this account's unfinished submissions. It is safe to run this more than once.
 
-    In a competition whose test set is released, it scores your models locally and claims with the bond if the best one
-    wins. It then keeps running until your turn, reveals the model, or collects the refund. Use `--wait 0` to do only
-    what is due now, as from cron.
+    In a competition whose test set is released, this scores your models locally. If the best one beats the baseline, it
+    pays the bond and claims the prize. It then keeps running until it has revealed the model at your turn, or got the
+    bond back. Use `--wait 0` to do only what is due now, for example from cron.
 
-    In other projects it commits if that is not done yet, and reveals; the most urgent first. It never pays a bond that
-    another account was asked to pay (`sign-entry`).
+    In a continuous project, this commits and reveals your submissions, the most urgent first. It never pays a bond that
+    you asked another account to pay with `sign-entry`.
     """
     session = Session(network, account.unlock(), tickets, as_json)
     found = session.list_open()
@@ -164,7 +166,7 @@ def resume(
     async def finish(client: Client, run: Run, earlier: Sequence[Run]) -> None:
         for one in earlier:
             await one.is_entered.wait()
-        tell, notify = partial(_tell, run.steps), partial(print_notice, run.steps)
+        tell, notify = partial(_print_standing, run.steps), partial(print_notice, run.steps)
         with failures.tell(run.steps):
             try:
                 entered = await go_on(client, tickets, run.path, run.ticket, tell, notify=notify)
@@ -179,11 +181,11 @@ def resume(
     async def work(client: Client) -> None:
         notify, seconds = partial(print_notice, Steps(as_json=as_json)), inf if wait is None else wait
         competing, standings = await retry(lambda: _sort_runs(client.reader, runs), notify, seconds=seconds)
-        competitions = {run.ticket.project_id: run for run in competing}.values()  # one run serves all its tickets
+        competitions = {run.ticket.project_id: run for run in competing}.values()  # one run per competition
         ours = [one for one in standings if not _waits_for_payer(tickets, *one)]
         order = sorted(ours, key=lambda one: one[0].urgency)
         urgent = [run for standing, run in order if standing.reveal_until is not None]
-        # What is paid goes on at once: while one waits for its turn or its outcome, the time of another would run out.
+        # Run paid submissions concurrently, so that none misses its deadline while another waits.
         await asyncio.gather(
             *(finish(client, run, urgent if standing.index is None else ()) for standing, run in order),
             *(finish_competition(client, run) for run in competitions),
@@ -206,7 +208,7 @@ def resume(
 
 @dataclass(frozen=True)
 class Run:
-    """One ticket that `resume` finishes. `is_entered`: it is revealed, or failed."""
+    """A ticket that `resume` is working on. `is_entered` is set once its model is revealed or it has failed."""
 
     path: Path
     ticket: Ticket
@@ -215,36 +217,36 @@ class Run:
 
 
 async def _sort_runs(reader: Reader, runs: Sequence[Run]) -> tuple[list[Run], list[tuple[Standing, Run]]]:
-    """Return the runs in competitions, and the others with their standings."""
+    """Split the runs into those in competitions and the others, which are paired with their on-chain state."""
     competing = [run for run in runs if await is_in_competition(reader, run.ticket.project_id)]
     return competing, [(await fetch_standing(reader, run.ticket), run) for run in runs if run not in competing]
 
 
 def _waits_for_payer(tickets: TicketFolder, standing: Standing, run: Run) -> bool:
-    """Return whether another account was asked to pay the bond, and has not; then tell so."""
+    """Return whether the submission is waiting for another account to pay its bond, and print a note if so."""
     if standing.index is not None or not tickets.is_left_to_payer(run.ticket):
         return False
     run.steps.add("ticket", run.path, ticket=str(run.path))
-    run.steps.add("waiting", "the account that you let pay has not paid the bond yet", waiting_for="payer")
+    run.steps.add("waiting", "the payer has not paid the bond yet", waiting_for="payer")
     return True
 
 
 @dataclass(frozen=True)
 class Failures:
-    """What failed for some tickets, while the others went on."""
+    """Collects the errors of individual tickets, so that the other tickets can continue."""
 
     errors: list[ZarathustraError] = field(default_factory=list)
 
     @contextmanager
     def tell(self, steps: Steps) -> Iterator[None]:
-        """Print a failure in the block, and go on behind it."""
+        """Catch and print an error in the block, and continue after it."""
         try:
             yield
         except ZarathustraError as error:
             self.add(steps, error)
 
     def add(self, steps: Steps, error: ZarathustraError) -> None:
-        """Print a failure, and note it among the steps of its ticket."""
+        """Print an error, and add it to its ticket's JSON document."""
         self.errors.append(error)
         click.echo(describe_error(error), err=True)
         steps.note(error=to_document(error))
@@ -252,7 +254,7 @@ class Failures:
 
 @contextmanager
 def _nothing_paid_before_the_ticket(steps: Steps) -> Iterator[None]:
-    """Let a refusal in the block say that nothing was paid, if that is certain."""
+    """Add the note "Nothing was paid" to an Invalid error that is raised before a ticket is saved."""
     try:
         yield
     except Invalid as error:
@@ -261,11 +263,11 @@ def _nothing_paid_before_the_ticket(steps: Steps) -> Iterator[None]:
         raise
 
 
-def _tell(steps: Steps, path: Path, standing: Standing) -> None:
-    """Tell how far a ticket's submission is."""
+def _print_standing(steps: Steps, path: Path, standing: Standing) -> None:
+    """Print a submission's ticket and its commit, each only once."""
     ticket, index = standing.ticket, standing.index
     if "ticket" not in steps.document:
-        steps.add("parameters", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
+        steps.add("model", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
         steps.add("ticket", path, ticket=str(path))
     if index is not None and "index" not in steps.document:
         place = f"submission {index} of project {ticket.project_id}"

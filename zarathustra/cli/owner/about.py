@@ -1,4 +1,4 @@
-"""`zarathustra project set-metadata`: what a published project says about itself."""
+"""`zarathustra project set-metadata`: updates a published project's title, description and upload service."""
 
 from functools import partial
 from pathlib import Path

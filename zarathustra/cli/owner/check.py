@@ -55,7 +55,7 @@ def check(network: Network | None, folder: Path, seed: bytes | None, test_set: P
 
 
 def show_models(open_scorer: OpenScorer) -> OpenScorer:
-    """Show on a terminal how many models have been scored: there are a dozen, and a large one takes minutes."""
+    """Wrap a scorer to show its progress. A check scores about a dozen models, and a large one takes minutes."""
     numbers, started = count(1), time.monotonic()
 
     @asynccontextmanager
@@ -63,7 +63,7 @@ def show_models(open_scorer: OpenScorer) -> OpenScorer:
         async with open_scorer() as score:
 
             async def score_shown(job: ScoringJob) -> ModelRun:
-                show_progress(f"trying model {next(numbers)}  {time.monotonic() - started:.0f} s")
+                show_progress(f"scoring model {next(numbers)}  {time.monotonic() - started:.0f} s")
                 return await score(job)
 
             try:

@@ -1,4 +1,4 @@
-"""`zarathustra project gate` and `sponsor`: when the submissions of a project are shown, and who pays for them."""
+"""`zarathustra project gate` and `sponsor`: set a project's gate contract and the account that may pay bonds."""
 
 from functools import partial
 from typing import Any, Final
@@ -21,13 +21,14 @@ MAX_PLACES: Final = 2**32 - 1
     type=WholeRange(1, MAX_OPEN_BLOCKS),
     default=100_000,
     show_default=True,
-    help="What waits for the gate after so many blocks is cancelled.",
+    help="Cancel submissions that are still waiting for the gate after this many blocks.",
 )
 @click.argument("address", type=ADDRESS)
 def gate(project_id: int, address: Address, blocks: int, **options: Any) -> None:
-    """Let submissions wait, hidden, until the contract at ADDRESS names their data.
+    """Set a gate: submissions stay hidden until the contract at ADDRESS provides their test data.
 
-    Possible once, while the project's baseline is evaluated. `gate` in terms.toml does it when you publish.
+    You can do this only once, while the project's baseline is being evaluated. To do it when you publish, set `gate` in
+    terms.toml.
     """
     send_call("gate named", project_id, partial(name_gate, gate=address, blocks=blocks), **options)
 
@@ -37,9 +38,10 @@ def gate(project_id: int, address: Address, blocks: int, **options: Any) -> None
 @click.argument("address", type=ADDRESS)
 @click.argument("places", type=WholeRange(0, MAX_PLACES))
 def sponsor(project_id: int, address: Address, places: int, **options: Any) -> None:
-    """Let the account ADDRESS pay for up to PLACES submissions at one time, by whatever authors.
+    """Let the account ADDRESS pay the bonds of up to PLACES pending submissions, by any contributors.
 
-    A project has one sponsor: the next one takes its place. No account gets fewer places than the network gives to all.
+    A project has one sponsor, so this replaces the previous one. The network's limit for every account still applies if
+    it is higher than PLACES.
     """
     send_call(
         "sponsor named", project_id, lambda client, one: client.market.set_sponsor(one, address, places), **options

@@ -1,4 +1,4 @@
-"""`zarathustra project top-up`, `close` and `withdraw`: the money of a published project."""
+"""`zarathustra project top-up`, `close` and `withdraw`: manage a published project's escrow."""
 
 from collections.abc import Awaitable, Callable
 from functools import partial
@@ -18,21 +18,21 @@ from zarathustra.sdk.owning import owner
 
 
 def call_options(command: F) -> F:
-    """Add what each of these commands takes: the project, the network, the account and --json."""
+    """Add the PROJECT_ID argument, --network, the key options and --json."""
     return click.argument("project_id", type=ID)(signing_options(command))
 
 
 @click.command("top-up")
-@click.option("--pool", type=AMOUNT, default=0, help="Add to what pays rewards, such as '2 ETH'.")
-@click.option("--budget", type=AMOUNT, default=0, help="Add to what pays evaluations.")
+@click.option("--pool", type=AMOUNT, default=0, help="The amount to add to the reward pool, such as '2 ETH'.")
+@click.option("--budget", type=AMOUNT, default=0, help="The amount to add to the budget for evaluation fees.")
 @call_options
 def top_up(project_id: int, pool: Wei, budget: Wei, **options: Any) -> None:
-    """Add money to a project that is not closed.
+    """Add funds to a project that is not closed.
 
-    Interrupted, the same command goes on: it pays once.
+    If the command is interrupted, run it again: it pays only once.
     """
     if pool + budget == 0:
-        raise click.UsageError("name an amount: --pool or --budget")
+        raise click.UsageError("pass an amount with --pool or --budget")
     network, account = options["network"], options["account"]
     payment = open_payment(network.deployment, account.address, f"top up project {project_id}", pool, budget)
     with paying_once(payment, as_json=options["as_json"]):
@@ -43,14 +43,14 @@ def top_up(project_id: int, pool: Wei, budget: Wei, **options: Any) -> None:
 @click.command()
 @call_options
 def close(project_id: int, **options: Any) -> None:
-    """Take no more submissions. Those that wait are still evaluated and paid."""
+    """Stop accepting submissions. Queued ones are still evaluated and paid."""
     send_call("closed", project_id, lambda client, one: client.market.close_project(one), **options)
 
 
 @click.command()
 @call_options
 def withdraw(project_id: int, **options: Any) -> None:
-    """Credit what is left of a closed project to its owner; `zarathustra account withdraw` pays it out."""
+    """Credit a closed project's remaining funds to its owner. `zarathustra account withdraw` then pays them out."""
     send_call("credited", project_id, lambda client, one: client.market.withdraw_escrow(one), **options)
 
 
@@ -63,7 +63,7 @@ def send_call(
     account: Account,
     as_json: bool,
 ) -> None:
-    """Send one transaction about a project, and print it."""
+    """Send one transaction for a project, and print its hash and block."""
     receipt = act(network, account.unlock(), lambda client: work(client, ProjectId(project_id)))
     sent = {"transaction": format_data(receipt.transaction_hash), "block": receipt.block_number}
     document = {"project_id": project_id, "done": done, **sent}

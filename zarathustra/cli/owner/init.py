@@ -79,22 +79,24 @@ class DeadlineType(click.ParamType):
 )
 @click.option("--target", metavar="COLUMN", help="The column to predict.")
 @click.option(
-    "--holdout", type=float, metavar="SHARE", help="Keep this share of the rows as a hidden test set, e.g. 0.3."
+    "--holdout", type=float, metavar="SHARE", help="The fraction of the rows to hide as the test set, e.g. 0.3."
 )
 @click.option(
     "--deadline",
     type=DeadlineType(),
     help="When entries close: a date, an ISO time (UTC by default), or a period from now such as 30d, 12h or 10min.",
 )
-@click.option("--group", metavar="COLUMN", help="Hide whole groups, such as all rows of a customer.")
-@click.option("--time", metavar="COLUMN", help="Hide the latest rows by this column.")
+@click.option(
+    "--group", metavar="COLUMN", help="Split by this column, so that all rows of one customer, say, stay together."
+)
+@click.option("--time", metavar="COLUMN", help="Use the latest rows by this column as the test set.")
 @click.option(
     "--metric",
     type=click.Choice(tuple(METRICS), case_sensitive=False),
     help="By default rmse for numbers, accuracy for balanced classes, and otherwise auc or log-loss.",
 )
 @click.option(
-    "--baseline", type=click.Choice(BASELINES), help="The model to beat. By default the best one that is tried."
+    "--baseline", type=click.Choice(BASELINES), help="The model to beat. By default, the best of the built-in ones."
 )
 @click.option(
     "--model",
@@ -125,12 +127,13 @@ class DeadlineType(click.ParamType):
 @json_option
 @click.pass_context
 def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bool, **options: Any) -> None:
-    """Write a new project into FOLDER.
+    """Create a new project in FOLDER.
 
-    With --data, --holdout and --deadline it is a competition on a hidden test set: the command splits your data, trains
-    a baseline, and shows what the prize is likely to buy. The test set is saved beside FOLDER.
+    With --data, --holdout and --deadline, the project is a competition on a hidden test set. The command splits your
+    data, trains a baseline, and estimates how good a model must be to earn the prize. The test set is saved next to
+    FOLDER.
 
-    Without --data it is a small example that you can publish as it is, or adapt.
+    Without --data, it is a small example that you can publish as it is, or adapt.
     """
     given = {name: value for name, value in options.items() if value not in (None, "", ()) and value is not False}
     _validate_options(context, given, has_data=data is not None)
@@ -180,7 +183,7 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
 
 
 def _build_start(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
-    """Build a project with public test rows, after a warning. The readers of data are imported only here."""
+    """Warn that the test rows will be public, and build such a project. The data readers are imported lazily."""
     from zarathustra.sdk.creating.start import build_start, name_project
     from zarathustra.sdk.creating.texts import build_text_start
     from zarathustra.sdk.tables.features import build_features

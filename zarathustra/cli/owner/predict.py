@@ -61,7 +61,7 @@ def export(network: Network | None, project: str, output: Path, force: bool) -> 
     if isinstance(predictor.preprocessing, Supervised):
         _tell("wrote", f"{output}, which takes raw inputs and predicts {predictor.preprocessing.target.name}")
     else:
-        _tell("wrote", f"{output}, the network alone, without preprocessing")
+        _tell("wrote", f"{output}, the model only, without preprocessing")
 
 
 def _reserve(path: Path, force: bool) -> AbstractContextManager[WriteFile]:
@@ -71,13 +71,13 @@ def _reserve(path: Path, force: bool) -> AbstractContextManager[WriteFile]:
 
 
 def _open_model(network: Network | None, project: str) -> Predictor:
-    """Load the model and say which one it is. A number is always an id; write a folder named 7 as ./7."""
+    """Load the model and print its description. A number is always an id; write a folder named 7 as ./7."""
     if not project.isdigit():
         if not Path(project).is_dir():
             raise click.BadParameter(f"{project!r} is neither a project id nor a folder", param_hint="PROJECT")
         predictor = load_predictor(Path(project))
     elif network is None:
-        raise click.UsageError("a project id needs a network: name --network, or run `zarathustra config init`")
+        raise click.UsageError("a project id needs a network: pass --network, or run `zarathustra config init`")
     else:
         project_id = ProjectId(ID.convert(project, None, None))
         predictor = read(network, lambda reader: fetch_predictor(reader, project_id))

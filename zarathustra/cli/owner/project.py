@@ -1,4 +1,4 @@
-"""`zarathustra project …`: publish projects, pay for them, and look at them."""
+"""The `zarathustra project` command group, with `show`, `list` and `watch`."""
 
 from typing import TYPE_CHECKING, Any, Final
 
@@ -34,7 +34,7 @@ if TYPE_CHECKING:
     from zarathustra.kit.measures import Measure
 
 NO_VALUE: Final = "-"
-INDENT: Final = 20  # of the values that `show` prints
+INDENT: Final = 20  # the column where the values of `show` start
 MAX_TITLE: Final = 28  # characters; the table must fit 80 columns
 
 
@@ -58,7 +58,7 @@ MAX_TITLE: Final = 28  # characters; the table must fit 80 columns
     )
 )
 def project() -> None:
-    """Publish projects, pay for them, and look at them."""
+    """Create, publish, download and manage projects and competitions."""
 
 
 @project.command()
@@ -66,7 +66,7 @@ def project() -> None:
 @json_option
 @network_option
 def show(network: Network, project_id: int, as_json: bool) -> None:
-    """Show a project: what it is about, its terms, its champion and its latest submissions."""
+    """Show a project's description, terms, champion and latest submissions."""
     from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure  # loads numpy
     from zarathustra.sdk.reading.engines import fetch_engine_warning
 
@@ -96,7 +96,7 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
 
 
 @project.command("list")
-@click.option("--limit", type=WholeRange(1, 1_000), default=20, show_default=True, help="How many, latest first.")
+@click.option("--limit", type=WholeRange(1, 1_000), default=20, show_default=True, help="How many to list.")
 @json_option
 @network_option
 def list_command(network: Network, limit: int, as_json: bool) -> None:
@@ -111,12 +111,12 @@ def list_command(network: Network, limit: int, as_json: bool) -> None:
 
 @project.command()
 @click.argument("project_id", type=ID)
-@click.option("--until-open", is_flag=True, help="End when the project takes submissions, or never will.")
-@click.option("--timeout", type=SECONDS, help="Seconds; the exit status is 4 when they are over.")
+@click.option("--until-open", is_flag=True, help="Stop once the project accepts submissions, or never will.")
+@click.option("--timeout", type=SECONDS, help="Give up after this many seconds, with exit status 4.")
 @json_option
 @network_option
 def watch(network: Network, project_id: int, until_open: bool, timeout: float | None, as_json: bool) -> None:
-    """Print each change of a project until it is closed, or its competition is over."""
+    """Print each change to a project until it is closed or its competition is over."""
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
     ends |= {ProjectStatus.OPEN} if until_open else set()
 
@@ -159,7 +159,7 @@ def _describe(found: Listing, measure: "Measure") -> dict[str, Any]:
         "reward": f"up to {found.format_amount(params.max_reward)} ({params.reward_rule.name})",
         "pool left": found.format_amount(project.pool_free),
         "budget left": found.format_amount(project.budget_free),
-        **({} if found.covered is None or found.competition else {"both pay for": f"{found.covered} more submissions"}),
+        **({} if found.covered is None or found.competition else {"enough for": f"{found.covered} more submissions"}),
         "bond / fee": f"{found.format_amount(params.bond)} / {found.format_amount(params.fee)}",
         "gain needed": (measure.format_gain if found.competition else format_score)(params.min_gain),
         "rounds": params.rounds,
@@ -167,12 +167,12 @@ def _describe(found: Listing, measure: "Measure") -> dict[str, Any]:
         **({"gate": f"{format_address(gate.gate)}, until block {gate.until}"} if gate else {}),
         "architecture": params.architecture_cid,
         "evaluator": params.evaluator_cid,
-        "initial parameters": params.parameters_cid,
+        "initial weights": params.parameters_cid,
     }
 
 
 def _describe_test_data(found: Listing, measure: "Measure") -> dict[str, str]:
-    """Say what models are scored on, and what the champion scored there."""
+    """Return the rows that describe the test data and the champion's score."""
     project, index = found.project, found.project.champion_index
     if found.competition is None:
         champion = {"champion": f"submission {index}, score {format_score(project.champion_score)}"}

@@ -30,7 +30,7 @@ from zarathustra.sdk.trying.preflight import open_jailed
 
 __all__ = ["check", "publish", "show_models"]
 
-INDENT: Final = 16  # of the texts that `Steps` prints
+INDENT: Final = 16  # the column where the texts of `Steps` start
 KEEP_IT: Final = (
     "Keep that file secret, and back it up: without it, nobody can win. A private copy is in your configuration folder."
 )

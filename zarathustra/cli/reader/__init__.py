@@ -1,1 +1,1 @@
-"""Commands that need neither network nor key."""
+"""General commands: profiles, shell completion, reason codes, and verification of verdicts."""

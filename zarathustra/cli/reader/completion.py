@@ -1,4 +1,4 @@
-"""`zarathustra completion`: let a shell complete commands and options."""
+"""`zarathustra completion`: shell tab completion for commands and options."""
 
 import click
 from click.shell_completion import get_completion_class
@@ -10,7 +10,7 @@ SHELLS = ("bash", "zsh", "fish")
 @click.argument("shell", type=click.Choice(SHELLS))
 @click.pass_context
 def completion(context: click.Context, shell: str) -> None:
-    """Print the completion script of SHELL. For bash: `source <(zarathustra completion bash)`."""
+    """Print the tab-completion script for SHELL. For bash: `source <(zarathustra completion bash)`."""
     found = get_completion_class(shell)
     if found is None:
         raise click.BadParameter(f"no completion for {shell!r}")

@@ -1,4 +1,4 @@
-"""`zarathustra config …` and `zarathustra network …`: profiles, so that other commands need no options."""
+"""`zarathustra config` and `zarathustra network`: profiles that save a network and a key."""
 
 from dataclasses import replace
 from functools import partial
@@ -42,17 +42,19 @@ from zarathustra.signing.keystore import find_address, load_ecdsa_keystore, read
 
 @click.group()
 def config() -> None:
-    """Keep networks and keys in profiles."""
+    """Manage profiles, each of which saves a network and a key."""
 
 
 @config.command()
 @click.argument("name", default=DEFAULT_NAME)
-@click.option("--network", type=FILE, required=True, help="The network file; a copy of it is kept.")
+@click.option("--network", type=FILE, required=True, help="The network file. The profile stores a copy.")
 @click.option("--key-file", type=FILE, help="Your web3 v3 keystore. If omitted, a new key is generated.")
-@click.option("--password-file", type=PASSWORD_FILE, help="The file with its password. If omitted, you are prompted.")
+@click.option(
+    "--password-file", type=PASSWORD_FILE, help="A file with the key's password. If omitted, you are prompted."
+)
 @json_option
 def init(name: str, network: Path, key_file: Path | None, password_file: Path | None, as_json: bool) -> None:
-    """Write the profile NAME and use it from now on."""
+    """Save a network and a key as the profile NAME, and make it the active profile."""
     profile, path = _write_profile(name, network, key_file, password_file)
     _echo_profile(name, profile, path, as_json=as_json)
 
@@ -60,11 +62,11 @@ def init(name: str, network: Path, key_file: Path | None, password_file: Path | 
 def find_or_create_profile(
     network: Path | None, key_file: Path | None, password_file: Path | None
 ) -> tuple[Path, Account]:
-    """Return the network file and the account. If neither the options nor the profile name a key, run `config init`."""
+    """Return the network file and the account. If no key is configured, create a profile as `config init` does."""
     context = click.get_current_context()
     profile = load_context_profile(context).override(key_file=key_file, password_file=password_file)
     if (network := network or profile.network) is None:
-        raise click.UsageError("name the network file with --network")
+        raise click.UsageError("pass the network file with --network")
     if profile.key_file is not None:
         return network, Account(profile.key_file, profile.password_file, profile.shared_password_file)
     name = context.find_root().params.get("profile") or load_config(find_folder()).use
@@ -74,7 +76,7 @@ def find_or_create_profile(
 
 def _write_profile(name: str, network: Path, key_file: Path | None, password_file: Path | None) -> tuple[Profile, Path]:
     folder = find_folder()
-    load_network_file(network)  # before a password is asked for
+    load_network_file(network)  # validate it before prompting for a password
     key = key_file.absolute() if key_file else _create_key(folder, name, password_file)
     profile = Profile(add_network(folder, name, network), key, password_file and password_file.absolute())
     path = change_config(folder, lambda found: replace(found, use=name, profiles={**found.profiles, name: profile}))
@@ -85,7 +87,7 @@ def _write_profile(name: str, network: Path, key_file: Path | None, password_fil
 @json_option
 @click.pass_context
 def show(context: click.Context, as_json: bool) -> None:
-    """Show the profile in use, with what the environment sets over it."""
+    """Show the active profile, including overrides from environment variables."""
     folder = find_folder()
     chosen = context.find_root().params.get("profile")
     name = chosen or load_config(folder).use
@@ -96,7 +98,7 @@ def show(context: click.Context, as_json: bool) -> None:
 @click.argument("name")
 @json_option
 def use(name: str, as_json: bool) -> None:
-    """Use the profile NAME from now on."""
+    """Make NAME the active profile."""
     folder = find_folder()
 
     def choose(found: Config) -> Config:
@@ -112,17 +114,17 @@ def use(name: str, as_json: bool) -> None:
 @json_option
 @account_options
 def keep_password_command(account: Account, as_json: bool) -> None:
-    """Keep the password of your key in the system's keyring: you are not asked again."""
+    """Save your key's password in the system keyring, so that you are not prompted again."""
     password = find_file_password(account.profile) or ask_password(f"Password of {account.key_file}")
-    load_ecdsa_keystore(account.key_file, password)  # a wrong one would fail at every later command
-    address = read_address(account.key_file)  # by which the password is found again
+    load_ecdsa_keystore(account.key_file, password)  # never store a wrong password
+    address = read_address(account.key_file)  # the keyring entry's name
     keep_password(address, password)
     echo_answer({"address": address}, {"kept": f"the password of {format_address(address)}"}, as_json=as_json)
 
 
 @click.group()
 def network() -> None:
-    """Keep the files of networks."""
+    """Add and list networks."""
 
 
 @network.command()
@@ -130,7 +132,7 @@ def network() -> None:
 @click.argument("file", type=FILE)
 @json_option
 def add(name: str, file: Path, as_json: bool) -> None:
-    """Check a network's FILE, and add the network as profile NAME with the key that is in use."""
+    """Validate the network file FILE, and save it as the profile NAME with your current key."""
     folder = find_folder()
     kept = add_network(folder, name, file)
 
@@ -157,7 +159,7 @@ def list_networks(as_json: bool) -> None:
 
 
 def _create_key(folder: Path, name: str, password_file: Path | None) -> Path:
-    """Draw a key and keep it under the profile's name; a key that is there already is taken."""
+    """Generate a key for the profile unless it already has one, and return the keystore's path."""
     validate_name(name)
     path = folder / "keys" / f"{name}.json"
     if not path.exists():
@@ -179,7 +181,7 @@ def _echo_profile(name: str, profile: Profile, path: Path, *, as_json: bool) -> 
 
 
 def _to_texts(profile: Profile) -> dict[str, str | None]:
-    """Return a profile's files, and the address of its key."""
+    """Return a profile's file paths and its account's address as strings."""
     address = find_address(profile.key_file) if profile.key_file else None
     files = {"network": profile.network, "key_file": profile.key_file, "password_file": profile.password_file}
     texts = {name: str(path) if path else None for name, path in files.items()}

@@ -1,4 +1,4 @@
-"""`zarathustra reason`: the meaning of a reason code."""
+"""`zarathustra reason`: explains a reason code."""
 
 import click
 

@@ -1,4 +1,4 @@
-"""`zarathustra verify`: check a verdict on this machine."""
+"""`zarathustra verify`: checks the operators' verdict on a submission locally."""
 
 import sys
 from pathlib import Path
@@ -20,15 +20,15 @@ REFUSED: Final = 1
 @click.command()
 @click.argument("subject", metavar="PROJECT_ID|RECEIPT")
 @click.argument("submission", type=INDEX, required=False)
-@click.option("--save", type=NEW_FILE, help="Also write a receipt: anyone can check it with a node of their own.")
+@click.option("--save", type=NEW_FILE, help="Also write a receipt file, which anyone can verify independently.")
 @json_option
 @network_option
 def verify(network: Network, subject: str, submission: int | None, save: Path | None, as_json: bool) -> None:
-    """Check what the operators certified of a submission: seed, votes, report, scores and outcome.
+    """Verify the operators' verdict on a submission by scoring it again locally.
 
-    Name a project and a submission, or the file of a receipt. The same models are scored again, on the same data, with
-    the operators' own code. In a competition, the claim and the reward are checked too. The exit status is 1 if a check
-    fails.
+    Pass a project id and a submission number, or a receipt file. The command checks the seed, votes, report, scores and
+    outcome, and in a competition also the claim and the reward. It uses the same models, data and code as the
+    operators. The exit status is 1 if a check fails.
     """
     if submission is None:
         if save is not None:

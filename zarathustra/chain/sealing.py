@@ -11,8 +11,7 @@ from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract
-from zarathustra.chain.calls import LATEST, explain_revert
-from zarathustra.chain.nodes.quantities import format_data, parse_data
+from zarathustra.chain.calls import LATEST, build_request, explain_revert
 from zarathustra.chain.nodes.rpc import CallReverted, Rpc
 from zarathustra.chain.operator_set import parse_operator_set
 from zarathustra.chain.port import Deployment
@@ -23,7 +22,7 @@ NO_SEAL: Final = frozenset({"SealedTooRecently", "NoOperators"})
 
 
 class SealReader:
-    """Reads at the head. All methods raise Retry when no node answers."""
+    """Simulates the next seal at the head block. Raises Retry when no RPC node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -31,9 +30,9 @@ class SealReader:
 
     async def fetch_next_operators(self) -> tuple[Operator, ...] | None:
         """Return the operators of the set that a seal would give now; None if it is too early for one."""
-        request = {"data": format_data(build_program(self._governance))}
+        request = build_request(None, build_program(self._governance))
         try:
-            blob: bytes = await self._rpc.call("eth_call", request, LATEST, parse=parse_data)
+            blob = bytes(await self._rpc.w3.eth.call(request, LATEST))
         except CallReverted as error:
             reverted = explain_revert(error, "simulate a seal")
             if reverted.details["error"] in NO_SEAL:

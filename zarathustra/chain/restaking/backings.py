@@ -11,11 +11,10 @@ from typing import Final
 
 from zarathustra.chain import abi
 from zarathustra.chain.abi import Contract, decode_event, load_abi
-from zarathustra.chain.calls import LATEST, ViewCall, explain_revert, fetch_head, fetch_views
+from zarathustra.chain.calls import LATEST, ViewCall, explain_reverts, fetch_head, fetch_views
 from zarathustra.chain.events.logs import Log, LogFilter, Pace, scan_spans
 from zarathustra.chain.nodes.answers import Refused
-from zarathustra.chain.nodes.quantities import format_quantity, parse_data
-from zarathustra.chain.nodes.rpc import CallReverted, Rpc
+from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.port import Deployment
 from zarathustra.chain.stored import OperatorRecord, OperatorStatus
 from zarathustra.core.errors import Invalid
@@ -200,11 +199,8 @@ async def find_error(rpc: Rpc, view: ViewCall, *, gas: int) -> str | None:
 
 async def call_source(rpc: Rpc, view: ViewCall, *, gas: int) -> bytes:
     """Simulate a call that runs the stake source's code. Raises Invalid(REVERTED), also if it runs out of gas."""
-    request = {**view.to_call().params[0], "gas": format_quantity(gas)}
     try:
-        response: bytes = await rpc.call("eth_call", request, LATEST, parse=parse_data)
-    except CallReverted as error:
-        raise explain_revert(error, f"call {view.function}") from error
+        with explain_reverts(f"call {view.function}"):
+            return bytes(await rpc.w3.eth.call({**view.to_transaction(), "gas": gas}, LATEST))
     except Refused as error:
         raise Invalid(Reason.REVERTED, f"call {view.function}", error=error.message) from error
-    return response

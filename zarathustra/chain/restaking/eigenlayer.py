@@ -9,10 +9,10 @@ from dataclasses import dataclass
 from typing import Any, Final
 
 from zarathustra.chain.abi import EIGENLAYER_ADAPTER, WORD_LENGTH, Abi, Contract, load_abi, parse_abi
-from zarathustra.chain.calls import LATEST, ViewCall, fetch_view
+from zarathustra.chain.calls import ViewCall, fetch_code, fetch_view
 from zarathustra.chain.contracts import SendingContract
 from zarathustra.chain.deployments.immutables import fill_template
-from zarathustra.chain.nodes.quantities import format_data, parse_data
+from zarathustra.chain.nodes.quantities import format_data
 from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.chain.restaking.backings import SLASH_GAS, call_source
 from zarathustra.chain.sending.transactions import Sender
@@ -97,7 +97,7 @@ async def read(rpc: Rpc, contract: Address, function: str, *arguments: object) -
 
 async def fetch_adapter(rpc: Rpc, address: Address) -> Adapter | None:
     """Return the adapter at `address`, or None if the code there is not exactly this release's EigenLayerAdapter."""
-    code: bytes = await rpc.call("eth_getCode", format_data(address), LATEST, parse=parse_data)
+    code = await fetch_code(rpc, address)
     if not code:
         return None
     template = load_abi(EIGENLAYER_ADAPTER).template

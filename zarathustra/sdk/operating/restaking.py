@@ -16,7 +16,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, OperatorId, Wei
 from zarathustra.sdk.client import Client, Reader
 
-RESTAKE_GAS: Final = 1_200_000  # all transactions of `restake` together
+RESTAKE_GAS: Final = 900_000  # all transactions of `restake`; they use about 680,000
 
 
 @dataclass(frozen=True)
@@ -174,7 +174,8 @@ async def fetch_restaking(reader: Reader, operator: OperatorId) -> Restaking | N
     backed, slashes, allocation = backings.find(operator), backings.list_slashes(operator), None
     if backed is None and not slashes:
         return None
-    if backed is not None and (adapter := await fetch_adapter(reader.rpc, backings.source)):
+    # `stake` was read with a gas limit. If that failed, uncapped calls to the same contracts could run out of gas.
+    if backed and backed.stake is not None and (adapter := await fetch_adapter(reader.rpc, backings.source)):
         with suppress(Invalid):
             allocation = await fetch_allocation(reader.rpc, adapter, backed.backing.account)
     return Restaking(backings.block, backed, allocation, slashes)

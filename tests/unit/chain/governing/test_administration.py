@@ -159,7 +159,7 @@ async def test_simulate_from__call_would_revert__says_why() -> None:
     answers = iter([CallReverted("execution reverted", b""), "0x"])
 
     def answer(request: dict[str, str], _block: object) -> str:
-        assert request["from"] == TEXT
+        assert request["from"].lower() == TEXT
         outcome = next(answers)
         if isinstance(outcome, Exception):
             raise outcome

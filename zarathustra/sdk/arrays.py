@@ -1,7 +1,7 @@
-"""Arrays by name as the safetensors files that projects hold.
+"""Encodes and decodes NumPy arrays and torch tensors as safetensors files.
 
-The safetensors library writes memory as it lies, so a transposed array would come out scrambled. Here an array's values
-count, however they lie. Other dtypes are cast where no value changes.
+The safetensors library writes raw memory, which would scramble a transposed array, so arrays are made contiguous first.
+Unsupported dtypes are cast if that changes no value.
 """
 
 from collections.abc import Mapping
@@ -20,7 +20,7 @@ from zarathustra.sdk.file_reading import describe_content
 PARAMETERS: Final = (np.dtype(np.float32),)
 DATA: Final = tuple(map(np.dtype, (np.float32, np.float16, np.uint8, np.int64)))  # see `formats.evaluators.data_set`
 ADVICE: Final = "`zarathustra project init --data` makes one from a table"
-_UPPER_HALF: Final = np.dtype([("upper_half", "<u2")])  # of a float32: numpy has no bfloat16
+_UPPER_HALF: Final = np.dtype([("upper_half", "<u2")])  # bfloat16, which NumPy lacks, is the upper half of a float32
 DTYPES: Final = MappingProxyType(
     {
         **{f"F{size * 8}": np.dtype(f"<f{size}") for size in (2, 4, 8)},
@@ -32,7 +32,7 @@ DTYPES: Final = MappingProxyType(
 
 
 def is_safetensors(content: bytes) -> bool:
-    """Return whether a file begins as safetensors do: with the length of a header, and a brace."""
+    """Return whether a file starts like safetensors: a header length, followed by an opening brace."""
     return content[LENGTH_BYTES - 1 : LENGTH_BYTES + 1] == b"\0{"
 
 
@@ -62,9 +62,9 @@ def encode_data_set(arrays: Mapping[str, Any]) -> bytes:
 
 
 def normalise_data_set(content: bytes) -> bytes:
-    """Return a data set's file in the dtypes that operators take; as it is, if it has these.
+    """Cast a data set file to the dtypes that operators accept. A file that has them is returned unchanged.
 
-    Raises Invalid(BAD_DATA) for a file of another format, and as `encode_data_set`.
+    Raises Invalid(BAD_DATA) if the file is not safetensors, and like `encode_data_set`.
     """
     if not is_safetensors(content):
         raise Invalid(Reason.BAD_DATA, f"found {describe_content(content)}, wanted a safetensors file; {ADVICE}")
@@ -78,18 +78,18 @@ def encode_arrays(arrays: Mapping[str, Any], dtypes: tuple[np.dtype[Any], ...]) 
 
 
 def to_array(values: Any) -> NDArray[Any]:
-    """Return a numpy array, or a torch tensor on any device, as an array. Its memory may lie in any order."""
+    """Convert an array or a torch tensor on any device to a NumPy array, which may not be contiguous."""
     if not hasattr(values, "detach"):
         return np.asarray(values)
     tensor = values.detach().cpu()
-    if tensor.is_floating_point() and tensor.element_size() < 4:  # numpy has no bfloat16; each is a float32
+    if tensor.is_floating_point() and tensor.element_size() < 4:  # NumPy has no bfloat16
         tensor = tensor.float()
     found: NDArray[Any] = tensor.numpy()
     return found
 
 
 def _cast(name: str, values: NDArray[Any], dtypes: tuple[np.dtype[Any], ...]) -> NDArray[Any]:
-    """Return the values in the order of their indices, as the dtype that they have or the first that holds them all."""
+    """Return a C-contiguous array in its own dtype if that is allowed, or else in the first that loses no value."""
     if values.dtype.kind not in "fiub":
         raise Invalid(Reason.BAD_SHAPE, "tensor holds no numbers", name=name, dtype=values.dtype)
     if values.dtype in dtypes:

@@ -1,8 +1,9 @@
-"""Maps a checkpoint of the original torch module to the tensors of the architecture that was converted from it.
+"""Maps a torch checkpoint to the tensors of the architecture that `from_torch` made from the same module.
 
-The module calls a tensor `layer1.0.conv.weight`, and the architecture `layer1_0_conv.weight`. Some tensors also change
-during conversion. `from_torch` records how in a suffix of the node's id, after it has checked that the rule reproduces
-the node's tensors. An architecture has no other place for this, and contributors have nothing but the architecture.
+The module calls a tensor `layer1.0.conv.weight`, and the architecture calls it `layer1_0_conv.weight`. The conversion
+also transforms some tensors. `from_torch` records the transformation as a suffix of the node's id, after checking that
+it reproduces the node's tensors. The id is the only place for this, because contributors have nothing but the
+architecture.
 """
 
 import re
@@ -26,7 +27,7 @@ TRANSPOSED_ATTENTION: Final = "__qkvT"
 COMPUTED: Final = "__computed"  # only `from_torch` can compute these tensors
 SUFFIXES: Final = (TRANSPOSED, FIRST_ROWS, ATTENTION, TRANSPOSED_ATTENTION, COMPUTED)
 
-# What peft adds to the names in a module, and leaves out of its files: the adapter's name, and its wrappers.
+# Name parts that peft adds in a module but leaves out of its files: the adapter's name and its wrappers.
 _PEFT: Final = re.compile(r"(?<=lora_[AB])_.+(?=_(?:weight|bias)$)|_modules_to_save_[^_]+|_base_layer")
 # State that is saved with a model and does not change its outputs.
 _UNUSED: Final = re.compile(r"(^|[._])(loss|criterion|metrics?)[._]|(position_ids|inv_freq|masked_bias|attn\.bias)$")
@@ -43,7 +44,7 @@ Arrays = dict[str, NDArray[Any]]
 def restore_parameters(arrays: Mapping[str, NDArray[Any]], architecture: Architecture) -> Arrays | None:
     """Return the trainable tensors under the architecture's names, or None if the checkpoint lacks one.
 
-    Raises Invalid(BAD_SHAPE) if the checkpoint would become another model than the one that was saved.
+    Raises Invalid(BAD_SHAPE) if the result would compute something different from the saved model.
     """
     checkpoint = Checkpoint(arrays)
     restored: Arrays = {}
@@ -61,7 +62,7 @@ def restore_parameters(arrays: Mapping[str, NDArray[Any]], architecture: Archite
 
 
 def _restore_tied(checkpoint: "Checkpoint", nodes: list[Node]) -> tuple[Arrays, set[str]] | None:
-    """Restore the tensors that these nodes share. A file may hold them under any of their names, or under all."""
+    """Restore tied weights. A checkpoint may store them under the name of any node that shares them, or of all."""
     found = [one for node in nodes if (one := checkpoint.restore(node.id, node))]
     if not found and nodes[0].id.endswith(COMPUTED):
         message = (
@@ -89,7 +90,7 @@ def _refuse_leftovers(checkpoint: "Checkpoint", architecture: Architecture, used
     is_wrapped = len(roots) == 1 and not any(node.id.lstrip("_").startswith(min(roots)) for node in architecture.nodes)
 
     def is_harmless(name: str) -> bool:
-        """Return whether a tensor is no layer, and is known to be unused or belongs to a wrapper around the model."""
+        """Return whether a leftover tensor can be ignored: it is known to be unused, or belongs to a wrapper."""
         if name.endswith(".weight") and checkpoint.arrays[name].ndim > 1:
             return False
         return _UNUSED.search(name) is not None or (is_wrapped and name.partition(".")[0] not in roots)
@@ -160,7 +161,7 @@ class Checkpoint:
         return tensors, used
 
     def _find_attention_inputs(self, projection: str) -> list[str]:
-        """Return the weights nearest to an output projection that make query, key and value: one fused, or three."""
+        """Find the query, key and value weights nearest to an output projection: one fused tensor, or three."""
         size, parts = self.arrays[projection].size, projection.split(".")[:-2]
         for depth in range(len(parts), -1, -1):
             scope = "".join(f"{part}." for part in parts[:depth])
@@ -178,10 +179,10 @@ class Checkpoint:
 
 
 def _limit_variance(norm: Arrays) -> Arrays:
-    """Return an equivalent BatchNorm whose variance operators accept: the excess moves into the weight."""
+    """Return an equivalent BatchNorm whose variance is within the operators' limit, by rescaling its weight."""
     variance = norm["running_var"].astype(np.float64)
     limited = np.where(np.isfinite(variance) & (variance > MAX_MAGNITUDE), MAX_MAGNITUDE - EPSILON, variance)
-    with np.errstate(all="ignore"):  # an invalid variance stays, and is refused by its name
+    with np.errstate(all="ignore"):  # an invalid variance is kept, so that validation can name it
         factor = np.where(limited < variance, np.sqrt((limited + EPSILON) / (variance + EPSILON)), 1)
     return norm | {"running_var": limited.astype(np.float32), "weight": (norm["weight"] * factor).astype(np.float32)}
 

@@ -1,4 +1,4 @@
-"""The connection of one account to one network. Every call of the SDK uses it."""
+"""`Reader` and `Client`: the connections to a network that every asynchronous SDK function takes."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import AbstractAsyncContextManager, AsyncExitStack, asynccontextmanager
@@ -25,7 +25,7 @@ from zarathustra.telemetry.log import get_logger
 
 @dataclass(frozen=True)
 class Reader:
-    """A network without an account: for all calls that only read."""
+    """Read-only connection to a network's contracts and IPFS files. It needs no account."""
 
     network: Network
     rpc: Rpc
@@ -39,15 +39,16 @@ class Reader:
 
     @property
     def holdout(self) -> HoldoutReader:
-        """Reads competitions on a hidden test set."""
+        """Reader for the Holdout contract, which runs competitions on a hidden test set."""
         return HoldoutReader(self.rpc, self.deployment)
 
 
 @dataclass(frozen=True)
 class Client:
-    """A network with an account that signs transactions, and adds artefacts if it has an IPFS node of its own.
+    """Connection to a network with an account that signs transactions.
 
-    `pinning` copies from that node what the account reveals.
+    `writer` uploads to the user's own IPFS node, if there is one. `pinning` copies revealed models from that node to a
+    pinning service.
     """
 
     reader: Reader
@@ -65,7 +66,7 @@ class Client:
 
     @property
     def holdout(self) -> HoldoutContract:
-        """Sends the transactions of competitions on a hidden test set."""
+        """Sender for transactions to the Holdout contract, which runs competitions on a hidden test set."""
         return HoldoutContract(self.sender, self.reader.deployment)
 
 
@@ -74,7 +75,7 @@ OpenReader = Callable[[Network], AbstractAsyncContextManager[Reader]]
 
 @asynccontextmanager
 async def open_reader(network: Network, rpc: Rpc | None = None) -> AsyncIterator[Reader]:
-    """Open a network for reading: through its own nodes, or through `rpc`."""
+    """Open a read-only connection to a network, through `rpc` if given, or else through the network's RPC nodes."""
     async with AsyncExitStack() as stack:
         if rpc is None:
             rpc = await stack.enter_async_context(HttpRpc(network.rpc_urls, chain_id=network.deployment.chain_id))
@@ -93,7 +94,7 @@ async def open_reader(network: Network, rpc: Rpc | None = None) -> AsyncIterator
 async def open_client(
     network: Network, key: EcdsaSecretKey, *, poll_seconds: float = DEFAULT_POLL_S
 ) -> AsyncIterator[Client]:
-    """Open a network with an account. Use one client per key at a time: it alone assigns the key's nonces."""
+    """Connect to a network with an account. Use only one client per key at a time, because it assigns the nonces."""
     async with open_reader(network) as reader:
         sender = PersonSender(
             reader.rpc, key.reveal(), chain_id=network.deployment.chain_id, on_intent=log_intent, poll_s=poll_seconds
@@ -102,7 +103,7 @@ async def open_client(
 
 
 def build_client(reader: Reader, sender: Sender) -> Client:
-    """Return the client whose transactions `sender` sends."""
+    """Build a client that sends its transactions through `sender`."""
     network = reader.network
     return Client(
         reader=reader,
@@ -116,5 +117,5 @@ def build_client(reader: Reader, sender: Sender) -> Client:
 
 
 async def log_intent(intent: Intent) -> None:
-    """Log a transaction at level debug before it is broadcast: after a crash the log shows what may still be mined."""
+    """Log a transaction at debug level before it is broadcast, so that the log shows what is pending after a crash."""
     get_logger(component="sender").debug("Transaction signed", nonce=intent.nonce, sender=intent.sender)

@@ -8,7 +8,7 @@ from typing import Final
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-# Models that contain their own architecture, by how their files begin.
+# Magic bytes of model files that contain their own architecture.
 WHOLE_MODELS: Final = {
     rb"\x08[\x03-\x1f][\x12\x1a\x22\x28\x32\x3a\x42]": "an ONNX model",
     rb"tree\r?\nversion=": "a LightGBM model",
@@ -16,10 +16,10 @@ WHOLE_MODELS: Final = {
     rb"CBM1": "a CatBoost model",
     rb'.{8}\{"__metadata__":\{"graph":': "a model file for an open-architecture project",
 }
-# How files begin that people have in place of the right one, and what they are.
+# Magic bytes of files that users often pass by mistake, with a description for the error message.
 OTHER_FILES: Final = (
     *WHOLE_MODELS.items(),
-    (rb"version https://git-lfs", "the pointer of a file that Git LFS keeps: run `git lfs pull`"),
+    (rb"version https://git-lfs", "a Git LFS pointer: run `git lfs pull`"),
     (rb"(?i)\s*<(!doctype html|html|head|body|!--)", "a web page (HTML): download the file itself, perhaps signed in"),
     (rb"(?i)\s*<", "an XML file"),
     (rb"PK\x03\x04", "a zip archive"),
@@ -38,9 +38,9 @@ OTHER_FILES: Final = (
 
 
 def read_file(path: Path, *, max_bytes: int) -> bytes:
-    """Return the content of a file.
+    """Return a file's content.
 
-    Raises Invalid: OVERSIZE above the limit, UNREADABLE for anything that is no file or cannot be read.
+    Raises Invalid(OVERSIZE) above the limit, and Invalid(UNREADABLE) if the path is not a readable file.
     """
     try:
         if not path.is_file():
@@ -54,11 +54,11 @@ def read_file(path: Path, *, max_bytes: int) -> bytes:
             raise Invalid(Reason.OVERSIZE, "file is too large", path=path, bytes=size, limit=max_bytes)
         return content
     except (OSError, ValueError) as error:  # ValueError: a NUL in the path
-        raise Invalid(Reason.UNREADABLE, "read file", path=path, error=error) from error
+        raise Invalid(Reason.UNREADABLE, "cannot read the file", path=path, error=error) from error
 
 
 def _find_other_name(path: Path) -> str:
-    """Return a hint at a file that the person may mean: Windows hides that one is called `terms.toml.txt`."""
+    """Return a "did you mean" hint for a missing file. For example, Windows hides the `.txt` of `terms.toml.txt`."""
     if path.exists() or not path.parent.is_dir():
         return ""
     names = [one.name for one in path.parent.iterdir()]
@@ -67,7 +67,7 @@ def _find_other_name(path: Path) -> str:
 
 
 def describe_content(content: bytes) -> str:
-    """Say what a file is that is not what it should be."""
+    """Guess a file's type from its first bytes, and describe it for an error message."""
     if not content.strip(b"\0"):
         return "an empty file"
     return next(

@@ -1,4 +1,4 @@
-"""Read and write what a person names as a file. It is measured before it is read."""
+"""Reads and writes the files that users name, with size limits and atomic writes."""
 
 from collections.abc import Callable, Iterator
 from contextlib import contextmanager
@@ -17,19 +17,19 @@ WriteFile = Callable[[str | bytes], None]
 
 
 def read_text(path: Path, *, max_bytes: int) -> str:
-    """Return a text that a person wrote. Raises as `read_file`, and UNREADABLE with the line of what is no text."""
+    """Read a text file in any common encoding. Raises like `read_file`, and Invalid(UNREADABLE) if it is not text."""
     try:
         return decode_text(read_file(path, max_bytes=max_bytes))
     except ValueError as error:
-        raise Invalid(Reason.UNREADABLE, f"the file is no text: {error}", path=path) from error
+        raise Invalid(Reason.UNREADABLE, f"the file is not text: {error}", path=path) from error
 
 
 def read_parameters(path: Path) -> bytes:
-    """Return the parameters in a model's file, or in a folder that `save_pretrained` wrote, as safetensors.
+    """Read the weights in a model file or a `save_pretrained` folder, and return them as safetensors.
 
-    Raises as `read_file` and `models.decode_model`.
+    Raises like `read_file` and `models.decode_model`.
     """
-    from zarathustra.sdk.models import encode_model  # with numpy: commands that read no model start sooner
+    from zarathustra.sdk.models import encode_model  # lazy, because it imports NumPy
 
     return encode_model(path)
 
@@ -46,21 +46,21 @@ def read_data_set(path: Path) -> bytes:
 
 
 def write_file(path: Path, content: bytes) -> Path:
-    """Write a file whole or not at all, and its folder if that is missing. Raises Invalid(UNREADABLE)."""
+    """Write a file atomically, and create its folder if needed. Raises Invalid(UNREADABLE)."""
     try:
         path.parent.mkdir(parents=True, exist_ok=True)
         replace_file(path, content, mode=SHARED)
     except OSError as error:
-        raise Invalid(Reason.UNREADABLE, "write file", path=path, error=error.strerror) from error
+        raise Invalid(Reason.UNREADABLE, "cannot write the file", path=path, error=error.strerror) from error
     return path
 
 
 @contextmanager
 def reserve_file(path: Path, *, is_overwriting: bool = False, mode: int = SHARED) -> Iterator[WriteFile]:
-    """Check that `path` can be written, and give the function that writes it whole or not at all.
+    """Check up front that `path` can be written, and yield a function that writes it atomically.
 
-    Raises Invalid(BAD_SETTING) at once: when the file exists, unless `is_overwriting`, and when its folder takes no
-    file. Nothing is left behind if the function is not called.
+    Raises Invalid(BAD_SETTING) if the folder is not writable, or if the file exists and `is_overwriting` is not set.
+    Nothing is left behind if the function is not called.
     """
     if path.exists() and not is_overwriting:
         raise Invalid(Reason.BAD_SETTING, "file exists", path=path)
@@ -82,4 +82,4 @@ def _explain(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:
-        raise Invalid(Reason.BAD_SETTING, "create file", path=path, cause=error.strerror) from error
+        raise Invalid(Reason.BAD_SETTING, "cannot create the file", path=path, cause=error.strerror) from error

@@ -1,7 +1,7 @@
-"""Private copies of test sets, named by their seal.
+"""Private local copies of test sets, named by their seal: the hash that is published on chain.
 
-An owner needs its copy to release the test set weeks after publishing. A claimant needs one to hand it to the operators
-even if the owner has stopped serving it.
+An owner needs a copy to release the test set weeks after publishing. A contributor who claims the prize needs one to
+give to the operators even if the owner has stopped serving it.
 """
 
 from contextlib import suppress

@@ -1,8 +1,8 @@
-"""Models as people save them, read as what operators take: a safetensors file with tensors named `<node>.<tensor>`.
+"""Converts checkpoints to the format that operators accept: safetensors with tensors named `<node>.<tensor>`.
 
-Taken are safetensors, also in parts; what torch saves, without running code from the file; numpy's archives; and
-modules or arrays in memory. The wrappers around them are known by their structure, not by their names: a checkpoint
-holds one mapping of tensors, and names that all begin alike were wrapped. A file that operators take stays as it is.
+It reads safetensors (also sharded), torch files (without running their code), NumPy archives, and modules or arrays in
+memory. Wrappers are recognized by structure: a checkpoint holds one state dict, and a prefix that all names share comes
+from a wrapper. A file that is already valid is returned unchanged.
 """
 
 import json
@@ -32,19 +32,19 @@ from zarathustra.sdk.checkpoints import restore_parameters
 from zarathustra.sdk.file_reading import describe_content, read_file
 
 PRETRAINED_FILES: Final = ("model.safetensors", "model.safetensors.index.json", "adapter_model.safetensors")
-MAX_DEPTH: Final = 4  # of mappings around a checkpoint's model
-MAX_INDEX_BYTES: Final = 1024 * 1024  # of a model in parts
-COUNTER: Final = "num_batches_tracked"  # of BatchNorm; numpy may have given it a dimension
+MAX_DEPTH: Final = 4  # nesting depth at which to look for a checkpoint's state dict
+MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
+COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter; NumPy may have given it a dimension
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
-COMPILED: Final = "_orig_mod"  # torch.compile puts it anywhere
+COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
 ADVICE: Final = "save the parameters alone: torch.save(model.state_dict(), 'model.pt')"
 NOT_TENSORS: Final = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
-MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # of Python, and of Lightning's hyperparameters
+MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # mapping classes of Python and Lightning
 LAYER_TENSOR: Final = re.compile(r"(^|[._])(weight|bias|running_mean|running_var)(_[a-z0-9_]+)?$")
 
 
 class Module(Protocol):
-    """What is needed of a `torch.nn.Module`. This module imports torch only to read torch's files."""
+    """The part of `torch.nn.Module` that is needed here, so that torch is imported only to read its files."""
 
     def state_dict(self) -> Mapping[str, Any]:
         """Return the tensors by name."""
@@ -83,7 +83,10 @@ def _read_path(path: Path) -> bytes:
 
 
 def _take_state(model: Module) -> Mapping[str, Any]:
-    """Return a module's tensors by name: of what `build_module` gave, somewhere in it, only those that are trained."""
+    """Return a module's state dict.
+
+    If it contains a module from `build_module`, return only that one's trainable tensors.
+    """
     parts = getattr(model, "modules", lambda: ())()
     graphs = [part for part in parts if isinstance(getattr(part, "architecture", None), Architecture)]
     if len(graphs) != 1:
@@ -93,9 +96,9 @@ def _take_state(model: Module) -> Mapping[str, Any]:
 
 
 def fit_submission(content: bytes, architecture: AnyArchitecture) -> bytes:
-    """Return the file to submit: a checkpoint is renamed to a fixed architecture's tensors.
+    """Return the file to submit, with a checkpoint's tensors renamed to match a fixed architecture.
 
-    Raises Invalid if operators would refuse it.
+    Raises Invalid if operators would reject it.
     """
     if isinstance(architecture, Architecture):
         content = fit_parameters(content, architecture)
@@ -104,10 +107,10 @@ def fit_submission(content: bytes, architecture: AnyArchitecture) -> bytes:
 
 
 def fit_parameters(parameters: bytes, architecture: Architecture) -> bytes:
-    """Return a checkpoint under the tensor names of an architecture, as `checkpoints` describes.
+    """Rename a checkpoint's tensors to match an architecture; see `checkpoints.py`.
 
-    Frozen tensors are left out: operators have them. A file that lacks a tensor is returned unchanged. Raises
-    Invalid(BAD_SHAPE) if the result would be another model than the one that was saved.
+    Frozen tensors are left out, because operators have them. A file that lacks a tensor is returned unchanged. Raises
+    Invalid(BAD_SHAPE) if the result would compute something different from the saved model.
     """
     found = _read_shapes(parameters)
     if not found or found.keys() == architecture.tensors.keys():
@@ -117,10 +120,10 @@ def fit_parameters(parameters: bytes, architecture: Architecture) -> bytes:
 
 
 def decode_model(content: bytes, read_part: ReadPart) -> bytes:
-    """Return the parameters in a file as safetensors.
+    """Convert a model file of any supported format to safetensors.
 
-    `read_part` returns another file beside it, of a model that lies in several. Raises Invalid: BAD_HEADER for a file
-    that is no model, BAD_SHAPE for one that is ambiguous, OVERSIZE, and NO_TORCH where only torch reads it.
+    `read_part` reads another shard of a sharded model. Raises Invalid with BAD_HEADER if the file is not a model,
+    BAD_SHAPE if it is ambiguous, OVERSIZE if it is too large, and NO_TORCH if reading it needs torch.
     """
     if is_safetensors(content) and not _needs_change(content):
         return content
@@ -128,7 +131,7 @@ def decode_model(content: bytes, read_part: ReadPart) -> bytes:
 
 
 def _needs_change(content: bytes) -> bool:
-    """Return whether a safetensors file has other names or dtypes than operators take. What is broken, they refuse."""
+    """Return whether a safetensors file needs renaming or casting. A corrupt file is left for validation to reject."""
     shapes = _read_shapes(content)
     try:
         read_tensors(content, shapes, DTYPES)
@@ -138,7 +141,7 @@ def _needs_change(content: bytes) -> bool:
 
 
 def _read_shapes(content: bytes) -> Mapping[str, Shape]:
-    """Return what a safetensors file holds; nothing if it is broken, which its parser tells."""
+    """Return the shapes in a safetensors file, or an empty mapping if it is corrupt. Validation reports that later."""
     try:
         return find_shapes(content)
     except Invalid:
@@ -146,7 +149,7 @@ def _read_shapes(content: bytes) -> Mapping[str, Shape]:
 
 
 def _read_tensors(content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
-    """Return what a file holds by name: tensors, perhaps with other things around them."""
+    """Load a model file as a mapping, which may be nested and may hold more than tensors."""
     if is_safetensors(content):
         return decode_arrays(content)
     if content.startswith(b"PK\x03\x04"):
@@ -164,7 +167,7 @@ def _read_tensors(content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
 
 
 def _list_archive(content: bytes) -> list[str]:
-    """Return the names in a zip archive, unless it would unpack to more than a model can have."""
+    """List a zip archive's members. Raises Invalid(OVERSIZE) if they would unpack to more than a model's size limit."""
     try:
         members = zipfile.ZipFile(BytesIO(content)).infolist()
     except (zipfile.BadZipFile, ValueError, NotImplementedError) as error:
@@ -175,11 +178,11 @@ def _list_archive(content: bytes) -> list[str]:
 
 
 def _load_torch(content: bytes) -> Mapping[str, Any]:
-    """Return what torch saved. No code from the file runs: objects other than tensors and containers are skipped."""
+    """Load a torch file safely: none of its code runs, and objects other than tensors and containers are skipped."""
     try:
         import torch
     except ImportError as error:
-        why = 'torch saved this file, and reads it: pip install "zarathustra-avs[evaluation]"'
+        why = 'reading this file needs torch: pip install "zarathustra-avs[evaluation]"'
         raise Invalid(Reason.NO_TORCH, why) from error
     try:
         is_archive = content.startswith(b"PK")  # torch cannot list the classes in its old format
@@ -210,20 +213,20 @@ def _skip_mapping(*_: object) -> OrderedDict[object, object]:
 
 
 def _read_parts(index: bytes, read_part: ReadPart) -> Mapping[str, Any]:
-    """Return the tensors of a model that lies in several files, which an index names."""
+    """Load the tensors of a sharded model from the files that its index lists."""
     try:
         names = sorted({Path(name).name for name in json.loads(index)["weight_map"].values()})
     except (ValueError, KeyError, TypeError, AttributeError, RecursionError) as error:
-        raise Invalid(Reason.BAD_HEADER, "the index of a model in parts has no weight_map") from error
+        raise Invalid(Reason.BAD_HEADER, "the index of the sharded model has no weight_map") from error
     tensors: dict[str, Any] = {}
     length = 0
     for name in names:
         part = read_part(name)
         length += len(part)
         if length > MAX_PARAMETERS_BYTES:
-            raise Invalid(Reason.OVERSIZE, "the model's parts are too large together", limit=MAX_PARAMETERS_BYTES)
+            raise Invalid(Reason.OVERSIZE, "the model's shards are too large in total", limit=MAX_PARAMETERS_BYTES)
         if b'"weight_map"' in part[:MAX_INDEX_BYTES] and not is_safetensors(part):
-            raise Invalid(Reason.BAD_HEADER, "the index of a model in parts names an index", name=name)
+            raise Invalid(Reason.BAD_HEADER, "the index of the sharded model lists another index", name=name)
         tensors |= _read_tensors(part, read_part)
     return tensors
 
@@ -234,9 +237,9 @@ def _encode(found: Mapping[str, Any]) -> bytes:
 
 
 def _find_model(found: Mapping[str, Any]) -> Mapping[str, Any]:
-    """Return the one mapping of tensors in a checkpoint. Raises Invalid(BAD_SHAPE) if there are several, or none."""
+    """Find the state dict in a checkpoint. Raises Invalid(BAD_SHAPE) unless there is exactly one."""
     models = dict(_iter_models(found))
-    # Beside a model there may be a random generator's state, a loss history or class weights. None has layers.
+    # A checkpoint may also hold RNG state, a loss history or class weights. None of those has layer names.
     layered = {place: one for place, one in models.items() if any(map(_is_in_layer, one))}
     models = layered or models
     if not models:
@@ -256,10 +259,10 @@ def _is_integer(tensor: Any) -> bool:
 
 
 def _iter_models(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
-    """Yield each mapping of tensors, with its place.
+    """Yield each candidate state dict in a nested checkpoint, with its dotted path.
 
-    An optimizer's have numbers for names, so they are none. Nor is a tensor without dimensions: it counts batches, or
-    is a loss. No op stores one.
+    Optimizer state is skipped, because its keys are numbers. Scalars are skipped too: they are batch counters or
+    losses, and no op stores one.
     """
     named = {name: one for name, one in found.items() if isinstance(name, str) and not name.endswith(COUNTER)}
     tensors = {name: one for name, one in named.items() if hasattr(one, "dtype") and getattr(one, "shape", None)}
@@ -274,7 +277,7 @@ def _iter_models(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[st
 
 
 def _unwrap_names(tensors: Iterable[str]) -> list[str]:
-    """Return the names without what wrappers put before them."""
+    """Strip the prefixes that wrappers such as DataParallel or torch.compile add to tensor names."""
     names = [[part for part in name.split(".") if part != COMPILED] for name in tensors]
     wrappers = {tuple(name[: -_count_own(name)]) for name in names}
     if len(wrappers) == 1:
@@ -283,5 +286,5 @@ def _unwrap_names(tensors: Iterable[str]) -> list[str]:
 
 
 def _count_own(name: list[str]) -> int:
-    """Return how many parts of a name say which tensor of which node it is."""
+    """Return how many trailing parts of a dotted name identify the node and its tensor."""
     return 3 if name[-2:-1] and name[-2] in PARTS_OF_ATTENTION else 2

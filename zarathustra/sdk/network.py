@@ -1,11 +1,12 @@
-"""The network file: chain nodes, where artefacts are, and deployment. It comes from an operator, and has no secret.
+"""Reads and writes the network file, which lists a network's RPC nodes, IPFS endpoints and contract addresses.
 
-`ipfs_api_url` is the user's own IPFS node, which takes what the user publishes. Contributors can do without one: then
-`ipfs_gateway_urls` say where artefacts are read, and submissions go to the project's drop box.
+The file comes from an operator, and contains no secret. `ipfs_api_url` is the user's own IPFS node, which stores what
+the user publishes. Contributors can do without one: they then read artefacts from `ipfs_gateway_urls`, and send models
+to an upload service.
 
-`engines` are those that the network's operators have; only projects with one of them are evaluated. `formats` are
-the newer artefact formats that they have enabled, such as `evaluator/2`. `upload_url` is an upload service that
-operators run, which takes winning models and released test sets.
+`engines` are the scoring engines that the network's operators run. `formats` are the newer artefact formats that they
+have enabled, such as `evaluator/2`. `upload_url` is the operators' upload service, which accepts winning models and
+released test sets.
 """
 
 import json
@@ -32,15 +33,15 @@ from zarathustra.sdk.files import read_file, write_file
 from zarathustra.store.endpoints import is_loopback
 
 MAX_NETWORK_BYTES: Final = 256 * 1024
-IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # at least one of them
-DEFAULT_ENGINES: Final = (CPU,)  # of a file that names none, as the first release wrote it
-PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # of a new network: what this release computes without a GPU
+IPFS_NAMES: Final = ("ipfs_api_url", "ipfs_gateway_urls")  # at least one is required
+DEFAULT_ENGINES: Final = (CPU,)  # for a file that lists none, as 0.1.0 wrote it
+PROCESSOR_ENGINES: Final = (FLOAT32, EXACT, CPU)  # for a new network: all CPU engines of this release
 LEGACY_ENGINES: Final = (EXACT, CPU)  # the default of SDK functions that are older than `float32`
 
 
 @dataclass(frozen=True)
 class Network:
-    """A network's chain nodes, IPFS nodes and contracts. `ipfs_api_url` is empty for a reader without a node."""
+    """A network's RPC nodes, IPFS nodes and contracts. `ipfs_api_url` is empty if the user has no IPFS node."""
 
     rpc_urls: tuple[str, ...]
     ipfs_api_url: str
@@ -65,7 +66,10 @@ class Network:
 
 @dataclass(frozen=True)
 class NetworkFile:
-    """All that a network file says. Most programs need only the `network`. `added`: by a later release."""
+    """The full content of a network file. Most programs need only `network`.
+
+    `added` preserves the keys that a later release wrote.
+    """
 
     rpc_urls: tuple[str, ...]
     ipfs_api_url: str
@@ -100,11 +104,14 @@ def load_network_file(path: Path) -> NetworkFile:
     try:
         return parse_network_file(decode_text(raw), path.parent)
     except ValueError as error:
-        raise Invalid(Reason.BAD_SETTING, "read network file", path=path, cause=error) from error
+        raise Invalid(Reason.BAD_SETTING, "cannot read the network file", path=path, cause=error) from error
 
 
 def parse_network_file(text: str, folder: Path) -> NetworkFile:
-    """Parse a network file that lies in `folder`. Raises ValueError that says what is wrong, and as `load_record`."""
+    """Parse a network file, resolving paths against `folder`.
+
+    Raises ValueError with the cause, and like `load_record`.
+    """
     document = parse_json(text)
     optional = (*IPFS_NAMES, "engines", "formats", "upload_url")
     validate_names("network file", document, ("rpc_urls", "deployment"), optional=optional)
@@ -146,14 +153,14 @@ def _to_document(file: NetworkFile) -> dict[str, Any]:
 
 
 def _parse_deployment(value: Any, folder: Path) -> DeploymentRecord:
-    """Parse the deployment: the document itself, or the name of its file, relative to the network file."""
+    """Parse the `deployment` field, which is an inline document or a path relative to the network file."""
     if isinstance(value, str):
         return load_record(folder / value)
     return parse_document(value)
 
 
 def _parse_engines(value: Any) -> tuple[str, ...]:
-    """Parse the engines. A later release may have more: `exact-2` beside `exact` is no misspelt name."""
+    """Parse the list of engines, and reject likely typos. Other unknown names are kept, for later releases."""
     if not isinstance(value, list) or not value or not all(isinstance(name, str) and name for name in value):
         raise ValueError(f"engines is not a list of names, such as {' and '.join(PROCESSOR_ENGINES)}")
     absent = set(ENGINES).difference(value)

@@ -1,10 +1,10 @@
-"""Payments that must be made once, however often and wherever their command is repeated.
+"""On-disk journals that make payments idempotent, even if a command is interrupted or run twice at once.
 
     <folder>/<digest>.json    {"format": "payment/1", "about": "…", "nonce": 7, "hashes": ["0x…"], "is_done": false}
 
-The digest is of all that the user asked for. Each transaction is noted before it is broadcast. So whoever repeats the
-command after an interruption, or runs it twice at the same time, gets the transaction that is on its way or mined.
-Once a command has told its user that it is paid, and called `finish`, the next one pays again.
+The digest covers everything that the user asked for. Each transaction is recorded before it is broadcast, so a repeated
+command finds the pending or mined transaction instead of sending another. Once a command has reported success and
+called `finish`, the next one pays again.
 """
 
 import hashlib
@@ -26,7 +26,7 @@ FORMAT: Final = "payment/1"
 
 
 class Payment:
-    """One payment, for all processes that try it. Implements `chain.sending.flights.Journal`."""
+    """On-disk journal that makes a payment idempotent across processes. Implements `chain.sending.flights.Journal`."""
 
     def __init__(self, path: Path, about: str) -> None:
         self._path = path
@@ -36,15 +36,18 @@ class Payment:
 
     @property
     def is_begun(self) -> bool:
-        """Whether an earlier command, or one that runs now, has sent it."""
+        """Whether an earlier or concurrent command has already sent this payment."""
         return self.read() is not None
 
     def read(self) -> Sent | None:
-        """Return what was sent since a command last told of its end. Raises Invalid when only a wallet knows."""
+        """Return the transactions recorded since the last `finish`.
+
+        Raises Invalid if an external wallet was asked to pay and its response is unknown.
+        """
         sent = self._find_sent()
         if sent is not None and sent.hashes == (ASKED,):
             message = (
-                "a wallet was asked for this payment, and may have made it: look there; to pay anew, remove the file"
+                "a wallet was asked for this payment, and may have made it: check it; to pay again, remove the file"
             )
             raise Invalid(Reason.RPC_TIMEOUT, message, first_nonce=sent.nonce, path=self._path)
         return sent
@@ -56,7 +59,7 @@ class Payment:
         return Sent(document["nonce"], tuple(bytes.fromhex(text) for text in document["hashes"]))
 
     async def record(self, intent: Intent) -> None:
-        """Note a transaction that is about to be broadcast. Raises Invalid(UNREADABLE): then nothing is sent."""
+        """Record a transaction before it is broadcast. Raises Invalid(UNREADABLE), in which case it is not sent."""
         with self._write():
             sent = self._find_sent()
             if sent is not None and (sent.nonce != intent.nonce or intent.transaction_hash == ASKED):
@@ -65,13 +68,13 @@ class Payment:
             self._save(intent.nonce, [one for one in hashes if one != ASKED] or [ASKED])
 
     def forget(self, sent: Sent) -> None:
-        """Forget what can never be mined, unless another process has added to it meanwhile."""
+        """Forget transactions that can never be mined, unless another process has recorded more in the meantime."""
         with self._write():
             if self._find_sent() == sent:
                 self._save(sent.nonce, [])
 
     def finish(self) -> None:
-        """Let the next command pay again. Call it after the user was told: else a repetition would pay twice."""
+        """Mark the payment as done, so that the next command pays again. Call this only after reporting success."""
         with self._write():
             sent = self.read()
             if sent is not None:
@@ -86,7 +89,7 @@ class Payment:
         except FileNotFoundError:
             return None
         except (OSError, ValueError, LookupError, TypeError) as error:
-            raise Invalid(Reason.UNREADABLE, "read what was paid", path=self._path, cause=error) from error
+            raise Invalid(Reason.UNREADABLE, "cannot read the journal", path=self._path, cause=error) from error
 
     def _save(self, nonce: int, hashes: list[bytes], *, is_done: bool = False) -> None:
         texts = [one.hex() for one in hashes]
@@ -100,17 +103,22 @@ class Payment:
             with lock_folder(self._path.parent):
                 yield
         except OSError as error:
-            raise Invalid(Reason.UNREADABLE, "keep what is paid", path=self._path, cause=error.strerror) from error
+            raise Invalid(
+                Reason.UNREADABLE, "cannot save the journal", path=self._path, cause=error.strerror
+            ) from error
 
 
 class PaymentFolder:
-    """The payments of one user, for all networks and accounts."""
+    """The folder with a user's payment journals, for all networks and accounts."""
 
     def __init__(self, path: Path) -> None:
         self._path = path
 
     def open(self, deployment: Deployment, account: Address, about: str, *terms: object) -> Payment:
-        """Open the payment that these terms describe. Do so first: what is sent of it from now on is this payment."""
+        """Open the journal for the payment with these terms.
+
+        Call this first: later transactions count as this payment.
+        """
         place = (deployment.chain_id, deployment.model_submission.hex(), account.hex())
         digest = hashlib.sha256(repr((*place, about, *terms)).encode()).hexdigest()
         return Payment(self._path / f"{deployment.chain_id}-{digest}.json", about)

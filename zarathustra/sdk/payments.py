@@ -1,7 +1,7 @@
-"""Payments to a contract: coins of the chain go with the call; a token's units the contract takes, if it may.
+"""Prepares payments to a contract. ETH is sent with the call, while an ERC-20 token needs an allowance first.
 
-An allowance that is too small is set to exactly what the contract is about to take. Two payments of one account in one
-token must not be prepared at the same time: the second allowance replaces the first.
+An allowance that is too small is set to exactly the amount of the payment. Do not prepare two payments from one account
+in one token at the same time, because the second allowance replaces the first.
 """
 
 import asyncio
@@ -17,7 +17,7 @@ from zarathustra.core.types import Address, Wei
 from zarathustra.sdk.client import Client
 
 NO_COINS: Final = Wei(0)
-READ_ATTEMPTS: Final = 30  # a node may be some blocks behind the one that had the receipt
+READ_ATTEMPTS: Final = 30  # an RPC node may lag behind the one that returned the receipt
 READ_PAUSE_S: Final = 1.0
 
 
@@ -30,11 +30,11 @@ async def prepare_payment(
     read_attempts: int = READ_ATTEMPTS,
     pause_s: float = READ_PAUSE_S,
 ) -> Wei:
-    """Let the contract `to`, by default the market of new projects, take `amount` of `token` from the account.
+    """Prepare to pay `amount` of `token` to the contract `to`, by default the newest market. Return the ETH to send.
 
-    Returns the coins that must go with the call. Raises Invalid: UNFIT_CHAIN on a chain where no task is safe,
-    LOW_BALANCE before anything is sent when the account holds less, REVERTED when the token refuses the approval,
-    NOT_APPROVED when it gives no allowance all the same.
+    For an ERC-20 token, this sets the allowance and returns 0. Raises Invalid with UNFIT_CHAIN if the chain is
+    unsupported, LOW_BALANCE if the account holds too little, REVERTED if the token rejects the approval, and
+    NOT_APPROVED if the allowance does not appear.
     """
     await validate_chain(client.reader.rpc)
     if token == COIN:
@@ -74,7 +74,7 @@ async def _validate_balance(client: Client, held: Token, token: Address, amount:
 
 
 async def _approve(held: Token, payee: Address, amount: Wei) -> None:
-    """Set the allowance. Some tokens change one that is not zero only to zero."""
+    """Set the allowance. Some tokens require a non-zero allowance to be reset to zero first."""
     try:
         await held.approve(payee, amount)
     except Invalid:

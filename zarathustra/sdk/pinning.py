@@ -1,7 +1,7 @@
-"""An IPFS pinning service: it copies a contributor's model, and serves it while the contributor's node is off.
+"""Client for the IPFS Pinning Service API 1.0, which keeps a model available while the contributor's node is off.
 
-Many providers have the same API for it: "IPFS Pinning Service API" 1.0. It takes no files: the service copies them from
-the node that has them. It learns the CID, so it is asked only after the commit.
+The API does not accept uploads: the service copies each file from the node that has it. The service learns the CID, so
+it is called only after the commit.
 """
 
 import asyncio
@@ -23,10 +23,10 @@ from zarathustra.store.fetch import read_bounded
 
 URL_VARIABLE: Final = "ZARATHUSTRA_PINNING_URL"
 TOKEN_VARIABLE: Final = "ZARATHUSTRA_PINNING_TOKEN_FILE"  # noqa: S105  (a variable's name)
-COPY_SECONDS: Final = 300.0  # for 256 MiB from a home's connection; the time to reveal is longer
-POLL_SECONDS: Final = 1.0  # doubles with each question
-MAX_POLL_SECONDS: Final = 8.0  # some services take 30 questions a minute
-PASSING: Final = frozenset({429, 500, 502, 503, 504})  # the copy goes on, whatever becomes of a question about it
+COPY_SECONDS: Final = 300.0  # enough for 256 MiB over a home connection; the reveal period is longer
+POLL_SECONDS: Final = 1.0  # doubles after each request
+MAX_POLL_SECONDS: Final = 8.0  # some services allow only 30 requests a minute
+PASSING: Final = frozenset({429, 500, 502, 503, 504})  # a failed status request does not stop the copy
 MAX_ANSWER_BYTES: Final = 1 << 18
 MAX_TOKEN_BYTES: Final = 1 << 14
 MIN_TOKEN_LENGTH: Final = 20  # a shorter one is a placeholder, and may be an ordinary word
@@ -35,9 +35,10 @@ MAX_REASON_LENGTH: Final = 300
 
 @dataclass(frozen=True)
 class PinningService:
-    """One account at a pinning service. `url` is what the provider calls its endpoint.
+    """An account at a pinning service. `url` is the provider's API endpoint.
 
-    `ipfs_api_url`: the own node, which has the files; with it, service and node are told where to find each other.
+    `ipfs_api_url` is the user's own IPFS node, which has the files. If it is set, the node and the service are given
+    each other's addresses.
     """
 
     url: str
@@ -47,7 +48,7 @@ class PinningService:
     ipfs_api_url: str = ""
 
     async def pin(self, cid: Cid) -> None:
-        """Have a file copied, and return when the service has all of it. Idempotent. Raises Retry(PINNING_FAILED)."""
+        """Pin a file, and wait until the service has copied all of it. Idempotent. Raises Retry(PINNING_FAILED)."""
         headers = {"Authorization": f"Bearer {self.token.reveal()}"}
         try:
             async with asyncio.timeout(self.copy_seconds), aiohttp.ClientSession(headers=headers) as session:
@@ -92,7 +93,7 @@ class PinningService:
         return parse_object(body, max_bytes=MAX_ANSWER_BYTES)
 
     def _quote(self, reason: object) -> str:
-        """Return the service's words for an error message: short, and without the token, which some repeat."""
+        """Shorten the service's error text for display, and redact the token, which some services echo."""
         text = ": ".join(map(str, reason.values())) if isinstance(reason, dict) else str(reason)
         if len(token := self.token.reveal()) >= MIN_TOKEN_LENGTH:
             text = text.replace(token, "***")
@@ -109,9 +110,11 @@ def _parse_refusal(body: bytes) -> object:
 
 
 def find_pinning_service(ipfs_api_url: str = "") -> PinningService | None:
-    """Return the service that the environment names, if it names one. Raises Invalid(BAD_SETTING) without its token.
+    """Return the pinning service set in the environment, or None.
 
-    `ipfs_api_url`: the own node, from which it copies.
+    Raises Invalid(BAD_SETTING) if its token is missing.
+
+    `ipfs_api_url` is the user's own IPFS node, from which the service copies.
     """
     url, token_file = os.environ.get(URL_VARIABLE), os.environ.get(TOKEN_VARIABLE)
     if not url:

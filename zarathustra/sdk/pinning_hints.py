@@ -1,7 +1,7 @@
-"""Tell a pinning service and the own IPFS node where to find each other: the API's "provider hints".
+"""Provider hints: tells a pinning service and the user's IPFS node each other's addresses.
 
-Without them the service looks for the file in the network's routing table. That takes long, and a node behind a router
-may not be in it. The hints only help: whatever of them fails is left out.
+Without hints, the service looks for the file in the DHT. That is slow, and may miss a node behind NAT. Hints are
+optional, so failures are ignored.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ MAX_ANSWER_BYTES: Final = 1 << 18
 
 
 async def fetch_origins(ipfs_api_url: str) -> list[str]:
-    """Return the own node's addresses, public ones first; none when it does not tell them."""
+    """Return the multiaddrs of the user's IPFS node, public ones first. The list is empty if the request fails."""
     answer = await _ask(ipfs_api_url, "id")
     addresses = answer.get("Addresses")
     known = [item for item in addresses if isinstance(item, str)] if isinstance(addresses, list) else []
@@ -30,16 +30,16 @@ async def fetch_origins(ipfs_api_url: str) -> list[str]:
 
 
 async def connect_to(ipfs_api_url: str, delegates: Any) -> None:
-    """Connect the own node to the service's nodes, as far as they answer. `delegates`: as the service sent them."""
+    """Connect the user's IPFS node to the pinning service's nodes. `delegates` is the service's unvalidated list."""
     known = [item for item in delegates if isinstance(item, str)] if isinstance(delegates, list) else []
     await asyncio.gather(*(_ask(ipfs_api_url, "swarm/connect", arg=address) for address in known[:MAX_HINTS]))
 
 
 async def _ask(ipfs_api_url: str, command: str, **arguments: str) -> dict[str, Any]:
-    """Return the own node's answer, empty when there is none."""
+    """Call the IPFS node's RPC API, and return an empty dict on failure."""
     url = f"{rpc_endpoint(ipfs_api_url).base}/api/v0/{command}"
     try:
-        # A session of its own: the service's has the access token, which is nobody else's business.
+        # Use a separate session, because the pinning service's session sends its access token.
         async with (
             asyncio.timeout(HINT_SECONDS),
             aiohttp.ClientSession() as session,
@@ -52,6 +52,6 @@ async def _ask(ipfs_api_url: str, command: str, **arguments: str) -> dict[str, A
 
 
 def _is_public(address: str) -> bool:
-    """Return whether others reach a multiaddr such as /ip4/203.0.113.1/tcp/4001/p2p/12D3…"""
+    """Return whether a multiaddr such as /ip4/203.0.113.1/tcp/4001/p2p/12D3… is publicly reachable."""
     _, protocol, host, *_ = [*address.split("/"), "", "", ""]
     return protocol.startswith("dns") or may_reach(host, may_be_local=False)

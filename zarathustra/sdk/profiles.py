@@ -1,13 +1,13 @@
-"""Profiles: the network and the key that a person uses, so that commands need no options.
+"""Profiles: a saved network and key, so that commands need no options.
 
-`~/.config/zarathustra/config.toml`, or the same below $XDG_CONFIG_HOME:
+They are stored in `~/.config/zarathustra/config.toml`, or under $XDG_CONFIG_HOME:
 
-use = "devnet"
+    use = "devnet"
 
-[profiles.devnet]
-network = "/home/ada/.config/zarathustra/networks/devnet.json"
-key_file = "/home/ada/.config/zarathustra/keys/devnet.json"
-password_file = "/home/ada/password"          optional: else the keyring is asked, and then you
+    [profiles.devnet]
+    network = "/home/ada/.config/zarathustra/networks/devnet.json"
+    key_file = "/home/ada/.config/zarathustra/keys/devnet.json"
+    password_file = "/home/ada/password"  # optional; otherwise the keyring or a prompt is used
 """
 
 import os
@@ -45,9 +45,9 @@ _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 
 @dataclass(frozen=True)
 class Profile:
-    """The files of one network and one account; None for what is not set.
+    """Paths of the network file, the keystore and its password file. Each is None if it is not set.
 
-    `shared_password_file` is never stored. It holds the password of another key, and is used only if it fits.
+    `shared_password_file` is never stored. It holds another key's password, and is used only if it unlocks this key.
     """
 
     network: Path | None = None
@@ -66,7 +66,7 @@ class Profile:
 
 @dataclass(frozen=True)
 class Config:
-    """All profiles, and the name of the one in use. `added`: what else a later release wrote into the file."""
+    """All profiles, and the name of the active one. `added` preserves the keys that a later release wrote."""
 
     use: str = DEFAULT_NAME
     profiles: Mapping[str, Profile] = field(default_factory=dict)
@@ -78,13 +78,13 @@ def find_folder() -> Path:
     try:
         return Path(os.environ.get("XDG_CONFIG_HOME") or Path.home() / ".config") / "zarathustra"
     except RuntimeError as error:
-        raise Invalid(Reason.BAD_SETTING, "find your home folder: set HOME or XDG_CONFIG_HOME") from error
+        raise Invalid(Reason.BAD_SETTING, "cannot find your home folder: set HOME or XDG_CONFIG_HOME") from error
 
 
 def load_profile(name: str | None = None, *, folder: Path | None = None) -> Profile:
-    """Return a profile, by default the one in use, with what the environment sets over it.
+    """Return a profile, by default the active one, with the environment variables' overrides applied.
 
-    Raises Invalid(BAD_SETTING) when there is none of that name, or the file is malformed.
+    Raises Invalid(BAD_SETTING) if the profile does not exist or the file is malformed.
     """
     config = load_config(folder or find_folder())
     wanted = name or _read_variable(PROFILE_VARIABLE) or config.use
@@ -105,7 +105,7 @@ def _read_variable(name: str) -> str:
 
 
 def read_password(profile: Profile, ask: Callable[[str], str]) -> str:
-    """Return the password of the profile's key: from its file, else the system's keyring, else from `ask`.
+    """Return the key's password from the profile's password file, the system keyring or `ask`, in that order.
 
     Raises Invalid(BAD_SETTING).
     """
@@ -113,7 +113,7 @@ def read_password(profile: Profile, ask: Callable[[str], str]) -> str:
         return password
     kept = None
     if profile.key_file is not None and profile.key_file.exists():  # a new key has no password yet
-        address = find_address(profile.key_file)  # Foundry's keystores name none
+        address = find_address(profile.key_file)  # Foundry's keystores have no address
         kept = None if address is None else find_password(address)
     return ask(f"Password of {profile.key_file}") if kept is None else kept
 
@@ -131,19 +131,19 @@ def find_file_password(profile: Profile) -> str | None:
 
 
 def read_password_file(path: Path) -> str:
-    """Return the password in a file, without the line's end. Raises Invalid(BAD_SETTING), also when there is none."""
+    """Read a password file, without its line ending. Raises Invalid(BAD_SETTING) if it is unreadable or empty."""
     try:
         with path.open("rb") as file:
             password = decode_secret(file.read(MAX_PASSWORD_BYTES))
     except (OSError, UnicodeDecodeError) as error:
         raise Invalid(Reason.BAD_SETTING, "cannot read the password file", path=path) from error
-    if not password:  # a new key would be open to whoever reads its file
+    if not password:  # a new key would be unprotected
         raise Invalid(Reason.BAD_SETTING, "the password file is empty", path=path)
     return password
 
 
 def load_config(folder: Path) -> Config:
-    """Return the profiles in a folder; none if it has no file. Raises Invalid(BAD_SETTING)."""
+    """Load the profiles in a folder, or an empty configuration if there is no file. Raises Invalid(BAD_SETTING)."""
     path = folder / "config.toml"
     if not path.exists():
         return Config()
@@ -153,7 +153,7 @@ def load_config(folder: Path) -> Config:
         config = Config(str(document.get("use", DEFAULT_NAME)), profiles)
         return replace(config, added=find_added(document, _to_document(config)))
     except (ValueError, AttributeError, RuntimeError) as error:
-        raise Invalid(Reason.BAD_SETTING, "read profiles", path=path, cause=str(error)[:200]) from error
+        raise Invalid(Reason.BAD_SETTING, "cannot read the profiles", path=path, cause=str(error)[:200]) from error
 
 
 def save_config(folder: Path, config: Config) -> Path:
@@ -165,9 +165,9 @@ def save_config(folder: Path, config: Config) -> Path:
 
 
 def change_config(folder: Path, change: Callable[[Config], Config]) -> Path:
-    """Write the profiles as `change` makes them of those that are there now, also if another command adds some too.
+    """Apply `change` to the profiles under a lock, so that concurrent commands do not lose each other's updates.
 
-    Returns their file. Raises Invalid(BAD_SETTING), and what `change` raises.
+    Returns the file's path. Raises Invalid(BAD_SETTING), and whatever `change` raises.
     """
     _create(folder)
     with lock_folder(folder):
@@ -185,9 +185,9 @@ def add_network(folder: Path, name: str, source: Path) -> Path:
 
 
 def validate_name(name: str) -> None:
-    """Raise Invalid(BAD_SETTING) unless a profile, network or key may have this name: it is part of a file's."""
+    """Raise Invalid(BAD_SETTING) unless the name of a profile, network or key is safe to use in a file name."""
     if _NAME.fullmatch(name) is None:
-        raise Invalid(Reason.BAD_SETTING, f"{name[:80]!r} is no name: wanted letters, digits, '.', '_' and '-'")
+        raise Invalid(Reason.BAD_SETTING, f"{name[:80]!r} is not a valid name: use letters, digits, '.', '_' and '-'")
 
 
 def _to_document(config: Config) -> dict[str, Any]:
@@ -214,4 +214,4 @@ def _create(folder: Path) -> None:
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:
-        raise Invalid(Reason.BAD_SETTING, "create folder", path=folder, error=error.strerror) from error
+        raise Invalid(Reason.BAD_SETTING, "cannot create the folder", path=folder, error=error.strerror) from error

@@ -1,4 +1,4 @@
-"""What a project or a submission costs, before anything is sent."""
+"""Estimates the cost of publishing a project or submitting a model, before any transaction is sent."""
 
 from dataclasses import dataclass
 from typing import Final
@@ -15,7 +15,7 @@ from zarathustra.core.types import Address, Micro, ProjectId, Wei
 from zarathustra.sdk.client import Reader
 from zarathustra.sdk.project.definition import Terms
 
-# Gas of the calls with room for longer texts and colder storage; `contracts/snapshots` has what is measured.
+# Gas estimates, with a margin for longer strings and cold storage. The measurements are in `contracts/snapshots`.
 PUBLISH_GAS: Final = 600_000
 COMPETITION_GAS: Final = 200_000  # in addition: naming Holdout as the gate, and opening the competition
 SUBMIT_GAS: Final = 400_000  # a commit into a full queue, and a reveal that opens the task
@@ -23,9 +23,9 @@ SUBMIT_GAS: Final = 400_000  # a commit into a full queue, and a reveal that ope
 
 @dataclass(frozen=True)
 class Quote:
-    """`payment` goes to the market, in `token`; at most `gas_cost` of the chain's coin goes to the chain.
+    """A cost estimate: the `payment` to the market in `token`, and at most `gas_cost` in ETH.
 
-    `balance`: the account's coins now.
+    `balance` is the account's current ETH balance.
     """
 
     token: Address
@@ -35,13 +35,13 @@ class Quote:
 
     @property
     def needed(self) -> Wei:
-        """How many of the chain's coins the account needs."""
+        """The amount of ETH, in wei, that the account needs."""
         return Wei(self.gas_cost + (self.payment if self.token == COIN else 0))
 
 
 @dataclass(frozen=True)
 class EntryQuote(Quote):
-    """What a model costs that is entered now, and what it can win."""
+    """The cost of submitting a model now, and the reward on offer."""
 
     offer: Offer
 
@@ -68,9 +68,9 @@ def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro) ->
 
 
 def validate_funds(quote: Quote) -> None:
-    """Raise Invalid(NO_REWARD) when the project cannot pay a winner, and LOW_BALANCE when the account holds too little.
+    """Raise Invalid(NO_REWARD) if the project cannot pay a winner, or LOW_BALANCE if the account holds too little.
 
-    A project that takes no submissions is left to the market, which refuses the commit itself.
+    A project that is not open is not checked here, because the contract rejects the commit itself.
     """
     if isinstance(quote, EntryQuote) and quote.offer.is_open and quote.offer.obstacle:
         raise Invalid(Reason.NO_REWARD, quote.offer.obstacle)
@@ -82,7 +82,7 @@ def validate_funds(quote: Quote) -> None:
 
 
 async def fetch_offer(reader: Reader, project_id: ProjectId, project: StoredProject) -> Offer:
-    """Return what a model can win that is entered now."""
+    """Return the reward and the funds that are available to a model submitted now."""
     reserved, fee = Wei(0), Wei(0)
     if project.head < project.submission_count:
         head = await reader.market.fetch_stored_submission(project_id, project.head)

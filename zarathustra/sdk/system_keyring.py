@@ -1,4 +1,4 @@
-"""Passwords of keystores in the system's keyring: GNOME's, KDE's, macOS' or Windows'. Needs the extra `keyring`."""
+"""Stores keystore passwords in the system keyring (GNOME, KDE, macOS or Windows). Needs the extra `keyring`."""
 
 from typing import Final
 
@@ -24,13 +24,13 @@ def find_password(account: Address) -> str | None:
 
 
 def keep_password(account: Address, password: str) -> None:
-    """Keep a password in place of an earlier one. Raises Invalid(BAD_SETTING) when no keyring can be used."""
+    """Save a password, replacing any earlier one. Raises Invalid(BAD_SETTING) if no keyring is available."""
     try:
         import keyring
         from keyring.errors import KeyringError
     except ImportError as error:
-        raise Invalid(Reason.BAD_SETTING, "use the keyring: install zarathustra-avs[keyring]") from error
+        raise Invalid(Reason.BAD_SETTING, "cannot use the keyring: install zarathustra-avs[keyring]") from error
     try:
         keyring.set_password(SERVICE, format_address(account), password)
     except KeyringError as error:
-        raise Invalid(Reason.BAD_SETTING, "use the system's keyring", cause=type(error).__name__) from error
+        raise Invalid(Reason.BAD_SETTING, "cannot use the system's keyring", cause=type(error).__name__) from error

@@ -24,10 +24,10 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.reading.projects import fetch_metadata_cid, load_metadata
 from zarathustra.store.fetch import read_bounded
 
-ANSWER_SECONDS: Final = 60.0  # beside the time that the body takes
-BYTES_PER_SECOND: Final = 1 << 18  # a drop box ends slower requests
+ANSWER_SECONDS: Final = 60.0  # timeout, in addition to the time for sending the body
+BYTES_PER_SECOND: Final = 1 << 18  # the service aborts slower uploads
 KNOCK_SECONDS: Final = 10.0
-FREE_BYTES: Final = 1_000_000  # every proxy lets so much pass; nginx no more, unless it is told
+FREE_BYTES: Final = 1_000_000  # proxies accept bodies of this size; it is about nginx's default limit
 CONTENT_TOO_LARGE: Final = 413
 MAX_ANSWER_BYTES: Final = 4_096
 MAX_CAUSE: Final = 200
@@ -38,7 +38,7 @@ BLOCK_SECONDS: Final = ETHEREUM_BLOCK_SECONDS
 
 @dataclass(frozen=True)
 class DropBox:
-    """The drop box of one project. All methods raise Retry(DROP_BOX_FAILED) unless it does what it should."""
+    """Client of the upload service for one project. All methods raise Retry(DROP_BOX_FAILED) on failure."""
 
     address: str
     project_id: ProjectId
@@ -46,13 +46,13 @@ class DropBox:
     answer_seconds: float = ANSWER_SECONDS
 
     async def probe(self, length: int) -> None:
-        """Ask whether it would take a file of `length` bytes now, and whether a proxy before it would let that pass."""
+        """Check that the service, and any proxy in front of it, would accept a file of `length` bytes now."""
         if length > FREE_BYTES:
-            await self._knock(length)
+            await self._probe_proxy(length)
         await self._ask("GET", query=f"bytes={length}")
 
-    async def _knock(self, length: int) -> None:
-        """Begin to send a file, and leave when its bytes are asked for. Only a clear refusal counts."""
+    async def _probe_proxy(self, length: int) -> None:
+        """Detect a proxy's body size limit: send the headers with `Expect: 100-continue`, and abort before the body."""
 
         async def leave() -> AsyncIterator[bytes]:
             raise ConnectionError
@@ -70,18 +70,19 @@ class DropBox:
                 ) as response,
             ):
                 if response.status == CONTENT_TOO_LARGE:
-                    reason = "a proxy before the drop box lets no file of this length pass: tell the project's owner"
+                    reason = "a proxy in front of the upload service rejects files this large: tell the project's owner"
                     raise Retry(Reason.DROP_BOX_FAILED, reason, address=self.address, length=length)
 
     async def put(self, parameters: bytes, cid: Cid, *, salt: bytes = b"") -> None:
-        """Send parameters, whose CID was computed here. Idempotent.
+        """Upload a model, and check that the service computes the same CID. Idempotent.
 
-        With the `salt`, the claimant whose turn it is in a competition is exempt from quotas that others can use up.
+        In a competition, the `salt` proves that it is this contributor's turn, which exempts the upload from shared
+        quotas.
         """
         proof = f"cid={cid}&salt=0x{salt.hex()}" if salt else ""
         answer = await self._ask("POST", "submissions", body=parameters, query=proof)
         if answer.get("cid") != cid:
-            raise Retry(Reason.DROP_BOX_FAILED, "drop box gave the parameters another CID", expected=cid)
+            raise Retry(Reason.DROP_BOX_FAILED, "the upload service computed a different CID", expected=cid)
 
     async def put_test_set(self, test_set: bytes) -> None:
         """Upload a competition's released test set, which the service then pins. Idempotent."""
@@ -108,14 +109,16 @@ class DropBox:
                 session.request(method, url, data=body, allow_redirects=False) as response,
             ):
                 content = await read_bounded(response, MAX_ANSWER_BYTES)
-            is_error_page = not response.ok and "json" not in response.content_type  # a proxy's: report its status
+            is_error_page = not response.ok and "json" not in response.content_type  # a proxy's error page
             answer = {} if is_error_page else parse_object(content, max_bytes=MAX_ANSWER_BYTES)
         except (aiohttp.ClientError, TimeoutError, ValueError, Invalid) as error:
             cause = ascii(str(error))[:MAX_CAUSE]  # an untrusted server may have written it, and a terminal shows it
-            raise Retry(Reason.DROP_BOX_FAILED, "ask drop box", address=self.address, cause=cause) from error
+            raise Retry(
+                Reason.DROP_BOX_FAILED, "the upload service failed", address=self.address, cause=cause
+            ) from error
         if response.status not in (200, 201):
             facts = {"address": self.address, "status": response.status, "answer": _find_known_reason(answer)}
-            raise Retry(Reason.DROP_BOX_FAILED, "drop box refuses", **facts)
+            raise Retry(Reason.DROP_BOX_FAILED, "the upload service rejected the request", **facts)
         return answer
 
 
@@ -143,7 +146,7 @@ async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:
 
 
 def validate_upload(length: int, reveal_blocks: int, block_seconds: float = BLOCK_SECONDS) -> None:
-    """Raise Invalid(DROP_BOX_FAILED) if parameters of `length` bytes may arrive after the time to reveal them."""
+    """Raise Invalid(DROP_BOX_FAILED) if uploading `length` bytes could take longer than the reveal period."""
     needed, given = length / BYTES_PER_SECOND, reveal_blocks * block_seconds
     if needed > given:
         raise Invalid(
@@ -153,7 +156,7 @@ def validate_upload(length: int, reveal_blocks: int, block_seconds: float = BLOC
 
 
 def _find_known_reason(answer: dict[str, Any]) -> str:
-    """Return the reason that a refusal names. Other texts of a stranger's server are not shown on a terminal."""
+    """Return the known reason code in an error response. Other text from an untrusted server is never displayed."""
     try:
         return Reason.from_code(str(answer.get("reason"))).code
     except KeyError:

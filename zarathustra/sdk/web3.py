@@ -1,4 +1,4 @@
-"""A network through a user's own web3.py: its provider, middleware and account replace endpoints and a key file."""
+"""Connects through the user's own web3.py instance and account, instead of the network's RPC URLs and a keystore."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -19,11 +19,11 @@ from zarathustra.sdk.network import Network
 
 @dataclass(frozen=True)
 class Web3Door:
-    """Opens networks through `w3`, a `Web3` or an `AsyncWeb3`.
+    """Opens SDK connections through `w3`, which is a `Web3` or an `AsyncWeb3`.
 
-    `signer` signs transactions: eth_account's `LocalAccount`, or a hardware wallet with its `address` and
-    `sign_transaction`. An address in its place: web3's middleware, its provider or the node signs. None: only reading.
-    With `is_for_one_loop`, the sessions of an `AsyncWeb3` are closed at the end: each event loop needs its own.
+    `signer` is an object with `address` and `sign_transaction`, such as eth_account's `LocalAccount` or a hardware
+    wallet. If it is an address, web3's middleware, its provider or the node signs. If it is None, only reading works.
+    With `is_for_one_loop`, an `AsyncWeb3` is disconnected at the end, because its sessions are tied to one event loop.
     """
 
     w3: Any

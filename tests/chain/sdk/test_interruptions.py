@@ -164,7 +164,7 @@ async def test_submit__wallet_approves_after_the_time_out__is_asked_and_pays_onc
     rpc = HookedRpc(place.market.rpc, before=let_wait)
     for _ in range(2):
         sender = WalletSender(rpc, account.address, chain_id=deployment.chain_id)
-        with pytest.raises(Invalid, match="may have made it: look there"):
+        with pytest.raises(Invalid, match="may have made it"):
             await submit(place, replace(account, sender=sender, market=MarketContract(sender, deployment)))
     for request in asked:
         await place.market.rpc.call("eth_sendTransaction", *request)

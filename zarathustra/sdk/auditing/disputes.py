@@ -1,4 +1,4 @@
-"""Disputes: anyone can ask the resolver to look at a verdict that promoted a model, while its reward is withheld."""
+"""Disputes: while a reward is withheld, anyone can ask the resolver to review the verdict that granted it."""
 
 from zarathustra.chain.port import Receipt
 from zarathustra.chain.stored import RewardStatus
@@ -17,7 +17,7 @@ async def fetch_disputable(reader: Reader, project_id: ProjectId, index: Submiss
     if submission.outcome is not Outcome.IMPROVED:
         raise Invalid(Reason.NOT_DISPUTABLE, "the verdict promoted no model", outcome=submission.outcome.name)
     if withheld.status is not RewardStatus.WITHHELD or head >= withheld.until:
-        raise Invalid(Reason.NOT_DISPUTABLE, "its reward is not withheld any longer, or disputed already", head=head)
+        raise Invalid(Reason.NOT_DISPUTABLE, "the reward is already paid or disputed", head=head)
     limits = await reader.market.fetch_limits(project_id)
     return submission.task_id, limits.dispute_bond
 

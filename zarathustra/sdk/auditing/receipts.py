@@ -1,8 +1,8 @@
-"""Builds receipts (`formats.receipt`), and checks them with a chain node of one's own.
+"""Builds receipts (see `formats.receipt`), and verifies them against the user's own RPC node.
 
-Nothing in a receipt is believed. Each value that this release knows is compared with what the chain says, so a changed
-one is found and named; and the verdict itself is checked as if there were no receipt. The report may be in no store any
-longer: then the file's counts, if it has the CID that the operators signed.
+A receipt is untrusted. Every field that this release knows is compared with the chain, and the verdict is verified
+independently of the receipt. If the evaluation report is no longer on IPFS, the receipt's copy is used, provided that
+it has the CID that the operators signed.
 """
 
 from collections.abc import Iterator, Mapping
@@ -23,7 +23,7 @@ TASK_ID_LENGTH: Final = 32
 
 
 def build_receipt(evidence: Evidence) -> bytes:
-    """Build the file. Equal evidence gives equal bytes."""
+    """Build the receipt file for a verdict. The output is deterministic."""
     posted, task, claimed = evidence.posted, evidence.task, evidence.claimed
     claim = ReceiptClaim(claimed.number, claimed.claim.gain, task.input.data, claimed.reward) if claimed else None
     return encode_receipt(
@@ -47,7 +47,7 @@ def build_receipt(evidence: Evidence) -> bytes:
 
 
 def parse_receipt(raw: bytes) -> Mapping[str, object]:
-    """Return what a receipt says, by the paths of its values. Raises Invalid(BAD_RECEIPT) unless it was built here."""
+    """Parse a receipt into values by dotted path. Raises Invalid(BAD_RECEIPT) unless its encoding is canonical."""
     try:
         document = parse_object(raw, max_bytes=MAX_RECEIPT_BYTES)
     except Invalid as error:
@@ -58,30 +58,30 @@ def parse_receipt(raw: bytes) -> Mapping[str, object]:
 
 
 def find_changes(claimed: Mapping[str, object], evidence: Evidence) -> list[str]:
-    """Return the paths of the values that are not what the chain says. Names of a later release are left out."""
+    """Return the paths of the receipt's values that differ from the chain. Unknown fields are ignored."""
     found = parse_receipt(build_receipt(evidence))
-    # By their text: in Python, True is equal to 1.
+    # Compare by `repr`, because True == 1 in Python.
     return sorted(name for name in found if repr(claimed.get(name)) != repr(found[name]))
 
 
 async def verify_receipt(reader: Reader, raw: bytes, *, evaluate: Evaluate = evaluate_jailed) -> Mapping[str, str]:
-    """Check a receipt and its verdict. Return each check with its problem, or with "" if it holds.
+    """Verify a receipt and its verdict. Return an error message for each check by name, or "" if it passed.
 
-    Raises Invalid(BAD_RECEIPT), Invalid(UNKNOWN_TASK) for a task that this network does not know, and what
-    `collect_evidence` raises.
+    Raises Invalid(BAD_RECEIPT), Invalid(UNKNOWN_TASK) for a task that this network does not know, and like
+    `collect_evidence`.
     """
     claimed = parse_receipt(raw)
     task = await reader.tasks.fetch_task(_find_task_id(claimed))
     evidence = await collect_evidence(
         reader, task.project_id, task.submission_index, reports=find_report(claimed), evaluate=evaluate
     )
-    changes = map(escape, find_changes(claimed, evidence))  # a name may hold a line that says "holds"
+    changes = map(escape, find_changes(claimed, evidence))  # a key could fake a line of the output
     named = ", ".join(changes)
     return {"receipt": f"the chain says something else: {named}" if named else ""} | dict(check_evidence(evidence))
 
 
 def find_report(claimed: Mapping[str, object]) -> Mapping[Cid, bytes]:
-    """Return a receipt's report by its CID, which is computed here."""
+    """Return the evaluation report embedded in a receipt, keyed by its locally computed CID."""
     report = str(claimed.get("report")).encode("latin-1", "replace")
     return {compute_cid(report): report}
 

@@ -1,15 +1,15 @@
-"""Check a verdict on this machine. Nothing is believed but the user's own chain node.
+"""Verifies the operators' verdict on a submission locally, trusting only the user's own RPC node.
 
-seed       the seed block's randomness, proven by the block's hash, gives the input that was evaluated
-votes      the signature holds for the keys of the sealed set, and their stake is over the quorum
-report     the file that the certificate names says the same as the evaluation
-scores     this machine finds the same numbers, by the operators' own code
-outcome    the contract concluded what follows from the numbers
+    seed       the evaluated input follows from the seed block's randomness, which the block's hash proves
+    votes      the aggregate signature is valid for the operator set, and the signers' stake reaches the quorum
+    report     the evaluation report that the certificate refers to matches the evaluation
+    scores     running the operators' code on this machine gives the same scores
+    outcome    the contract's outcome follows from the scores
 
 A claim in a competition must reach its claimed gain to be IMPROVED, and has two more checks:
 
-claim      the model was registered before the deadline, and scored on the test set that was sealed and released
-reward     the market granted what the project's terms give for the lower bound
+    claim      the model was registered before the deadline, and scored on the committed test set
+    reward     the market paid the reward that the project's terms give for the lower confidence bound
 """
 
 from collections.abc import Callable, Mapping
@@ -53,7 +53,7 @@ NO_REPORTS: Final[Mapping[Cid, bytes]] = {}
 
 @dataclass(frozen=True)
 class ClaimEvidence:
-    """What the verdict on a competition claim also stands on. `reward` is what the market granted when it settled."""
+    """Additional evidence for the verdict on a competition claim. `reward` is the amount that the market granted."""
 
     project: StoredProject
     competition: Competition
@@ -64,13 +64,13 @@ class ClaimEvidence:
 
 @dataclass(frozen=True)
 class Evidence:
-    """All that a verdict stands on. `ours`: what this machine finds for the same input."""
+    """Everything that is needed to verify a verdict. `ours` holds the scores recomputed on this machine."""
 
     deployment: Deployment
     task: Task
     seed_header: SeedHeader
     operators: OperatorSet
-    transaction_hash: bytes  # of the one that posted the certificate
+    transaction_hash: bytes  # the transaction that posted the certificate
     posted: PostedCertificate
     report: bytes
     ours: Scores
@@ -86,7 +86,7 @@ class Evidence:
 
 
 def check_evidence(evidence: Evidence) -> Mapping[str, str]:
-    """Return each check with its problem, or with "" if it holds."""
+    """Run all checks on a verdict. Return an error message for each check by name, or "" if it passed."""
     problems = {name: _find_problem(check, evidence) for name, check in CHECKS.items()}
     if evidence.claimed is not None:
         problems |= {name: _find_problem(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
@@ -101,11 +101,11 @@ async def collect_evidence(
     reports: Mapping[Cid, bytes] = NO_REPORTS,
     evaluate: Evaluate = evaluate_jailed,
 ) -> Evidence:
-    """Read what a verdict stands on, and evaluate its input again.
+    """Fetch the evidence for a verdict from the chain and IPFS, and repeat its evaluation locally.
 
-    `reports` are at hand, by the CIDs that follow from their bytes; another one is fetched. Raises
-    Invalid(STILL_RUNNING) without a verdict, Invalid(NO_TORCH) where its engine needs torch, and Retry when a node or
-    an artefact is out of reach.
+    `reports` holds evaluation reports that are already available, by their computed CIDs. Raises Invalid(STILL_RUNNING)
+    if there is no verdict, Invalid(NO_TORCH) if the engine needs torch, and Retry if a node or an artefact is
+    unreachable.
     """
     seen = await fetch_events(reader, project_id, index)
     submitted = [(one, one.fact.task_id) for one in seen if isinstance(one.fact, TaskSubmitted)]
@@ -173,7 +173,7 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> Evaluat
     )
 
 
-# ---- the checks: each returns if it holds, and raises Invalid with the difference if it does not
+# ---- Checks. Each raises Invalid with the discrepancy if it fails.
 
 
 def _check_seed(evidence: Evidence) -> None:

@@ -1,1 +1,1 @@
-"""What contributors do: a model's way from its file to the reveal, each step safe to repeat."""
+"""Actions of contributors: convert, commit, upload and reveal a model. Every step is idempotent."""

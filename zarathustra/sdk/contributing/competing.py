@@ -1,10 +1,10 @@
-"""The entrant's side of a competition on a hidden test set.
+"""The contributor's side of a competition on a hidden test set.
 
     register ─ wait for the test set ─ score locally ─ claim with the bond ─ wait for the turn ─ enter ─ upload ─ reveal
                                              └─ no gain: done                       └─ a better claim wins: refund
 
-Each step is chosen from the chain's state, and the contract refuses a repeated one. So a process may be killed at any
-point and started again. A model leaves the machine only after the market has confirmed that it would take the reveal.
+Each step is chosen from the chain's state, and the contract rejects a repeated step, so a process can be killed at any
+point and restarted. A model is uploaded only after a simulated call shows that the reveal would succeed.
 """
 
 import asyncio
@@ -58,7 +58,7 @@ from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.sdk.upload_service import find_upload_service, validate_upload
 from zarathustra.store.unixfs import compute_cid
 
-TEST_SETS: Final = "test-sets"  # in the folder of the tickets
+TEST_SETS: Final = "test-sets"  # subfolder of the ticket folder
 
 
 @dataclass(frozen=True)
@@ -91,14 +91,14 @@ Tell = Callable[[Position | Retry], None]
 
 
 def tell_nobody(_news: Position | Retry) -> None:
-    """Ignore progress."""
+    """Progress callback that does nothing."""
 
 
 async def register(client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes) -> Ticket:
-    """Register a model for gas only. It stays on this machine, in a private file beside the ticket.
+    """Register a model's hash in a competition, which costs only gas. The model stays in a private local file.
 
-    Registering the same model again sends nothing. Raises Invalid if the model does not fit, the deadline has passed,
-    or the terms would not let a true claim succeed.
+    Registering the same model again sends nothing. Raises Invalid if the model does not fit the project, the deadline
+    has passed, or the project's terms could make an honest claim fail.
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
     cid = compute_cid(parameters)
@@ -113,7 +113,7 @@ async def register(client: Client, tickets: TicketFolder, project_id: ProjectId,
     try:
         await _send_registration(client, ticket)
     except Invalid:
-        tickets.finish(path)  # or a later `resume` would register it unasked, and could stake a bond
+        tickets.finish(path)  # otherwise a later `resume` would register it and might pay a bond
         raise
     return ticket
 
@@ -148,7 +148,7 @@ async def _fetch_entry(reader: Reader, ticket: Ticket) -> Registration:
 
 
 async def fetch_position(reader: Reader, tickets: Sequence[Ticket]) -> Position:
-    """Read an account's position from the chain. `tickets` are its tickets in one competition; at least one."""
+    """Read an account's position in a competition from the chain. `tickets` are its entries; there must be one."""
     project_id = tickets[0].project_id
     competition = await reader.holdout.fetch_competition(project_id)
     entries = [(await _fetch_entry(reader, ticket), ticket) for ticket in tickets]
@@ -172,7 +172,7 @@ async def _fetch_claimed(reader: Reader, competition: Competition, number: int, 
 
 
 async def _fetch_baseline(reader: Reader, project_id: ProjectId) -> Artefacts:
-    """Download only what scoring needs: the training rows may be large, and the metadata gone."""
+    """Download only the files that scoring needs. The training data may be large, and the metadata unavailable."""
     params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
     architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     return Artefacts(
@@ -191,10 +191,10 @@ def _get_ticket(position: Position) -> Ticket:
 
 
 class Entrant:
-    """Takes all models that one account has registered in one competition to their end. Only the best is claimed."""
+    """Drives one account's entries in a competition from registration to the outcome. It claims only the best model."""
 
     def __init__(self, client: Client, tickets: TicketFolder, project_id: ProjectId, tell: Tell = tell_nobody) -> None:
-        """`tell` is called with each position, and with each outage that is waited out.
+        """`tell` is called with each new position, and with each temporary error that will be retried.
 
         Raises Invalid(BAD_TICKET) if the account has no open ticket for the project.
         """
@@ -212,10 +212,10 @@ class Entrant:
             raise Invalid(Reason.BAD_TICKET, "this account has no open ticket for the project", project_id=project_id)
 
     async def resume(self, *, until_final: bool = False, seconds: float = float("inf")) -> Position:
-        """Do everything that is due, and keep waiting while the bond is at risk, or `until_final`.
+        """Take every step that is due, and keep waiting while the bond is at risk or if `until_final` is set.
 
-        While waiting, outages are retried. After `seconds` it returns as soon as nothing is due. Tickets are put away
-        once the stage is final.
+        Outages are retried while waiting. After `seconds`, this returns as soon as no step is due. The tickets are
+        archived once the stage is final.
         """
         clock = asyncio.get_running_loop().time
         end, is_waiting = clock() + seconds, True  # until the chain has answered, a bond may be at stake
@@ -240,7 +240,7 @@ class Entrant:
             await asyncio.sleep(POLL_SECONDS)
 
     async def _act(self, position: Position) -> bool:
-        """Take the step that is due, and return whether there was one that the contracts accepted."""
+        """Take the step that is due. Return whether there was one and it made progress."""
         step = {
             Stage.UNREGISTERED: self._register,
             Stage.CLAIMABLE: self._claim,
@@ -261,7 +261,7 @@ class Entrant:
                 return True  # a keeper or another process was faster, or the phase has changed
             if not position.stage.is_bond_at_risk and not self._may_have_claimed:
                 raise
-            # A pause or too few operators, neither of which uses up the entrant's time; or a node that lags.
+            # The market is paused, has too few operators, or the RPC node lags. The first two stop the turn's clock.
             raise Retry(Reason.REVERTED, "the market cannot take the model now", **error.details) from error
         return True
 
@@ -298,7 +298,7 @@ class Entrant:
         return max(pairs, key=lambda pair: (pair[1].code is Code.VALID, pair[1].gain_lower_bound))
 
     async def _claim(self, position: Position) -> None:
-        """Stake the bond, but only after the operators' upload service has proved that it takes the test set."""
+        """Claim the prize with the bond, after checking that the operators' upload service accepts the test set."""
         ticket, scores = self._scored or await self._score(position.competition)
         reader = self._client.reader
         await self._upload_test_set(position.competition)
@@ -308,7 +308,7 @@ class Entrant:
         try:
             await self._client.holdout.claim(self._project_id, ticket.commitment, scores.gain_lower_bound, value=value)
         except Retry as error:
-            self._may_have_claimed |= not isinstance(error, Refused)  # perhaps only the answer was lost
+            self._may_have_claimed |= not isinstance(error, Refused)  # the claim may have been sent
             raise
         self._may_have_claimed = True
 
@@ -331,7 +331,7 @@ class Entrant:
         self._uploaded = index
 
     async def _upload_late(self, position: Position) -> None:
-        """Upload the model again while its task is open: the reveal may have gone ahead of an upload that failed."""
+        """Upload the model again while it is being evaluated, in case the upload before the reveal failed."""
         ticket, index = _get_ticket(position), position.competition.index
         self._may_have_claimed = True  # a model that operators cannot fetch counts as a false claim
         if choose_action(await fetch_turn(self._client.reader, ticket, index)) is Action.UPLOAD:

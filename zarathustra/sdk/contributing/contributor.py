@@ -1,8 +1,8 @@
-"""What contributors do, step by step: check parameters, commit to them with the bond, reveal them, be paid.
+"""The individual steps of a submission: check a model, commit to it with the bond, reveal it, and withdraw.
 
-Between commit and reveal only the contributor knows the salt. A contributor that loses it cannot reveal and loses the
-bond. So a `Ticket` with the salt is drawn first, and kept before the commit is sent (`tickets`). Every later step can
-be repeated: it asks the chain first what is done. `entering` joins the steps.
+Between commit and reveal, only the contributor knows the salt. Losing it means losing the bond, so the salt is saved in
+a `Ticket` before the commit is sent. Every later step is idempotent, because it first reads its progress from the
+chain. `entering.py` combines the steps.
 """
 
 import asyncio
@@ -47,17 +47,17 @@ from zarathustra.sdk.reading.watch import POLL_SECONDS
 from zarathustra.sdk.upload_service import find_drop_box, find_upload_service, validate_upload
 from zarathustra.store.unixfs import compute_cid
 
-REORGANISED_BLOCKS: Final = 128  # the commit may be in an earlier block than the head at which its ticket was drawn
+REORGANISED_BLOCKS: Final = 128  # after a reorg, the commit may be in a block before the ticket's `drawn_at`
 
-# What `prepare_parameters` has checked, until it is handed in: programs of the first release keep no file of it.
+# Models that `prepare_parameters` has checked, until they are uploaded. Programs for 0.1.0 do not save them to a file.
 _PREPARED: Final[dict[Cid, bytes]] = {}
 
 
 async def check_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> bytes:
-    """Check the parameters against the project's architecture, and return them under its names. Nobody is shown them.
+    """Validate a model locally against the project's architecture, and return it with the architecture's tensor names.
 
-    Without an IPFS node, also ask whether the project's drop box would take them. Raises Invalid with the reason for
-    which operators would refuse them, before anything is paid, and as `find_drop_box`.
+    Without an IPFS node, this also checks that the upload service would accept the file. Raises Invalid if operators
+    would reject the model, and like `find_drop_box`.
     """
     if await is_in_competition(client.reader, project_id):
         message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
@@ -72,14 +72,14 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
 
 
 async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: bytes) -> bytes:
-    """Return the parameters under the architecture's tensor names. Raises Invalid if operators would refuse them."""
+    """Return the weights under the architecture's tensor names. Raises Invalid if operators would reject them."""
     return fit_submission(parameters, await fetch_architecture(reader, project_id))
 
 
 async def prepare_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> Cid:
-    """Check the parameters as `check_parameters` does; this process's `reveal` then puts them where operators look.
+    """Validate a model like `check_parameters`, hold it in memory for `reveal` to upload, and return its CID.
 
-    They are on no node before the commit: whoever saw them there could commit to them first.
+    The model is not uploaded before the commit, because anyone who saw it could commit to it first.
     """
     parameters = await check_parameters(client, project_id, parameters)
     cid = compute_cid(parameters)
@@ -96,17 +96,17 @@ async def keep_ticket(
     *,
     known: Collection[Path] | None = None,
 ) -> tuple[Path, Ticket]:
-    """Return the ticket to enter parameters with, and its file: of an interrupted submission of them, else a new one.
+    """Return the ticket for submitting a model, and its path. An interrupted submission's ticket is reused.
 
-    Who repeats an interrupted command wants one submission, and no second bond. So does who runs it twice at the same
-    time: a ticket that is not among the `known`, by default those that are there now, is such a command's. Parameters
-    that are not empty are kept with the ticket until the command has ended.
+    Reusing it prevents a second bond when a command is repeated, or run twice at the same time. A ticket that is not in
+    `known` (by default, those that exist now) belongs to such a concurrent command. If `parameters` is not empty, the
+    model is saved with the ticket until the command ends.
 
-    A new ticket is kept only if the market would take the commit now: one that is refused would be committed by a later
-    `submission resume`. In a token, the market is first allowed to take the bond. Raises Invalid(LOW_BALANCE |
-    REVERTED | DROP_BOX_FAILED) then, and as `TicketFolder.create`.
+    A new ticket is saved only if the market would accept the commit now, because a later `submission resume` would
+    commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
+    if the commit would fail, and like `TicketFolder.create`.
     """
-    parameters = _PREPARED.get(cid, parameters)  # under the architecture's names
+    parameters = _PREPARED.get(cid, parameters)  # with the architecture's tensor names
     found = list_same(client, tickets, project_id, cid)
     known = [path for path, _ticket in found] if known is None else known
     for path, ticket in found:
@@ -121,13 +121,13 @@ async def keep_ticket(
 
 
 def list_same(client: Client, tickets: TicketFolder, project_id: ProjectId, cid: Cid) -> list[tuple[Path, Ticket]]:
-    """Return the client's open tickets of these parameters in this project."""
+    """Return the account's open tickets for this model in this project."""
     found = tickets.list_open(client.reader.deployment, client.address).tickets
     return [(path, one) for path, one in found if (one.project_id, one.parameters_cid) == (project_id, cid)]
 
 
 async def _validate_entry(client: Client, project_id: ProjectId, length: int) -> None:
-    """Raise Invalid if a commit would fail now, or if the parameters cannot be handed in within the time to reveal."""
+    """Raise Invalid if a commit would fail now, or if the model cannot be uploaded within the reveal period."""
     quote = await quote_submission(client.reader, client.address, project_id)
     validate_funds(quote)
     if client.writer is None:
@@ -141,7 +141,7 @@ async def _validate_entry(client: Client, project_id: ProjectId, length: int) ->
 async def draw_ticket(
     client: Client, project_id: ProjectId, parameters_cid: Cid, *, salt: bytes | None = None
 ) -> Ticket:
-    """Return a new ticket of the client's account, by default with a random salt. Keep it before you commit."""
+    """Create a ticket for the client's account, by default with a random salt. Save it before you commit."""
     deployment = client.reader.deployment
     return Ticket(
         chain_id=deployment.chain_id,
@@ -155,13 +155,13 @@ async def draw_ticket(
 
 
 async def find_submission(reader: Reader, ticket: Ticket) -> SubmissionIndex | None:
-    """Return the index of the submission that the ticket's commitment entered; None if it is not on the chain."""
+    """Return the index of the submission with the ticket's commitment, or None if it is not on the chain."""
     first = BlockNumber(max(reader.deployment.deployed_at, ticket.drawn_at - REORGANISED_BLOCKS))
     return await reader.market.find_submission(ticket.project_id, ticket.commitment, first)
 
 
 async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:
-    """Return whether the ticket's parameters are not revealed, because its commit or its reveal is missing."""
+    """Return whether the ticket's submission still needs its commit or its reveal."""
     index = await find_submission(reader, ticket)
     if index is None:
         return True
@@ -169,21 +169,21 @@ async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:
 
 
 async def commit(client: Client, ticket: Ticket, payment: Payment | None = None) -> SubmissionIndex:
-    """Pay the bond and enter the hidden challenger; return the submission's index. Called again, it pays nothing.
+    """Pay the bond and commit to the ticket's model. Return the submission's index. A repeated call pays nothing.
 
-    In a token, the market is first allowed to take the bond. `payment`: what a wallet was asked for with this ticket.
-    Raises as `prepare_payment`, and Invalid(RPC_TIMEOUT) while the wallet may still pay.
+    For an ERC-20 bond, the allowance is set first. `payment` records the requests made to an external wallet for this
+    ticket. Raises like `prepare_payment`, and Invalid(RPC_TIMEOUT) while the wallet may still pay.
     """
     _require_own(client, ticket)
     index = await find_submission(client.reader, ticket)
     if index is not None:
-        return index  # before the payment is prepared: the account may not hold a second bond
+        return index  # checked first, because the account may not be able to afford a second bond
     project = await client.reader.market.fetch_stored_project(ticket.project_id)
     market = client.reader.deployment.get_market(ticket.project_id)
     value = await prepare_payment(client, project.token, project.bond, to=market.address)
     while True:
-        # The nonce is fixed before the chain is asked. If an earlier commit of this ticket is still on its way, it has
-        # the same nonce, and only one of both can be mined.
+        # Fix the nonce before looking for the submission. If an earlier commit of this ticket is still pending, it has
+        # the same nonce, so only one of the two can be mined.
         await client.sender.fetch_next_nonce()
         index = await find_submission(client.reader, ticket)
         if index is not None:
@@ -191,7 +191,7 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
         try:
             return await _pay(client, ticket, value, payment)
         except Invalid:
-            # The earlier commit may have been mined just now, and the market takes no more of this account.
+            # The earlier commit may have just been mined, which makes the market reject this one.
             index = await find_submission(client.reader, ticket)
             if index is None:
                 raise
@@ -202,7 +202,7 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
 
 
 async def _pay(client: Client, ticket: Ticket, value: Wei, payment: Payment | None) -> SubmissionIndex:
-    """Send the commit. A wallet chooses the nonce when its owner approves, so it must not be asked twice."""
+    """Send the commit. An external wallet picks the nonce when its user approves, so it must not be asked twice."""
     if payment is not None:
         payment.read()
     if payment is None or not isinstance(client.sender, WalletSender):
@@ -212,12 +212,12 @@ async def _pay(client: Client, ticket: Ticket, value: Wei, payment: Payment | No
     except SentElsewhere:
         raise
     except ZarathustraError:
-        payment.finish()  # what was sent has failed or was replaced: the next one asks the chain, then the wallet
+        payment.finish()  # the transaction failed or was replaced, so the next attempt may ask the wallet again
         raise
 
 
 async def reveal(client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | None = None) -> None:
-    """Reveal as `show` does, and remove the file of the parameters: operators have them now."""
+    """Upload and reveal a model like `show`, then delete the local copy, which operators no longer need."""
     await show(client, ticket, index, parameters)
     if parameters is not None:
         await asyncio.to_thread(parameters.unlink, missing_ok=True)
@@ -233,9 +233,10 @@ async def show(
 ) -> None:
     """Wait for the submission's turn, then upload and reveal its model. Does nothing for a final submission.
 
-    `parameters` is the file that is kept with the ticket, or its content. It is uploaded only while the submission has
-    a task, or the reveal would open one: a model that is handed out otherwise is never paid for. With the contributor's
-    `signature`, any account can reveal. This is one attempt; `entering` retries it.
+    `parameters` is the model file that was saved with the ticket, or its content. It is uploaded only if an evaluation
+    is running or the reveal would start one, because otherwise the model would become public without a chance of a
+    reward. With the contributor's `signature`, any account can reveal. This is a single attempt; `entering.py` retries
+    it.
     """
     if signature is None:
         _require_own(client, ticket)
@@ -251,7 +252,7 @@ async def show(
                 else:
                     await client.market.reveal_for(*shown, signature)
         except Invalid:
-            # A reveal by an earlier process may have been on its way, and have been mined just now.
+            # An earlier process may have sent a reveal that has just been mined.
             if await _is_committed(client, ticket, index):
                 raise
         else:
@@ -260,9 +261,10 @@ async def show(
 
 
 async def _require_data(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Fetch the data that the project's gate named. Raises as `fetch`: nobody could score a model that is shown then.
+    """Check that the test data from the project's gate can be downloaded. Raises like `fetch` if it cannot.
 
-    The owner would have it for nothing. A model that stays hidden costs the fee.
+    Without the data nobody could score the model, so revealing it would give it to the owner for free. Leaving it
+    unrevealed costs only the fee.
     """
     if data := await reader.market.find_data(project_id, index):
         project = await reader.market.fetch_project(project_id)
@@ -274,9 +276,10 @@ async def _require_data(reader: Reader, project_id: ProjectId, index: Submission
 async def handing_in(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> AsyncIterator[None]:
-    """Upload the model and then run the block, which reveals it. The caller has checked that the reveal would succeed.
+    """Context manager that uploads the model before its body reveals it. The caller has simulated the reveal.
 
-    In the last blocks the reveal goes first: UNREVEALED costs the whole bond, and a late upload at most the fee.
+    Close to the deadline the reveal goes first: a missed reveal costs the whole bond, and a late upload at most the
+    fee.
     """
     if (await fetch_turn(client.reader, ticket, index)).must_reveal_first:
         yield
@@ -286,7 +289,7 @@ async def handing_in(
     try:
         while not await _is_done(working) and await _can_wait(client.reader, ticket, index):
             if working.done():
-                await working  # raises why it failed
+                await working  # raises the upload's error
         yield
         await working
     finally:
@@ -296,20 +299,20 @@ async def handing_in(
 async def _upload_for_task(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> None:
-    """Upload the model of a revealed submission once it has a task, unless it ends first."""
+    """Upload a revealed submission's model once its evaluation starts, unless the submission ends first."""
     has_upload = parameters is not None or ticket.parameters_cid in _PREPARED or client.pinning is not None
     if has_upload and await wait_for_action(client, ticket, index) is not Action.NOTHING:
         await hand_in(client, ticket, parameters)
 
 
 async def _is_done(working: asyncio.Task[None]) -> bool:
-    """Wait for a moment, and return whether the work has succeeded."""
+    """Wait up to one polling interval, and return whether the task has succeeded."""
     await asyncio.wait({working}, timeout=POLL_SECONDS)
     return working.done() and working.exception() is None
 
 
 async def _can_wait(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> bool:
-    """Return whether the reveal can go on waiting for the upload. An outage of the node does not abort an upload."""
+    """Return whether there is still time to wait for the upload before revealing. An RPC outage counts as yes."""
     try:
         turn = await fetch_turn(reader, ticket, index)
     except Retry:
@@ -318,10 +321,10 @@ async def _can_wait(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> b
 
 
 async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
-    """Upload a model to the account's IPFS node, else to the project's upload service, and have it pinned.
+    """Upload a model to the account's IPFS node, or else to the project's upload service, and pin it.
 
-    This does not ask the chain whether it is safe to; `show` does. In a competition, the operators' upload service
-    takes the place of the owner's, and always gets a copy. Without `parameters`, only a model that was given to
+    This does not check on chain that uploading is safe; `show` does. In a competition, the operators' upload service is
+    used instead of the owner's, and always gets a copy. If `parameters` is None, only a model that was passed to
     `prepare_parameters` is uploaded.
     """
     content = read_kept_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
@@ -348,7 +351,7 @@ def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
 
 
 async def is_revealed(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bool:
-    """Return whether the chain shows a submission's CID."""
+    """Return whether a submission has been revealed, which puts its model's CID on the chain."""
     return bool((await reader.market.fetch_submission(project_id, index)).parameters_cid)
 
 

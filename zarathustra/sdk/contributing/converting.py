@@ -1,4 +1,4 @@
-"""Turns a contributor's model into the file that a project takes: its weights, or a model file with its own graph."""
+"""Converts a contributor's model to the file that a project accepts: weights only, or a graph with weights."""
 
 import asyncio
 import os
@@ -23,7 +23,7 @@ from zarathustra.sdk.models import encode_model
 from zarathustra.sdk.project.download import fetch_named
 from zarathustra.sdk.reading.preprocessing import fetch_preprocessing
 
-SAMPLE_KEY: Final = bytes(16)  # of the generated samples on which an import checks itself
+SAMPLE_KEY: Final = bytes(16)  # seed of the generated samples on which a conversion is verified
 
 
 async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchitecture:
@@ -33,10 +33,10 @@ async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchit
 
 
 async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tuple[bytes, Usage | None]:
-    """Return the file to submit and, in an open-architecture project, its size and work against the ceilings.
+    """Return the file to submit and, in an open-architecture project, its size and compute relative to the limits.
 
-    Such a project takes whatever `import_model` takes, and the import is checked on the project's own rows. A fixed
-    architecture takes weights, as `encode_model` reads them. Raises Invalid as these two functions do.
+    Such a project accepts any model that `import_model` supports, and the conversion is verified on the project's own
+    rows. A fixed architecture accepts weights, as `encode_model` reads them. Raises Invalid like those two functions.
     """
     architecture = await fetch_architecture(reader, project_id)
     content = await asyncio.to_thread(_read_if_file, model)
@@ -69,7 +69,7 @@ async def _import(reader: Reader, project_id: ProjectId, architecture: OpenArchi
     raw = await reader.artefacts.fetch(cid, max_bytes=MAX_EVALUATOR_BYTES)
     rows: Any = None
     outputs: Literal["logits", "values"] | None = None
-    if not is_python(raw):  # only the owner's code knows what it feeds a model
+    if not is_python(raw):  # the inputs of a Python evaluator are unknown until it runs
         evaluator = parse_evaluator(raw, architecture.engine)
         data = await fetch_named(reader, raw)
         rows = decode_arrays(data) if data else evaluator.draw(architecture.inputs, SAMPLE_KEY)

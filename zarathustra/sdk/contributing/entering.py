@@ -80,7 +80,7 @@ Tell = Callable[[Path, Standing], None]
 
 
 def tell_nobody(_path: Path, _standing: Standing) -> None:
-    """Ignore progress."""
+    """Progress callback that does nothing."""
 
 
 async def fetch_standing(reader: Reader, ticket: Ticket) -> Standing:
@@ -183,14 +183,14 @@ async def go_on(
 
 
 def _never(_error: ZarathustraError) -> bool:
-    return False  # a node that lags behind the commit calls the submission unknown
+    return False  # an RPC node that has not seen the commit yet reports an unknown submission
 
 
 async def _commit(client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, notify: Notify) -> SubmissionIndex:
     """Commit, and retry during outages: an unanswered request may have paid. A rejected ticket is archived."""
 
     def is_fatal(error: ZarathustraError) -> bool:
-        return isinstance(error, Invalid | Refused) or isinstance(client.sender, WalletSender)  # ask a person once
+        return isinstance(error, Invalid | Refused) or isinstance(client.sender, WalletSender)  # never prompt twice
 
     try:
         return await retry(lambda: commit(client, ticket, tickets.open_payment(ticket)), notify, is_fatal=is_fatal)

@@ -1,8 +1,8 @@
-"""A submission whose author lets another account pay the bond: reward and name stay the author's.
+"""Sponsored submissions: another account pays the bond, while the reward and the credit go to the author.
 
-The author signs commitment and payer, which tell nothing about the model, and keeps the ticket. The payer gets back
-what is left of the bond. Then the author reveals as always, or signs the reveal too (`signed_reveals`), and never needs
-a coin.
+The author signs the commitment and the payer's address, which reveal nothing about the model, and keeps the ticket. The
+payer gets back what is left of the bond. The author then reveals as usual, or signs the reveal too (see
+`signed_reveals.py`) and never needs any ETH.
 """
 
 import json
@@ -38,9 +38,9 @@ COMMITMENT_LENGTH: Final = 32
 
 @dataclass(frozen=True)
 class SignedEntry:
-    """An author's consent that `payer` enters its commitment. `signature`: ECDSA, or whatever a contract accepts.
+    """An author's signed permission for `payer` to submit the author's commitment and pay the bond.
 
-    `drawn_at`: a block that is not later than the entry.
+    `signature` is an ECDSA or ERC-1271 signature. `drawn_at` is the block from which to search for the submission.
     """
 
     chain_id: int
@@ -54,14 +54,14 @@ class SignedEntry:
 
     @property
     def digest(self) -> Digest:
-        """What the author signs."""
+        """The digest that the author signs."""
         return entry_digest(Domain(self.chain_id, self.market), self.commitment, self.payer)
 
 
 async def prepare_entry(client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes) -> Ticket:
-    """Return the ticket with which the author will reveal these parameters. It is kept, and needs no coins.
+    """Create and save the author's ticket for a sponsored submission. This needs no ETH.
 
-    An open one of the same parameters is taken again. `submission resume` leaves its bond to the payer. Raises as
+    An open ticket for the same model is reused. `submission resume` will not pay this ticket's bond. Raises like
     `check_parameters`.
     """
     parameters = await check_parameters(client, project_id, parameters)
@@ -71,20 +71,20 @@ async def prepare_entry(client: Client, tickets: TicketFolder, project_id: Proje
             break
     else:
         ticket = await draw_ticket(client, project_id, cid)
-        tickets.leave_to_payer(ticket)  # first: if this process dies in between, `resume` must not pay
+        tickets.leave_to_payer(ticket)  # written first, so that `resume` cannot pay after a crash here
         tickets.create(ticket, parameters)
     tickets.leave_to_payer(ticket)
     return ticket
 
 
 def sign_entry(key: EcdsaSecretKey, ticket: Ticket, payer: Address) -> SignedEntry:
-    """Let `payer` enter a ticket's commitment. `key`: the author's."""
+    """Sign, with the author's key, the permission for `payer` to submit a ticket's commitment."""
     entry = build_entry(ticket, payer)
     return build_entry(ticket, payer, signature=sign_digest(key, entry.digest))
 
 
 def build_entry(ticket: Ticket, payer: Address, *, signature: bytes = b"") -> SignedEntry:
-    """Build the entry of an author that signs in its own way: a contract that knows ERC-1271 signs its `digest`."""
+    """Build an entry for an author who signs its `digest` externally, such as an ERC-1271 contract wallet."""
     return SignedEntry(
         chain_id=ticket.chain_id,
         market=ticket.market,
@@ -98,16 +98,15 @@ def build_entry(ticket: Ticket, payer: Address, *, signature: bytes = b"") -> Si
 
 
 async def pay_entry(client: Client, entry: SignedEntry) -> SubmissionIndex:
-    """Pay the bond and enter the author's submission; return its index. Called again, it pays nothing.
+    """Pay the bond for an author's signed entry, and return the submission's index. A repeated call pays nothing.
 
-    Raises Invalid(BAD_TICKET) for an entry that another account was to pay, or on another network, and as
-    `prepare_payment`.
+    Raises Invalid(BAD_TICKET) if the entry names another payer or network, and like `prepare_payment`.
     """
     deployment, market = client.reader.deployment, client.reader.market
     if not deployment.has_project(entry.chain_id, entry.market, entry.project_id) or entry.payer != client.address:
         raise Invalid(
             Reason.BAD_TICKET,
-            "the author let another account pay, or on another network",
+            "this entry was signed for another payer or another network",
             payer=format_address(entry.payer),
             chain_id=entry.chain_id,
         )
@@ -139,9 +138,9 @@ def encode_entry(entry: SignedEntry) -> str:
 
 
 def load_entry(path: Path) -> SignedEntry:
-    """Read the file of a signed entry. Whether its author signed it, the market finds.
+    """Read a signed entry from a file. The signature is not verified here; the contract does that.
 
-    Raises as `files.read_text`, and Invalid(BAD_TICKET).
+    Raises like `files.read_text`, and Invalid(BAD_TICKET).
     """
     document = parse_document(read_text(path, max_bytes=MAX_BYTES), FORMAT)
     return SignedEntry(

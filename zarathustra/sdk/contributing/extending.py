@@ -1,7 +1,8 @@
-"""Keeps a revealed model first in the queue while operators give no verdict, by prepaying further tasks.
+"""Keeps a revealed model first in the queue when operators give no verdict, by prepaying extra evaluation tasks.
 
-Once a public model has expired, anybody can submit a copy of it. The first two tasks are free. There is no grace period
-after the last one, so the next is paid while that one runs. Its fee is lost only if it gets no verdict either.
+Once a revealed submission expires, anyone can submit a copy of its model. The first two tasks are free. There is no
+grace period after the last task, so the next one is paid for while the last is running. Its fee is lost only if it also
+ends without a verdict.
 """
 
 import asyncio
@@ -20,7 +21,7 @@ from zarathustra.sdk.reading.watch import POLL_SECONDS
 
 
 class Extender:
-    """Pays for up to `limit` further tasks of one submission. Payments of earlier processes count."""
+    """Pays for up to `limit` extra evaluation tasks for a submission, including those of earlier processes."""
 
     def __init__(
         self,
@@ -40,7 +41,7 @@ class Extender:
         self._failure: str | None = None
 
     async def wait_for_outcome(self) -> Submission:
-        """Extend whenever it is due, and return the submission once it is final. No outage ends the wait."""
+        """Extend the submission whenever that is due, and return it once it is final. Outages are retried."""
         market = self._client.reader.market
         while True:
             submission = await retry(lambda: market.fetch_submission(*self._place), self._notify)

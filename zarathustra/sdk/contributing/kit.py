@@ -43,9 +43,9 @@ from zarathustra.sdk.quotes import fetch_offer
 
 
 async def pull_project(reader: Reader, project_id: ProjectId, folder: Path) -> list[Path]:
-    """Fetch what a contributor needs into a folder that is new or empty; return the files.
+    """Download a project and its starter kit into a new or empty folder, and return the paths of the files.
 
-    Raises Invalid(FILE_EXISTS) if the folder has files, and Retry(UNAVAILABLE) when no node serves an artefact.
+    Raises Invalid(FILE_EXISTS) if the folder is not empty, and Retry(UNAVAILABLE) if no IPFS node serves an artefact.
     """
     require_empty(folder)
     contents = dict(await fetch_files(reader, project_id))
@@ -67,7 +67,7 @@ async def build_kit(
     data: bytes = b"",
     preprocessing: bytes = b"",
 ) -> Mapping[str, bytes]:
-    """Return the kit's files by name; none if the project's files are not valid."""
+    """Return the starter kit's files by name, or an empty mapping if the project's files are invalid."""
     project = await reader.market.fetch_stored_project(project_id)
     try:
         about, measure = parse_metadata(metadata), describe_evaluator(evaluator, preprocessing, architecture)
@@ -128,7 +128,7 @@ def _add_competition(brief: Brief, project: StoredProject, measure: Measure, com
 
 
 def _find_obstacle(competition: Competition) -> str:
-    """Say why a new model cannot be registered; empty if it can."""
+    """Return why a new model cannot be registered, or an empty string if it can."""
     if competition.phase is Phase.NONE:
         return "the owner has not opened the competition"
     if competition.phase.is_over:

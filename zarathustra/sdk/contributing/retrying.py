@@ -1,4 +1,4 @@
-"""Retry loop for the time in which a bond is at stake, and the notices that keep its owner informed."""
+"""Retry loop for the period in which a bond is at risk, and the progress notices shown to the contributor."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -38,9 +38,10 @@ def is_invalid(error: ZarathustraError) -> bool:
 
 
 def can_never_reveal(error: ZarathustraError) -> bool:
-    """Return whether an error rules out the reveal for good.
+    """Return whether an error makes the reveal permanently impossible.
 
-    Other errors can pass even if they are `Invalid`: a pause ends, an account is funded, an owner fixes its metadata.
+    Other errors can be temporary even if they are `Invalid`: a pause ends, an account is funded, an owner fixes its
+    metadata.
     """
     return error.details.get("error") in PERMANENT_REVERTS
 

@@ -33,7 +33,7 @@ from zarathustra.sdk.contributing.turns import fetch_turn, wait_for_action
 from zarathustra.sdk.reading.watch import POLL_SECONDS
 from zarathustra.sdk.trying.trials import Trial
 
-USUAL_BLOCKS: Final = 8  # of one turn beside the seed delay: the reveal, the evaluation and the certificate
+USUAL_BLOCKS: Final = 8  # typical blocks per turn, apart from the seed delay: reveal, evaluation and certificate
 NO_ENGINE: Final = frozenset({Reason.NO_TORCH, Reason.SANDBOX_UNAVAILABLE})
 
 TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
@@ -100,7 +100,10 @@ class Revealer:
         return self._reader.deployment.get_release(self._project_id).protects_contributors
 
     async def _choose_plan(self, index: SubmissionIndex, model: Path | None) -> Plan:
-        """Score an overtaken model against the new champion. A model that cannot be scored here is revealed."""
+        """Decide whether to reveal or forfeit if the champion has changed.
+
+        A model that cannot be scored is revealed.
+        """
         if model is None or not await self._is_overtaken(index):
             return Plan.REVEAL
         project = await self._reader.market.fetch_stored_project(self._project_id)

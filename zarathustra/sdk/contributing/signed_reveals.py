@@ -1,7 +1,7 @@
-"""A reveal that its contributor signed, so that anyone can send it: a model's turn may come at any hour.
+"""Signed reveals, which any account can send for a contributor who is offline when the submission's turn comes.
 
-The file holds the model too, so that it reaches the project's owner only at its turn, from the sender's machine.
-Whoever has the file can read the model and send the reveal, but nothing else.
+The file also holds the model, which the sender uploads only at that turn. Anyone with the file can read the model and
+send the reveal, but can do nothing else.
 
     signed-reveal/1    JSON; operators must be able to fetch the model from somewhere else
     signed-reveal/2    the same JSON, then SEPARATOR, then the model's bytes
@@ -46,7 +46,7 @@ MAX_JSON_BYTES: Final = 2 * MAX_TICKET_BYTES
 
 @dataclass(frozen=True)
 class SignedReveal:
-    """What a ticket reveals, and its contributor's consent that anyone sends it."""
+    """A ticket with the contributor's signature, which lets any account send the reveal."""
 
     ticket: Ticket
     index: SubmissionIndex
@@ -70,9 +70,7 @@ async def send_reveal(client: Client, signed: SignedReveal, notify: Notify = log
     ticket, deployment = signed.ticket, client.reader.deployment
     if not deployment.has_project(ticket.chain_id, ticket.market, ticket.project_id):
         raise Invalid(Reason.BAD_TICKET, "the reveal belongs to another network", chain_id=ticket.chain_id)
-    await retry(
-        lambda: fetch_turn(client.reader, ticket, signed.index), notify
-    )  # raises if there is no such submission
+    await retry(lambda: fetch_turn(client.reader, ticket, signed.index), notify)
     reveal = partial(show, client, ticket, signed.index, signed.parameters, signature=signed.signature)
     await retry(reveal, notify, is_fatal=can_never_reveal)
 

@@ -1,14 +1,13 @@
-"""Tickets: what reveals a commitment, kept in files before anything is paid.
+"""Tickets: local files with the salt and CID needed to reveal a commitment. They are saved before anything is paid.
 
-```
-<folder>/<chain id>-<project id>-<commitment>.json            open: may still have to be committed or revealed
-<folder>/<chain id>-<project id>-<commitment>.safetensors     its parameters, until they are revealed
-<folder>/<chain id>-<project id>-<commitment>.payer           empty: its author let another account pay the bond
-<folder>/<chain id>-<project id>-<commitment>.payment         what a wallet was asked to pay, as in `payment_folder`
-<folder>/finished/<chain id>-<project id>-<commitment>.json   its submission is final
-```
-A ticket is written once and never changed. The index of its submission is not in it: the chain knows it. Whoever has
-the file can see the parameters' CID before the reveal, so only its owner can read it.
+    <folder>/<chain id>-<project id>-<commitment>.json            open ticket: may still need its commit or reveal
+    <folder>/<chain id>-<project id>-<commitment>.safetensors     the model, until it is revealed
+    <folder>/<chain id>-<project id>-<commitment>.payer           empty marker: another account pays the bond
+    <folder>/<chain id>-<project id>-<commitment>.payment         payment journal, as in `payment_folder.py`
+    <folder>/finished/<chain id>-<project id>-<commitment>.json   archived ticket: the submission is final
+
+A ticket is written once and never changed. It does not store the submission's index, which is read from the chain. The
+file discloses the model's CID before the reveal, so only its owner can read it.
 """
 
 import fnmatch
@@ -37,13 +36,13 @@ MAX_TICKET_BYTES: Final = 4096
 SALT_LENGTH: Final = 32
 FINISHED: Final = "finished"
 _HEX: Final = re.compile(r"([0-9a-fA-F]{2})*")
-# Of drafts, tickets and parameters: people may keep other files in the folder.
+# Matches temporary files, tickets and models. Users may keep other files in the folder.
 _OWN_NAME: Final = re.compile(r"\.?\d+-\d+-[0-9a-f]{64}\.(json|safetensors)(\.[0-9a-f]{16})?")
 
 
 @dataclass(frozen=True)
 class Ticket:
-    """The values that reveal one commitment of one account."""
+    """The private record of one submission: the model's CID and the salt that are needed to reveal its commitment."""
 
     chain_id: int
     market: Address
@@ -51,7 +50,7 @@ class Ticket:
     project_id: ProjectId
     parameters_cid: Cid
     salt: bytes
-    drawn_at: BlockNumber  # the head then; the commit is in this block or later
+    drawn_at: BlockNumber  # the latest block when the ticket was created; the commit is no earlier
 
     @property
     def commitment(self) -> bytes:
@@ -62,15 +61,15 @@ class Ticket:
 
     @property
     def name(self) -> str:
-        """The name of its file."""
+        """The ticket's file name."""
         return f"{self.chain_id}-{self.project_id}-{self.commitment.hex()}.json"
 
 
 @dataclass(frozen=True)
 class OpenTickets:
-    """The open tickets of an account with their files, and why other files cannot be read.
+    """An account's open tickets with their paths, and an error for each file that could not be read.
 
-    A damaged file does not keep the others from being revealed in time.
+    A damaged file must not prevent the other tickets from being revealed in time.
     """
 
     tickets: list[tuple[Path, Ticket]]
@@ -93,7 +92,7 @@ def encode_ticket(ticket: Ticket) -> str:
 
 
 def parse_ticket(text: str) -> Ticket:
-    """Parse a ticket. Raises Invalid(BAD_TICKET) with what was found and what was wanted."""
+    """Parse a ticket's JSON. Raises Invalid(BAD_TICKET) with the cause."""
     document = parse_document(text, FORMAT)
     try:
         cid = canonical_cid(_take_text(document, "parameters_cid"))
@@ -111,10 +110,7 @@ def parse_ticket(text: str) -> Ticket:
 
 
 def parse_document(text: str, form: str) -> dict[str, Any]:
-    """Return the JSON object of a ticket, or of what was signed with one. `form`: what it says its format is.
-
-    Raises Invalid(BAD_TICKET).
-    """
+    """Parse a JSON object whose `format` field must equal `form`. Raises Invalid(BAD_TICKET)."""
     try:
         document = parse_json(text)
     except ValueError as error:
@@ -130,7 +126,7 @@ def draw_salt() -> bytes:
 
 
 class TicketFolder:
-    """The tickets of one profile, for all its networks and accounts."""
+    """On-disk store of a user's tickets, for all networks and accounts."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -140,10 +136,10 @@ class TicketFolder:
         return self._folder
 
     def create(self, ticket: Ticket, parameters: bytes | None = None) -> Path:
-        """Keep a new ticket, with the `parameters` that are to be handed in; return its file.
+        """Durably save a new ticket and its model, and return the ticket's path.
 
-        Both would then survive a power failure. The ticket appears complete or not at all, after its parameters, and
-        never replaces another one. Raises Invalid(BAD_TICKET) when it is kept already or the folder cannot be written.
+        The ticket is written atomically, after the model, and never replaces another one. Raises Invalid(BAD_TICKET) if
+        it already exists or the folder cannot be written.
         """
         path = self._folder / ticket.name
         with self._write(path):
@@ -151,27 +147,27 @@ class TicketFolder:
         return path
 
     def create_once(self, ticket: Ticket, parameters: bytes | None, *, known: Collection[Path]) -> tuple[Path, Ticket]:
-        """Keep a new ticket as `create` does, unless another process has just kept one of the same parameters.
+        """Save a new ticket like `create`, unless a concurrent process has just saved one for the same model.
 
-        `known` are the tickets that were there when this one was asked for. Returns the ticket that counts.
+        `known` lists the tickets that existed when the caller started. Returns the ticket to use, with its path.
         """
         path = self._folder / ticket.name
         with self._write(path):
-            twin = self._find_twin(ticket, known)
-            if twin is not None:
-                return twin
+            duplicate = self._find_duplicate(ticket, known)
+            if duplicate is not None:
+                return duplicate
             self._create(path, ticket, parameters)
         return path, ticket
 
     def keep_parameters(self, ticket: Ticket, parameters: bytes) -> None:
-        """Keep the parameters of a ticket that has none. Raises Invalid(BAD_TICKET) when the folder takes no file."""
+        """Save a ticket's model if it is missing. Raises Invalid(BAD_TICKET) if the folder cannot be written."""
         path = _name_parameters(self._folder / ticket.name)
         with self._write(path):
             if not path.exists():
                 create_file(path, parameters, mode=PRIVATE)
 
     def leave_to_payer(self, ticket: Ticket) -> None:
-        """Note that another account was asked to pay: `submission resume` must not. Raises Invalid(BAD_TICKET)."""
+        """Record that another account pays the bond, so `submission resume` will not. Raises Invalid(BAD_TICKET)."""
         path = _name_payer(self._folder / ticket.name)
         with self._write(path):
             if not path.exists():
@@ -182,12 +178,12 @@ class TicketFolder:
         return _name_payer(self._folder / ticket.name).exists()
 
     def open_payment(self, ticket: Ticket) -> Payment:
-        """Return what a wallet was asked to pay with this ticket."""
+        """Open the journal of the payment requests made to an external wallet for this ticket."""
         return Payment((self._folder / ticket.name).with_suffix(".payment"), "commit")
 
-    def _find_twin(self, ticket: Ticket, known: Collection[Path]) -> tuple[Path, Ticket] | None:
+    def _find_duplicate(self, ticket: Ticket, known: Collection[Path]) -> tuple[Path, Ticket] | None:
         for path in self._list_files(f"{ticket.chain_id}-{ticket.project_id}-*.json"):
-            with suppress(Invalid):  # damaged: `list_open` tells
+            with suppress(Invalid):  # `list_open` reports damaged files
                 other = load_ticket(path)
                 if path not in known and replace(other, salt=ticket.salt, drawn_at=ticket.drawn_at) == ticket:
                     return path, other
@@ -195,33 +191,33 @@ class TicketFolder:
 
     @contextmanager
     def _write(self, path: Path) -> Iterator[None]:
-        """Let no other process write to the folder, and leave no part of anything behind."""
+        """Lock the folder for writing, and remove incomplete files afterwards."""
         try:
             self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             with lock_folder(self._folder):
                 try:
                     yield
                 finally:
-                    self._remove_parts()
+                    self._remove_incomplete()
         except OSError as error:
-            raise Invalid(Reason.BAD_TICKET, "keep the ticket", path=path, error=error.strerror) from error
+            raise Invalid(Reason.BAD_TICKET, "cannot save the ticket", path=path, error=error.strerror) from error
 
     def _create(self, path: Path, ticket: Ticket, parameters: bytes | None) -> None:
         if parameters is not None:
             create_file(_name_parameters(path), parameters, mode=PRIVATE)
         create_file(path, encode_ticket(ticket).encode(), mode=PRIVATE)
 
-    def _remove_parts(self) -> None:
-        """Remove drafts, and parameters whose ticket was never written: a process that was killed leaves them."""
+    def _remove_incomplete(self) -> None:
+        """Remove the temporary files and ticketless models that a killed process left behind."""
         names = set(os.listdir(self._folder))
         for name in filter(_OWN_NAME.fullmatch, names):
             if name.startswith(".") or Path(name).with_suffix(".json").name not in names:
                 (self._folder / name).unlink(missing_ok=True)
 
     def list_open(self, deployment: Deployment, contributor: Address) -> "OpenTickets":
-        """Return the open tickets of an account on a network, in the order of their names.
+        """Return an account's open tickets on a network, sorted by file name.
 
-        Raises Invalid(BAD_TICKET) when the folder cannot be read: a bond may depend on what is in it.
+        Raises Invalid(BAD_TICKET) if the folder cannot be read, because a bond may depend on its contents.
         """
         found = OpenTickets([], [])
         for path in self._list_files(f"{deployment.chain_id}-*.json"):
@@ -236,28 +232,30 @@ class TicketFolder:
         return found
 
     def _list_files(self, pattern: str) -> list[Path]:
-        """Return the files whose names match; unlike `Path.glob`, do not take a folder that is closed for empty."""
+        """Return the files that match a pattern. Unlike `Path.glob`, this raises if the folder is unreadable."""
         try:
             return [self._folder / name for name in sorted(fnmatch.filter(os.listdir(self._folder), pattern))]
         except FileNotFoundError:
             return []
         except OSError as error:
-            raise Invalid(Reason.BAD_TICKET, "look for tickets", path=self._folder, error=error.strerror) from error
+            raise Invalid(
+                Reason.BAD_TICKET, "cannot list the tickets", path=self._folder, error=error.strerror
+            ) from error
 
     def find_parameters(self, ticket: Ticket) -> Path | None:
-        """Return the file of a ticket's parameters; None if they were not kept."""
+        """Return the path of the model that was saved with a ticket, or None if there is none."""
         path = _name_parameters(self._folder / ticket.name)
         return path if path.exists() else None
 
     def forget_parameters(self, ticket: Ticket) -> None:
-        """Remove the parameters that are kept with a ticket, once they are revealed. Idempotent."""
-        with suppress(OSError):  # they only take room; `finish` tries again
+        """Delete the model that was saved with a ticket. Idempotent."""
+        with suppress(OSError):  # it only wastes disk space, and `finish` tries again
             _name_parameters(self._folder / ticket.name).unlink(missing_ok=True)
 
     def finish(self, path: Path) -> None:
-        """Move the ticket of a final submission out of the way, and forget its parameters. Idempotent.
+        """Archive the ticket of a final submission, and delete its model. Idempotent.
 
-        Raises Invalid(BAD_TICKET) when the folder cannot be written.
+        Raises Invalid(BAD_TICKET) if the folder cannot be written.
         """
         finished = path.parent / FINISHED
         try:
@@ -271,7 +269,7 @@ class TicketFolder:
         except FileNotFoundError:
             return
         except OSError as error:
-            raise Invalid(Reason.BAD_TICKET, "put the ticket away", path=path, error=error.strerror) from error
+            raise Invalid(Reason.BAD_TICKET, "cannot archive the ticket", path=path, error=error.strerror) from error
 
 
 def _name_parameters(path: Path) -> Path:
@@ -289,13 +287,13 @@ def load_ticket(path: Path) -> Ticket:
             raise Invalid(Reason.BAD_TICKET, "the file is too long for a ticket", path=path)
         return parse_ticket(path.read_text(encoding="utf-8"))
     except (OSError, UnicodeDecodeError) as error:
-        raise Invalid(Reason.BAD_TICKET, "read the ticket", path=path, error=error) from error
+        raise Invalid(Reason.BAD_TICKET, "cannot read the ticket", path=path, error=error) from error
     except Invalid as error:
         raise Invalid(Reason.BAD_TICKET, error.message, path=path) from error
 
 
 def take_number(document: dict[str, Any], name: str) -> int:
-    """Return a number that the contracts can hold. Raises Invalid(BAD_TICKET)."""
+    """Return a JSON field that must be a uint256. Raises Invalid(BAD_TICKET)."""
     value = document.get(name)
     if type(value) is not int or not 0 <= value < 2**256:
         raise Invalid(Reason.BAD_TICKET, f"{name} is not a whole number, zero or more")
@@ -310,7 +308,7 @@ def _take_text(document: dict[str, Any], name: str) -> str:
 
 
 def take_bytes(document: dict[str, Any], name: str, length: int | None = None) -> bytes:
-    """Return what is written as 0x and hex digits. Raises Invalid(BAD_TICKET), also for another length than wanted."""
+    """Decode a JSON field of 0x-prefixed hex. Raises Invalid(BAD_TICKET) if it is malformed or not `length` bytes."""
     digits = _take_text(document, name).removeprefix("0x")
     if _HEX.fullmatch(digits) is None:
         raise Invalid(Reason.BAD_TICKET, f"{name} is not 0x and hex digits")

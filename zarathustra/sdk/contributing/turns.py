@@ -1,4 +1,4 @@
-"""Reads a submission's turn from the chain, and waits for it. `core.turn` decides what follows."""
+"""Reads a submission's place in the queue from the chain, and waits for its turn. `core.turn` decides what to do."""
 
 import asyncio
 from contextlib import suppress
@@ -19,11 +19,11 @@ from zarathustra.sdk.reading.watch import POLL_SECONDS
 
 
 async def wait_for_action(client: Client, ticket: Ticket, index: SubmissionIndex) -> Action:
-    """Wait until a submission can be revealed, needs its upload, or is final. No outage of the node ends the wait."""
+    """Wait until a submission can be revealed, needs its upload, or is final. RPC outages are retried."""
     while True:
         action = choose_action(await retry(lambda: fetch_turn(client.reader, ticket, index)))
         if action is Action.STOP_CLOCK:
-            with suppress(ZarathustraError):  # the next round tries again, and keepers do it too
+            with suppress(ZarathustraError):  # the next iteration retries, and keepers do this too
                 await client.market.advance_if_due(ticket.project_id)
         elif action is not Action.WAIT:
             return action
@@ -53,7 +53,7 @@ async def fetch_turn(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> 
 
 
 async def _is_task_certain(reader: Reader, ticket: Ticket, project: StoredProject, ahead: int) -> bool:
-    """Return whether tasks can open, and the project can still pay for this one if all submissions ahead of it win."""
+    """Return whether a reveal is sure to be evaluated: operators are ready, and funds suffice even if all ahead win."""
     offer = await fetch_offer(reader, ticket.project_id, project)
     view = ViewCall(reader.deployment.get_contract(abi.ATTESTATION_CENTER), "canOpen")
     (can_open,) = view.parse(await fetch_view(reader.rpc, view))

@@ -1,8 +1,8 @@
-"""Trains a competition's baseline for a table or images, and validates reference models beside it.
+"""Trains a competition's baseline for a table or images, and compares it with reference models on validation folds.
 
-A raw table's models are scikit-learn's, and the baseline is imported. Otherwise the baseline has the project's fixed
-architecture. For images the convolutions keep their random initial weights, and the models are trained on what
-they compute.
+An open-architecture table uses scikit-learn models, and its baseline is converted to a model file. Otherwise the
+baseline has the project's fixed architecture. For images, the convolutions keep their random initial weights and serve
+as a feature extractor.
 """
 
 from collections.abc import Mapping, Sequence
@@ -53,9 +53,9 @@ OWN_REMARK: Final = "If your model was trained on these rows, its score is too g
 # These limits keep `project init` to seconds.
 MAX_ROWS: Final = 50_000
 MLP_WORK: Final = 15_000_000_000  # rows × parameters × epochs
-EPOCHS: Final = (5, 100)  # at least and at most
+EPOCHS: Final = (5, 100)  # minimum and maximum
 BOOSTING_WORK: Final = 1_000_000_000  # rows × columns × trees
-ROUNDS: Final = (30, 300)  # of boosting
+ROUNDS: Final = (30, 300)  # minimum and maximum number of boosting rounds
 UNTUNED_ROUNDS: Final = 100
 MAX_BOOSTED_CLASSES: Final = 20  # each class has its own trees
 MAX_BOOSTED_WIDTH: Final = 800  # features × trees of an iteration; wider data is reduced to COMPONENTS
@@ -132,7 +132,7 @@ def _choose_models(problem: Problem, progress: Progress) -> "_Estimators | _Netw
 def _validate(
     problem: Problem, models: "_Estimators | _Networks", names: Sequence[str], progress: Progress
 ) -> dict[str, PseudoValues]:
-    constant = _fit_constant(problem.targets, problem.metric, problem.outputs)  # one for all folds, so AUC is 0.5
+    constant = _fit_constant(problem.targets, problem.metric, problem.outputs)  # shared by all folds, so AUC is 0.5
 
     def predict(name: str, training: Rows, validation: Rows) -> Array:
         if name == CONSTANT or np.ptp(problem.targets[training]) == 0:
@@ -149,10 +149,10 @@ def _validate(
 
 
 class _Estimators:
-    """The models that can be trained on a raw table. The first fold decides the number of boosting rounds."""
+    """The scikit-learn models for an open-architecture table. The first fold sets the number of boosting rounds."""
 
     remark = ""
-    # Untuned boosting errs as an entrant's trees will, so it shows how small a gain over the baseline can be proven.
+    # Untuned boosting makes similar errors to a contributor's trees, so it shows how small a provable gain can be.
     candidates: Sequence[str] = (CONSTANT, LINEAR, UNTUNED, BOOSTED)
 
     def __init__(self, problem: Problem, table: RawPreprocessing) -> None:
@@ -246,7 +246,7 @@ def _predict_boosted(problem: Problem, features: Array, training: Rows, validati
     inputs, targets, outputs = features[training], problem.targets[training], problem.outputs
     is_wide = inputs.shape[1] > COMPONENTS and inputs.shape[1] * (outputs if outputs > 2 else 1) > MAX_BOOSTED_WIDTH
     reduce = PCA(min(COMPONENTS, len(inputs)), random_state=0).fit(inputs).transform if is_wide else np.asarray
-    if has_classes(targets):  # its own early stopping makes a stratified split, which fails on a class with one row
+    if has_classes(targets):  # built-in early stopping makes a stratified split, which fails on a class with one row
         model = HistGradientBoostingClassifier(early_stopping=False, l2_regularization=1.0, random_state=0)
     else:
         loss = "absolute_error" if problem.metric == "mae" else "squared_error"
@@ -255,7 +255,7 @@ def _predict_boosted(problem: Problem, features: Array, training: Rows, validati
 
 
 def _convolve(architecture: Architecture, tensors: Mapping[str, Array], images: Array) -> Array:
-    """Compute the layers of `start.describe_network` before Flatten. The exact engine would be ten times slower."""
+    """Run the convolutional layers of `start.describe_network` in NumPy, ten times as fast as the exact engine."""
     batches = []
     for first in range(0, len(images), IMAGE_BATCH):
         values = images[first : first + IMAGE_BATCH].astype(np.float32).transpose(0, 2, 3, 1)

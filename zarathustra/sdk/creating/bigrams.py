@@ -1,4 +1,4 @@
-"""Count-based language models, written as parameters of the transformer in `texts`."""
+"""Unigram and bigram baselines for text projects, encoded as weights of the transformer in `texts.py`."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -11,14 +11,14 @@ from zarathustra.sdk.creating.drafts import CONSTANT, PseudoValues, Validation, 
 from zarathustra.sdk.project.initial import build_random_parameters
 
 EMBEDDING, WEIGHT, BIAS = "tokens.weight", "logits.weight", "logits.bias"
-WIDTH: Final = 128  # of the transformer
+WIDTH: Final = 128  # the transformer's hidden size
 RESIDUALS: Final = ("_leave.weight", "_down.weight")  # with these at zero, a block passes its input through
 BIGRAM: Final = "bigram model"
-FREQUENT: Final = 1_024  # tokens whose pairs are counted
-SMOOTHING: Final = 20  # observations that pull each token's successors towards the overall frequencies
+FREQUENT: Final = 1_024  # bigrams are counted only for this many of the most frequent tokens
+SMOOTHING: Final = 20  # pseudo-counts that pull each token's successors towards the unigram distribution
 MAX_VALIDATION_SEQUENCES: Final = 2_000
 REMARK: Final = (
-    "The baseline only knows pairs of tokens, so any trained transformer is likely to win the whole prize. "
+    "The baseline is only a bigram model, so any trained transformer is likely to win the whole prize. "
     "Run train.py and publish its model if you want to pay for more than that."
 )
 
@@ -28,7 +28,10 @@ Tensors = Mapping[str, Array]
 def build_bigram_baseline(
     architecture: bytes, tokens: Array, text: TextPreprocessing, *, unit: float
 ) -> tuple[bytes, Validation]:
-    """Return a bigram model of the tokens, and its validation on their end. `unit` converts nats to the score."""
+    """Return a bigram model's weights, and its validation scores on the end of the text.
+
+    `unit` converts nats to the unit of the score.
+    """
     rows = min(MAX_VALIDATION_SEQUENCES, len(tokens) // text.length // 5)
     training, validation = np.split(tokens, [-rows * text.length - 1])
     runs = validate_counts(training, validation, text, unit=unit)
@@ -77,7 +80,7 @@ def _fit_bigrams(tokens: Array, vocabulary: int) -> dict[str, Array]:
 
 
 def _score(tensors: Tensors, tokens: Array, rows: int, unit: float) -> PseudoValues:
-    """Score a model whose prediction depends only on the current token. The engine would take minutes."""
+    """Score a model that sees only the current token. This is a shortcut: the scoring engine would take minutes."""
     embedding, weight, bias = tensors[EMBEDDING], tensors[WEIGHT], tensors[BIAS]
     used = weight.any(axis=1)  # the logits of all other tokens are their bias
     totals = np.exp(bias[~used]).sum() + np.exp(embedding @ weight[used].T + bias[used]).sum(axis=1)

@@ -1,4 +1,4 @@
-"""Open architectures for new projects: default ceilings, the terms that they need, and the owner's own model."""
+"""Builds the open architecture of a new project, with its ceilings: the limits on a model's size and compute."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -30,15 +30,16 @@ HEADROOM: Final = 2  # contributors may use at least this many times the size an
 
 
 def describe_open_architecture(inputs: Sequence[Input], outputs: Sequence[Output]) -> bytes:
-    """Return an `architecture/2` with the default ceilings."""
+    """Return an open architecture file (format `architecture/2`) with the default size and compute limits."""
     max_work = TABLE_WORK if all(len(item.shape) == 1 for item in inputs) else IMAGE_WORK
     return encode_open_architecture(inputs, outputs, max_bytes=MAX_BYTES, max_work=max_work)
 
 
 def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, bytes]:
-    """Return an open architecture and the model file. Raises Invalid as `import_model`.
+    """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
 
-    An open `architecture` is kept as it is, and a fixed one gives its inputs and outputs. Without any, the model does.
+    An open `architecture` is kept as it is. A fixed one supplies the inputs and outputs. If `architecture` is empty,
+    they are taken from the model. Raises Invalid like `import_model`.
     """
     if is_open_architecture(architecture):
         return architecture, import_model(model, parse_open_architecture(architecture))
@@ -57,9 +58,9 @@ def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, b
 def import_own_model(
     model: Any, architecture: bytes, *, rows: Any = None, preprocessing: Preprocessing | None = None
 ) -> tuple[bytes, bytes]:
-    """Return the open architecture with ceilings that leave room above the model, and the model file.
+    """Convert the owner's model, and raise the architecture's limits so that contributors can submit larger ones.
 
-    Raises Invalid as `import_model`.
+    Returns the architecture and the model file. Raises Invalid like `import_model`.
     """
     project = parse_open_architecture(architecture)
     widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)
@@ -75,7 +76,7 @@ def import_own_model(
 
 
 def fit_example_terms(terms: bytes, architecture: bytes, evaluator: bytes, block_seconds: float) -> bytes:
-    """Return the example's `terms.toml` with the time and the fee that a model at the ceiling needs."""
+    """Return the example's `terms.toml` with enough time and a high enough fee for the largest allowed model."""
     samples, rounds = describe_evaluator(evaluator).samples, Terms.rounds
     fee = choose_fee(architecture, samples=samples, rounds=rounds)
     blocks = count_attempt_blocks(architecture, samples=samples, rounds=rounds, block_seconds=block_seconds)

@@ -85,11 +85,12 @@ from zarathustra.sdk.tables.tokens import is_text_file
 
 __all__ = ["Draft", "Options", "build_competition", "init_competition"]
 
-PREFACE: Final = "The hidden test set is"
-IMBALANCE: Final = 1.5  # of the largest class to the smallest; beyond it, accuracy rewards ignoring the small one
-MIN_AUC_ROWS: Final = 100  # public rows of the smaller class, for AUC to be the default
+TEST_SET_IS: Final = "The hidden test set is"
+# Ratio of the largest class to the smallest; above it, accuracy rewards ignoring the small class.
+IMBALANCE: Final = 1.5
+MIN_AUC_ROWS: Final = 100  # AUC is the default only if the smaller class has this many training rows
 RARE_ROWS: Final = 10  # a class with fewer hidden rows is reported
-MANY_DUPLICATES: Final = 0.01  # of the hidden rows
+MANY_DUPLICATES: Final = 0.01  # fraction of the hidden rows
 SEEN_TEST_SET: Final = (
     "If your model was trained on rows that are now hidden, no honest entry can beat it. The split is the same in "
     "every run: train the model on the public rows in FOLDER, and run this command again."
@@ -98,7 +99,7 @@ SEEN_TEST_SET: Final = (
 
 @dataclass(frozen=True)
 class Encoded:
-    """Rows as a data set stores them."""
+    """Preprocessed inputs and targets, as a data set file stores them."""
 
     inputs: Array
     targets: Array
@@ -142,7 +143,7 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
 
 
 def _load(data: Path | Any, options: Options) -> tuple[Table, Array | None]:
-    """Return the table and each row's group or time. A group is no feature: hidden groups never occur in training."""
+    """Load the table and each row's group or time. The group column is dropped, because test groups are all unseen."""
     key = options.group or options.time
     early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]
     texts, kept = ([] if name is None else [name] for name in (options.group, key))
@@ -174,7 +175,7 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
     labels = table.columns[table.target][rows]
     classes = match_categories(list_categories(labels), labels) if has_classes else None
     most = MAX_HIDDEN_ROWS
-    while True:  # the limits depend on the features, and those on the split
+    while True:  # the row limit depends on the features, which depend on the split
         split = split_rows(rows, keys, options, classes=classes, most=most)
         _require_training_rows(split)
         features = fit_features(
@@ -205,7 +206,9 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
         architecture=architecture,
         baseline=baseline,
         evaluator=evaluator,
-        metadata=describe_project(features, title, preface=write_preface(options, architecture, evaluator, validation)),
+        metadata=describe_project(
+            features, title, details=describe_test_set(options, architecture, evaluator, validation)
+        ),
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
@@ -229,7 +232,7 @@ def _describe_models(features: Features, options: Options) -> tuple[bytes, bytes
 
 
 def _measure_scale(targets: Array) -> float:
-    """Return the target's standard deviation, or more if outputs, which are clipped, could not reach the target."""
+    """Return the unit for regression errors: the target's standard deviation, or more if clipping would cut it off."""
     scale = float(f"{max(targets.std(dtype=np.float64), np.abs(targets).max() / 1e5):.3g}")
     if not MIN_SCALE <= scale <= MAX_SCALE:
         raise Invalid(Reason.BAD_DATA, f"the target's standard deviation, {scale:g}, is too extreme: change its unit")
@@ -304,7 +307,7 @@ def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> 
     center, scale = 0 if target.classes else training.targets.mean(dtype=np.float64), find_scale(problem.architecture)
     if rows < MIN_ROWS:
         raise Invalid(Reason.BAD_DATA, f"only {rows} hidden rows have a class from training; {MIN_ROWS} are needed")
-    # Operators also score the baseline on the first training rows, when the project opens.
+    # When the project opens, operators also score the baseline on the first training rows.
     for where, targets in (("hidden rows", hidden.targets), ("first training rows", training.targets[:rows])):
         constant = np.full((len(targets), problem.outputs), center, np.float64)
         if score_outputs(problem.metric, constant, targets, where, scale=scale) == OUT_OF_RANGE:
@@ -337,19 +340,21 @@ def count_duplicates(training: Encoded, hidden: Encoded) -> int:
 
 
 def describe_rows(training: Encoded, hidden: Encoded, options: Options) -> dict[str, str]:
-    """Return the first notes of a competition."""
+    """Return the summary lines that say how many rows are public and hidden, and how they were split."""
     rows = f"{len(training.targets):,} public, {len(hidden.targets):,} hidden"
     return {"rows": rows, "test set": _describe_split(options)}
 
 
-def write_preface(options: Options, architecture: bytes, evaluator: Mapping[str, Any], validation: Validation) -> str:
-    """Return the first line of a competition's description, which tells entrants how to validate and what to beat."""
-    preface = f"{PREFACE} {_describe_split(options)}."
+def describe_test_set(
+    options: Options, architecture: bytes, evaluator: Mapping[str, Any], validation: Validation
+) -> str:
+    """Return the paragraph of a competition's description that tells entrants how to validate and what to beat."""
+    text = f"{TEST_SET_IS} {_describe_split(options)}."
     if is_open_architecture(architecture):  # the chain shows the score on training rows, which trees fit too well
         measure = describe_evaluator(encode_document(evaluator), architecture=architecture)
         score = measure.format_score(mean_score(validation.runs[validation.baseline]))
-        preface += f" The baseline's validation score is {score}."
-    return clean_text(preface)
+        text += f" The baseline's validation score is {score}."
+    return clean_text(text)
 
 
 def _describe_split(options: Options) -> str:

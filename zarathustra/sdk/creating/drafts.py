@@ -52,12 +52,12 @@ PseudoValues = Sequence[Micro]
 class Options:
     """The options of `project init` for a competition. `deadline` is in Unix seconds.
 
-    `holdout` is the share of rows to hide; 1 is allowed only in a further round. `metric` is a key of METRICS, and is
-    chosen from the target by default. `baseline` is "best" or "linear". `block_seconds` is the chain's block time.
+    `holdout` is the fraction of rows to hide; 1 is allowed only in a follow-up round. `metric` is a key of METRICS, and
+    is chosen from the target by default. `baseline` is "best" or "linear". `block_seconds` is the chain's block time.
 
-    A table gets an open architecture, unless `is_fixed`. `model` is the owner's own baseline for a table or images, as
-    `import_model` takes it; it makes the architecture open. `engines` are the network's: a fixed architecture uses
-    `float32` if they include it.
+    A table gets an open architecture, unless `is_fixed` is set. `model` is the owner's own baseline for a table or
+    images, in any form that `import_model` accepts; it makes the architecture open. `engines` lists the network's
+    scoring engines. A fixed architecture uses `float32` if it is listed.
     """
 
     deadline: int
@@ -94,7 +94,10 @@ class Options:
 
 @dataclass(frozen=True)
 class Validation:
-    """The pseudo-values of several models on the same public `rows`. `baseline` names one of them."""
+    """Validation results of several models on the same public rows. `baseline` is the name of one of the models.
+
+    Each result in `runs` is a list of jackknife pseudo-values, whose mean is the model's score.
+    """
 
     rows: int
     runs: Mapping[str, PseudoValues]
@@ -166,7 +169,7 @@ class DataFile:
 
 @dataclass(frozen=True, kw_only=True)
 class Parts:
-    """The parts of a competition that depend on the kind of data. `evaluator` is a result of `describe_scoring`."""
+    """The files of a competition that depend on the kind of data. `evaluator` comes from `describe_scoring`."""
 
     architecture: bytes
     baseline: bytes
@@ -182,7 +185,7 @@ class Parts:
 
 
 def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:
-    """Describe an `evaluator/2` for the input `name`, with placeholders for what only the finished files can tell."""
+    """Return a draft `evaluator/2` document. `build_draft` fills in the CID and the row counts later."""
     return {
         "format": FORMAT,
         "data": {"cid": compute_cid(b""), "rows": MIN_ROWS, **data},
@@ -193,15 +196,15 @@ def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]
 
 
 def count_scorable_rows(architecture: bytes, evaluator: Mapping[str, Any], *, rows: int, row_bytes: int) -> int:
-    """Return how many hidden rows the limits on size and work allow, beside a training file of `rows`."""
+    """Return the largest test set, in rows, that the size and compute limits allow with `rows` training rows."""
     described = {**evaluator, "data": {**evaluator["data"], "rows": max(rows, MIN_ROWS)}}
     return count_max_rows(architecture, encode_document(described), row_bytes=row_bytes)
 
 
 def score_outputs(metric: str, outputs: Array, targets: Array, where: str, *, scale: float = 1.0) -> PseudoValues:
-    """Return a model's pseudo-values, with regression errors in units of `scale`.
+    """Score a model's outputs as jackknife pseudo-values, with regression errors in units of `scale`.
 
-    Raises Invalid(BAD_DATA) if the metric is undefined on the rows `where`.
+    Raises Invalid(BAD_DATA) if the metric is undefined on these rows. `where` names the rows in that message.
     """
     try:
         return compute_pseudo_values(metric, outputs / scale, targets.astype(np.float64).reshape(-1, 1) / scale)
@@ -248,10 +251,10 @@ def build_draft(parts: Parts, options: Options) -> Draft:
 
 
 def _estimate(validation: Validation, prize: Prize, hidden_rows: int) -> tuple[list[Estimate], Micro]:
-    """Return each model's estimate, and the smallest provable gain.
+    """Estimate each reference model's reward, and the smallest gain that the test set can prove.
 
-    The margin between a gain and its lower bound shrinks with the square root of the rows. The best other model stands
-    in for a serious entrant.
+    The margin between a gain and its lower confidence bound shrinks with the square root of the number of rows. The
+    best model other than the baseline stands in for a serious contributor.
     """
     baseline = validation.runs[validation.baseline]
     estimates, margins = [], {}

@@ -63,17 +63,18 @@ def create_project(
     model: Any = None,
     block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> list[Path]:
-    """Write the files of a small project that can be published as it is; return them.
+    """Write a small example project that can be published as it is, and return the paths of its files.
 
-    With `has_code` its evaluator is a Python file, otherwise a declared one. `drop_box`: the address where contributors
-    put parameters, for the metadata. `engines` and `formats`: those that the network's operators have enabled.
+    The evaluator is a Python file if `has_code` is set, and otherwise JSON. `drop_box` is the URL of the service to
+    which contributors upload models. `engines` and `formats` are those that the network's operators have enabled, and
+    `block_seconds` is the chain's block time.
 
-    With an architecture of the owner's, its untrained parameters are drawn; the evaluator must then be fitted to it.
-    With a `model`, as `import_model` takes it, the architecture is open: it has the inputs and outputs of
-    `architecture`, or else of the model. `block_seconds` is the chain's block time.
+    With a custom `architecture`, the initial weights are random, and the owner must adapt the evaluator. With a
+    `model`, in any form that `import_model` accepts, the architecture is open. Its inputs and outputs are those of
+    `architecture`, or else those of the model.
 
-    Raises Invalid: FILE_EXISTS when the folder has files already, UNREADABLE when it cannot be written, and the reason
-    for which the architecture or the model is refused.
+    Raises Invalid(FILE_EXISTS) if the folder is not empty, Invalid(UNREADABLE) if it cannot be written, and Invalid
+    with the cause if the architecture or the model is rejected.
     """
     require_empty(folder)
     files = {path.name: path.read_bytes() for path in sorted(SCAFFOLD.iterdir()) if path.is_file()}
@@ -94,10 +95,10 @@ def create_project(
 def _open_example(
     files: Mapping[str, bytes], architecture: bytes, model: Any, block_seconds: float
 ) -> dict[str, bytes]:
-    """Return the example with an open architecture and the owner's model, and without the fixed one's scripts."""
+    """Convert the example project to an open architecture with the owner's model, and replace its training script."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
     architecture, initial = import_for_generated_data(model, architecture)
-    # Without CALLS, Python code is priced for the most calls that it may make, each at the ceiling.
+    # Without CALLS, the cost estimate assumes the maximum number of model calls, each at the compute limit.
     evaluator = files[name].replace(b"\nSAMPLES = ", b"\nCALLS = 1\nSAMPLES = ")
     terms = fit_example_terms(files[TERMS], architecture, evaluator, block_seconds)
     opened = {ARCHITECTURE: architecture, INITIAL: initial, name: evaluator, METADATA: files[METADATA], TERMS: terms}
@@ -142,7 +143,7 @@ def write_competition(
 
 
 def _write_test_set(path: Path, content: bytes) -> None:
-    """Create the file for its owner only. An identical one is accepted, so that an interrupted run can be repeated."""
+    """Write the test set with private permissions. An identical existing file is fine, so a run can be repeated."""
     try:
         if not path.exists():
             path.parent.mkdir(parents=True, exist_ok=True)
@@ -163,7 +164,8 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
         INITIAL: artefacts.parameters,
         EVALUATOR: artefacts.evaluator,
         DATA: artefacts.data,
-        METADATA: link_preprocessing(artefacts.metadata, None),  # `load_artefacts` links the file as it is then
+        # `load_artefacts` adds the link, so the file can be edited.
+        METADATA: link_preprocessing(artefacts.metadata, None),
         PREPROCESSING: artefacts.preprocessing,
         TERMS: terms,
         SCRIPT: write_owner_script(artefacts.architecture, artefacts.evaluator, artefacts.preprocessing),
@@ -174,7 +176,7 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
 
 
 def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
-    """Return a project's files for a network whose operators have these engines. A causal model keeps its own."""
+    """Set a project's scoring engine to the best one that the network supports. A causal model keeps its engine."""
     if find_leak(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), b""):
         return dict(files)
     engine = next((one for one in (FLOAT32, EXACT) if one in engines), None)
@@ -184,13 +186,13 @@ def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[s
 
 
 def _choose_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
-    """Return a project's files with a constant significance level, if the network has enabled that."""
+    """Give the project's evaluator a constant significance level, if the network supports that format."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
     return {**files, name: add_level(files[name]) if EVALUATOR_3 in formats else files[name]}
 
 
 def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
-    """Return the architecture with the successor of its legacy engine, if that is among a network's `engines`."""
+    """Replace the architecture's legacy engine with its successor, if the network supports the successor."""
     successor = SUCCESSORS.get(parse_any_architecture(architecture).engine, "")
     return _set_engine(architecture, successor) if successor in engines else architecture
 
@@ -210,6 +212,6 @@ def _add_drop_box(files: Mapping[str, bytes], drop_box: str) -> Mapping[str, byt
 
 
 def _change(document: bytes, **values: str) -> bytes:
-    """Return a JSON document with other values, as readers take them."""
+    """Return a JSON document with the given keys set, normalized by `tidy_document`."""
     changed = {**json.loads(document), **values}
     return tidy_document((json.dumps(changed, ensure_ascii=False, indent=1) + "\n").encode(), changed)

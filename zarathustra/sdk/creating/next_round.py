@@ -1,4 +1,4 @@
-"""Builds a further round of a finished competition: its winner is the baseline, and its test set is training data."""
+"""Builds a follow-up competition. The last winner becomes the baseline, and the old test set becomes training data."""
 
 import json
 from collections.abc import Mapping
@@ -44,15 +44,15 @@ from zarathustra.sdk.client import Reader
 from zarathustra.sdk.creating.baselines import Problem, validate_references
 from zarathustra.sdk.creating.bigrams import validate_counts
 from zarathustra.sdk.creating.competition import (
-    PREFACE,
+    TEST_SET_IS,
     Encoded,
     check_test_set,
     count_duplicates,
     describe_rows,
+    describe_test_set,
     encode_rows,
     find_keys,
     split_rows,
-    write_preface,
 )
 from zarathustra.sdk.creating.drafts import (
     Draft,
@@ -76,7 +76,7 @@ from zarathustra.sdk.tables.sources import Kind, is_image_folder, load_fitted_ro
 from zarathustra.sdk.tables.splits import MAX_HIDDEN_ROWS
 from zarathustra.sdk.tables.tokens import load_tokens
 
-MAX_EXTRA_DUPLICATES: Final = 0.2  # share of hidden rows, beyond the share that the last round had
+MAX_EXTRA_DUPLICATES: Final = 0.2  # fraction of the hidden rows, on top of the last round's fraction
 REMARK: Final = "The validation rows are the last round's test set."
 
 
@@ -204,9 +204,10 @@ def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, o
 def _inherit(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> dict[str, Any]:
     validation = _validate(last, references, options)
     old, metadata = last.artefacts, parse_object(last.artefacts.metadata, max_bytes=MAX_METADATA_BYTES)
-    first, _, rest = str(metadata.get("description")).partition("\n")
-    if first.startswith(PREFACE):  # this round may be split in another way
-        metadata["description"] = f"{write_preface(options, old.architecture, last.evaluator, validation)}\n{rest}"
+    if description := metadata.get("description"):  # this round may be split in another way
+        test_set = describe_test_set(options, old.architecture, last.evaluator, validation)
+        lines = str(description).split("\n")
+        metadata["description"] = "\n".join(test_set if line.startswith(TEST_SET_IS) else line for line in lines)
     return {
         "architecture": old.architecture,
         "base": old.base,

@@ -1,4 +1,4 @@
-"""The network and metadata for a table or images, and the project that scores models on public rows."""
+"""Default neural network and metadata for a table or images, and the project whose test rows are public."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -21,6 +21,7 @@ from zarathustra.formats.metadata import FORMAT as METADATA_FORMAT
 from zarathustra.formats.metadata import MAX_TEXT, MAX_TITLE, clean_text, link_preprocessing
 from zarathustra.formats.preprocessing import encode_preprocessing
 from zarathustra.kit.measures import ONE
+from zarathustra.kit.problem import describe_problem
 from zarathustra.sdk.arrays import encode_data_set
 from zarathustra.sdk.project.definition import Artefacts
 from zarathustra.sdk.project.initial import build_random_parameters
@@ -29,12 +30,12 @@ from zarathustra.sdk.tables.sources import Table
 from zarathustra.sdk.trying.recall import MAX_GAIN, measure_recall
 from zarathustra.store.unixfs import compute_cid
 
-ROUNDS: Final = (32, 16)  # of a task; a small table has rows for the second only
+ROUNDS: Final = (32, 16)  # evaluation rounds; a small table has only enough rows for 16
 HIDDEN: Final = 64
 COMPETITION_HIDDEN: Final = 128  # for tables: room for entrants to improve on the baseline
 MAX_LOSS: Final = 16  # the squared error at which a row's loss is clipped
 NOISE: Final = (0.05, 0.1, 0.2, 0.3, 0.4, 0.6, 0.8, 1.0, 1.5, 2.0, 3.0)
-CHANNELS: Final = (16, 32)  # of the convolutions
+CHANNELS: Final = (16, 32)  # output channels of each convolution
 MIX: Final = {"change": "mix", "share": 0.2}
 INPUT, TARGET, OUTPUT = "x", "target", "y"
 
@@ -43,7 +44,7 @@ Layer = tuple[str, Mapping[str, int]]
 
 @dataclass(frozen=True)
 class Start:
-    """A project with public test rows, the rounds that its data suffices for, and notes for the owner.
+    """A new project with public test rows, the number of evaluation rounds that they allow, and notes for the owner.
 
     `headroom` is the gain of a perfect model over the initial one.
     """
@@ -55,9 +56,11 @@ class Start:
 
 
 def build_start(features: Features, title: str) -> Start:
-    """Build a project whose test rows are public. Its evaluator adds enough noise that memorizing them earns nothing.
+    """Build a project whose test rows are public.
 
-    Raises Invalid(BAD_DATA) if there are too few rows for that, or for an evaluation, which uses no row twice.
+    Its evaluator adds enough noise that memorizing them earns nothing.
+
+    Raises Invalid(BAD_DATA) if no noise level achieves that, or if there are too few rows for one evaluation.
     """
     rows = len(features.targets)
     paired = 2 if features.inputs.ndim > 2 else 1
@@ -119,13 +122,13 @@ def name_project(table: Table, data: Path) -> str:
     return f"{table.target} of {data.stem}"
 
 
-def describe_project(features: Features, title: str, *, preface: str = "") -> bytes:
-    """Return metadata that summarizes the columns. The exact values are in the preprocessing file."""
-    lines = [preface, *(f"{name}: {meaning}" for name, meaning in features.meanings.items())]
-    description = "\n".join(map(clean_text, filter(None, lines)))
-    if len(encoded := description.encode()) > MAX_TEXT:  # cut whole lines: half a formula would be a wrong one
-        description = encoded[: MAX_TEXT - 40].decode(errors="ignore").rpartition("\n")[0]
-        description += "\n… see preprocessing.json for all columns"
+def describe_project(features: Features, title: str, *, details: str = "") -> bytes:
+    """Return metadata whose description states the problem, followed by a paragraph of `details`."""
+    if features.preprocessing:
+        problem = describe_problem(features.preprocessing)
+    else:  # the description is then the only record of the columns' encoding
+        problem = "\n".join(clean_text(f"{name}: {meaning}") for name, meaning in features.meanings.items())
+    description = f"{problem}\n\n{details}".strip()
     title = clean_text(title)[:MAX_TITLE]
     return encode_document({"format": METADATA_FORMAT, "title": title, "description": description[:MAX_TEXT]})
 
@@ -134,7 +137,8 @@ def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool
     """Return an architecture: an MLP with two hidden layers for a table, a CNN with two convolutions for images."""
     outputs = classes or 1
     hidden, activation = HIDDEN, "SiLU"
-    if is_competition:  # scikit-learn can train ReLU, and two such units for each output can hold a linear model
+    # scikit-learn can train ReLU networks, and two ReLU units per output can represent a linear model.
+    if is_competition:
         hidden, activation = max(COMPETITION_HIDDEN if len(shape) == 1 else HIDDEN, 2 * outputs), "ReLU"
     layers = _list_dense(shape[0], hidden, activation) if len(shape) == 1 else _list_convolutions(*shape, hidden=hidden)
     layers = [*layers, ("Linear", {"in_features": hidden, "out_features": outputs})]
@@ -184,7 +188,7 @@ def _describe_score(features: Features, data: Cid, noise: float) -> Mapping[str,
 
 
 def _predict_mean(parameters: bytes, features: Features) -> bytes:
-    """Return parameters that always predict the mean, or the most frequent class."""
+    """Return weights that always predict the mean, or the most frequent class."""
     tensors = load(parameters)
     tensors[f"{OUTPUT}.weight"][:] = 0
     if features.classes:

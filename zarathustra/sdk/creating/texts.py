@@ -1,6 +1,6 @@
-"""The files of a project for a language model: the tokens of a text, a transformer, and its first parameters.
+"""Builds a language-modelling project from a text: the tokens, a small transformer, and its initial weights.
 
-The tokenizer is stored in the training file. Without one, each byte of the text is a token.
+The tokenizer is stored in the training file. Without a tokenizer, each byte of the text is a token.
 """
 
 from collections.abc import Mapping
@@ -39,8 +39,8 @@ __all__ = ["build_text_parts", "build_text_start", "encode_text", "load_tokenize
 INPUT, OUTPUT = "text", "logits"
 HEADS, BLOCKS, LENGTH = 4, 4, 256
 SHORTEST: Final = 16  # tokens in a sequence
-SAMPLES: Final = (16, 64)  # sequences of a round: at least, and as many as help
-DIFFERENCE: Final = 0.5  # nats, by which two models may differ on a sequence
+SAMPLES: Final = (16, 64)  # minimum and maximum number of sequences per evaluation round
+DIFFERENCE: Final = 0.5  # bound on the difference between two models' losses on a sequence, in nats
 HEADROOM: Final = Micro(4_000_000)  # letter frequencies give some 5 bits per byte, and the best models about 1
 PASSAGE: Final = 64  # tokens; shorter passages repeat by chance
 SAMPLED_PASSAGES: Final = 50
@@ -134,7 +134,7 @@ def warn_of_repeats(public: Array, hidden: Array, length: int) -> list[str]:
 
 
 def encode_text(fitted: TextPreprocessing, tokens: Array, tokenizer: bytes = b"") -> DataFile:
-    """Return a data set of whole sequences. Of more tokens than it can hold, the last ones are used."""
+    """Encode tokens as a data set of whole sequences. If they exceed the size limit, the last ones are kept."""
     token_bytes = apply_preprocessing(fitted, {TEXT: tokens[:1]}).itemsize
     most = (MAX_DATA_BYTES - HEADER_BYTES - len(tokenizer)) // token_bytes
     stream = apply_preprocessing(fitted, {TEXT: tokens[-most:]})
@@ -143,7 +143,7 @@ def encode_text(fitted: TextPreprocessing, tokens: Array, tokenizer: bytes = b""
 
 
 def _choose_length(text: Corpus, share: float, *, sequences: int) -> TextPreprocessing:
-    """Return the longest sequences of which that `share` of the text has enough."""
+    """Choose the longest sequence length at which a fraction `share` of the text still has `sequences` sequences."""
     longest = min(LENGTH, BATCH_ELEMENTS // 2 // text.vocabulary)
     if longest < SHORTEST:
         limit = BATCH_ELEMENTS // 2 // SHORTEST
@@ -164,11 +164,12 @@ def _describe_text(text: Corpus) -> Mapping[str, str]:
 
 def _describe_project(corpus: Path) -> bytes:
     title = clean_text(f"The next token of {corpus.stem}")[:MAX_TITLE]
-    return encode_document({"format": METADATA_FORMAT, "title": title})
+    description = "Train a language model that predicts each token of a text from the tokens before it."
+    return encode_document({"format": METADATA_FORMAT, "title": title, "description": description})
 
 
 def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
-    """Describe a transformer with rotary positions. It is causal, so no legacy engine scores it correctly."""
+    """Return the architecture of a causal transformer with rotary embeddings, which needs the `float32` engine."""
     nodes: list[Mapping[str, Any]] = []
 
     def add(name: str, op: str, *sources: str, **arguments: object) -> str:
@@ -194,7 +195,7 @@ def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
 
 
 def _describe_goal(text: Corpus) -> Mapping[str, Any]:
-    """Describe the score in bits per byte."""
+    """Return the evaluator's fields for next-token prediction, scored in bits per byte."""
     return {"target": NEXT, "metric": NEXT_TOKEN, "bytes_per_token": round(text.text_bytes / text.tokens.size, 4)}
 
 

@@ -1,4 +1,4 @@
-"""A project's model together with its preprocessing: raw rows in, predictions out."""
+"""`Predictor`: runs a project's model on raw rows, with the project's preprocessing."""
 
 import csv
 import io

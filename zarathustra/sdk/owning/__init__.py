@@ -1,1 +1,1 @@
-"""What project owners do: a project's folder, its terms and first champion, and the escrow of its reward."""
+"""Actions of project owners: check a project, publish and fund it, and release its test set."""

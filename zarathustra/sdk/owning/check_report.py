@@ -147,7 +147,7 @@ def _describe_scoring(
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
         test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
-        rows = {"baseline": f"{test} on the hidden test set. The chain will show {training}, on training rows"}
+        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows, which is public"}
     else:
         rows = _describe_preflight(tried)
     blocks = (
@@ -164,9 +164,9 @@ def _describe_level(project: LocalProject) -> str:
 
 
 def _warn_of_splitting(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
-    """Return a warning if one improvement can earn the largest reward twice, when it is submitted in steps."""
+    """Return a warning if contributors could earn more by splitting one improvement into several submissions."""
     terms, best = project.terms, project.measure.best
-    if terms.gate != ZERO_ADDRESS:  # which allows no other rule
+    if terms.gate != ZERO_ADDRESS:  # a gated project allows only one reward rule
         return ""
     headroom = best - tried.highest_score if best is not None and isinstance(tried, Preflight) else 0
     if terms.reward_rule is RewardRule.FIXED:

@@ -71,7 +71,7 @@ async def _check_network(project: LocalProject, network: Network | None, connect
                 await fit_to_network(reader, project)
                 return "", await fetch_block_seconds(reader.rpc)
         except Retry as error:
-            not_checked = f"{ON_CHAIN}: the node did not answer ({error.reason.code})"
+            not_checked = f"{ON_CHAIN}: the RPC node did not answer ({error.reason.code})"
     if 0 < project.terms.deadline <= time.time():
         raise Invalid(Reason.BAD_TERMS, f"deadline: {format_date(project.terms.deadline)} has already passed")
     return not_checked, ETHEREUM_BLOCK_SECONDS

@@ -56,7 +56,7 @@ async def validate_competition(reader: Reader, artefacts: Artefacts, terms: Term
 
 
 async def try_test_set(artefacts: Artefacts, test_set: bytes) -> None:
-    """Score the baseline on the test set, and raise Invalid if that fails: a sealed file cannot be replaced."""
+    """Score the baseline on the test set, and raise Invalid if that fails. A published test set cannot be replaced."""
     if find_holdout(artefacts.evaluator) is None:
         raise Invalid(Reason.WRONG_TEST_SET, "the evaluator declares no hidden test set; see `project init --holdout`")
     if not test_set:
@@ -65,7 +65,7 @@ async def try_test_set(artefacts: Artefacts, test_set: bytes) -> None:
 
 
 def get_newest_holdout(reader: Reader) -> Address:
-    """Return the gate of new competitions. Raises Invalid(EARLIER_CONTRACTS) if the newest market has none."""
+    """Return the address of the Holdout contract for new competitions. Raises Invalid(EARLIER_CONTRACTS) if none."""
     return require_holdout(reader.deployment, ProjectId(reader.deployment.newest_market * PROJECTS_OF_MARKET)).address
 
 
@@ -87,7 +87,7 @@ async def count_open_blocks(reader: Reader, deadline: int) -> int:
 
 
 async def open_competition(client: Client, project_id: ProjectId, test_set: bytes, deadline: int) -> None:
-    """Seal the test set and fix the deadline on chain. Does nothing if that is already done."""
+    """Store the test set's hash and the deadline on chain. Does nothing if they are already stored."""
     if (await client.reader.holdout.fetch_competition(project_id)).deadline:
         return
     try:
@@ -102,7 +102,7 @@ async def open_competition(client: Client, project_id: ProjectId, test_set: byte
 
 
 def keep_test_set(test_set: bytes) -> Path:
-    """Save a private copy in the user's configuration folder, where `release_test_set` looks for it."""
+    """Save a private copy of the test set in the user's configuration folder, where `release_test_set` finds it."""
     return _open_copies().keep(test_set)
 
 

@@ -1,4 +1,4 @@
-"""What owners do about a gate: the contract for whose data their project's submissions wait, hidden."""
+"""Sets up a project's gate: a contract that supplies the test data after submissions have been committed."""
 
 from zarathustra.chain.calls import fetch_code, fetch_head
 from zarathustra.chain.nodes.quantities import format_data
@@ -12,21 +12,24 @@ from zarathustra.store.unixfs import compute_cid
 
 
 async def validate_gate(reader: Reader, gate: Address) -> None:
-    """Raise Invalid(BAD_TERMS) unless there is a contract: nothing else ever opens, and a gate cannot be changed."""
+    """Raise Invalid(BAD_TERMS) unless a contract exists at the gate's address.
+
+    A gate cannot be changed later, and submissions would wait in vain for an address without code.
+    """
     if not await fetch_code(reader.rpc, gate):
         raise Invalid(Reason.BAD_TERMS, "gate: no contract has this address", address=format_data(gate))
 
 
 def name_data(content: bytes) -> bytes:
-    """Return the 32 bytes by which a gate names a data set: the digest in its CID."""
+    """Return the 32-byte digest of a data set's CID, which is how a gate contract identifies the data set."""
     return parse_cid(compute_cid(content)).digest
 
 
 async def name_gate(client: Client, project_id: ProjectId, gate: Address, *, blocks: int) -> Receipt:
-    """Name a project's gate, once, while its baseline is evaluated. The project's owner only.
+    """Set a project's gate contract. Only the owner can do this, once, while the baseline is being evaluated.
 
-    Submissions for which it has named no data after so many blocks are cancelled, and their bonds come back. Raises as
-    `validate_gate`.
+    If the gate supplies no test data for a submission within `blocks` blocks, the submission is cancelled and its bond
+    is refunded. Raises like `validate_gate`.
     """
     await validate_gate(client.reader, gate)
     head = await fetch_head(client.reader.rpc)

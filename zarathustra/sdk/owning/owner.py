@@ -1,4 +1,4 @@
-"""What project owners do: check the artefacts, publish the project and put the reward into escrow."""
+"""Validates a project's files, publishes the project, and pays its reward into escrow."""
 
 from dataclasses import fields, replace
 from math import prod
@@ -56,13 +56,13 @@ __all__ = [
     "warn_of_engine",
 ]
 
-CUDA_TOLERANCE = Micro(10)  # GPUs of several makes have other kernels, and no pin makes them equal
+CUDA_TOLERANCE = Micro(10)  # GPU models use different kernels, so their scores differ slightly
 
 
 def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
-    """Raise Invalid with the reason for which operators would refuse the artefacts, before anything is paid.
+    """Validate a project's files as operators will, before anything is paid. Raises Invalid with the cause.
 
-    It also refuses a causal model on `exact`, which operators would score wrongly.
+    This also rejects a causal model on the `exact` engine, which operators would score incorrectly.
     """
     architecture = parse_any_architecture(artefacts.architecture)
     if isinstance(architecture, Architecture):
@@ -85,7 +85,7 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
 
 
 def _validate_named_cid(artefact: bytes, file: bytes, message: str) -> None:
-    """Raise Invalid(BAD_DATA) with the message unless the artefact names the file that is published with it."""
+    """Raise Invalid(BAD_DATA) with `message` unless the CID that `artefact` refers to is the CID of `file`."""
     named = find_named_cid(artefact)
     found = compute_cid(file) if file else None
     if named != found:
@@ -93,7 +93,7 @@ def _validate_named_cid(artefact: bytes, file: bytes, message: str) -> None:
 
 
 def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
-    """Raise Invalid(BAD_DATA) if a row has no number or no class for a target: some task would draw it and fail."""
+    """Raise Invalid(BAD_DATA) if any row has an invalid target. An evaluation that sampled the row would fail."""
     fixed = {} if data is None else {name: one for name, one in data.tensors.items() if not data.changes.get(name)}
     if data is None or not goal.target.names <= fixed.keys():
         return
@@ -102,12 +102,12 @@ def _validate_rows(data: DataSet | None, goal: Goal, *, classes: int) -> None:
     is_right = np.isfinite(targets).all(axis=1) if is_number else np.isin(targets[:, 0], np.arange(classes))
     if not is_right.all():
         row = int(is_right.argmin())
-        why = "a row's target is no finite number" if is_number else "a row's label is no class of the output"
+        why = "a row's target is not a finite number" if is_number else "a row's label is not a class of the output"
         raise Invalid(Reason.BAD_DATA, why, row=row, label=float(targets[row, 0]))
 
 
 def warn_of_engine(artefacts: Artefacts) -> str:
-    """Return a warning if the project's engine would lose columns of its data set. The artefacts must be valid."""
+    """Return a warning if a legacy engine would round small-valued columns to zero. The artefacts must be valid."""
     architecture = parse_any_architecture(artefacts.architecture)
     tensors = load(artefacts.data) if artefacts.data and architecture.engine in SUCCESSORS else {}
     tables = (tensors[item.id] for item in architecture.inputs if item.id in tensors and not item.is_integer)
@@ -127,18 +127,20 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
         why = f"this network's operators have not enabled {EVALUATOR_3}: remove the level, and use the earlier format"
         raise Invalid(Reason.BAD_TERMS, why)
     if engine == CUDA and terms.tolerance < CUDA_TOLERANCE:
-        raise Invalid(Reason.BAD_TERMS, f"tolerance: wanted at least {CUDA_TOLERANCE} for the engine {CUDA}")
+        raise Invalid(Reason.BAD_TERMS, f"tolerance: must be at least {CUDA_TOLERANCE} for the engine {CUDA}")
 
 
 async def publish_project(
     client: Client, artefacts: Artefacts, terms: Terms, *, payment: Payment | None = None, test_set: bytes = b""
 ) -> ProjectId:
-    """Check and upload the artefacts, then create and fund the project, which opens the baseline's task if possible.
+    """Check and upload a project's files, then create and fund the project on chain. Return its id.
 
-    A competition needs its `test_set`, which is scored locally and sealed, but not uploaded. With a `payment`, a
-    repeated call finds the project that an interrupted one paid for, and finishes setting it up. Raises as
-    `prepare_payment`, `validate_gate` and `validate_competition`, Invalid(REVERTED) when the market does not accept the
-    token, Invalid(BAD_SETTING) without an IPFS node, and Retry as `MarketContract`.
+    The baseline's evaluation starts right away if possible. A competition needs its `test_set`: the baseline is scored
+    on it locally, and only its hash is published. With a `payment` journal, a repeated call finds the project that an
+    interrupted call paid for, and finishes setting it up.
+
+    Raises like `prepare_payment`, `validate_gate` and `validate_competition`. Also raises Invalid(REVERTED) if the
+    market does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry like `MarketContract`.
     """
     check_artefacts(artefacts, rounds=terms.rounds)
     validate_level(artefacts.evaluator, terms)
@@ -193,7 +195,7 @@ async def _is_paid(client: Client, payment: Payment | None) -> bool:
 def build_params(
     terms: Terms, *, architecture: Cid, parameters: Cid, evaluator: Cid, metadata: Cid, head: BlockNumber
 ) -> ProjectParams:
-    """Build what the contract takes. The project is open from the present `head` on."""
+    """Build the contract's parameters for a new project, which stays open for `terms.open_blocks` after `head`."""
     names = {field.name for field in fields(Terms)} & {field.name for field in fields(ProjectParams)}
     same = {name: getattr(terms, name) for name in names}
     return ProjectParams(
@@ -207,9 +209,9 @@ def build_params(
 
 
 async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes) -> Receipt:
-    """Change what a project says about itself, such as the address of its drop box. Its owner only.
+    """Replace a project's metadata, such as its description or upload service. Only the owner can do this.
 
-    Raises Invalid with the reason against the metadata, and Invalid(BAD_SETTING) without an IPFS node.
+    Raises Invalid if the metadata is invalid, and Invalid(BAD_SETTING) without an IPFS node.
     """
     parse_metadata(metadata)
     metadata = await keep_preprocessing_link(client.reader, project_id, metadata)
@@ -218,14 +220,14 @@ async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes
 
 def _require_writer(client: Client) -> ArtefactWriter:
     if client.writer is None:
-        raise Invalid(Reason.BAD_SETTING, "the network file names no ipfs_api_url, where an owner's artefacts are kept")
+        raise Invalid(Reason.BAD_SETTING, "the network file has no ipfs_api_url, which is needed to upload a project")
     return client.writer
 
 
 async def top_up(
     client: Client, project_id: ProjectId, *, pool: Wei = Wei(0), budget: Wei = Wei(0), payment: Payment | None = None
 ) -> Receipt:
-    """Add to a project's pool and budget, in its token. `payment` and errors: see `publish_project`."""
+    """Add funds to a project's reward pool and evaluation budget. See `publish_project` for `payment` and errors."""
     if payment is not None and (mined := await client.sender.find_mined(payment)):
         return mined.receipt
     project = await client.reader.market.fetch_stored_project(project_id)

@@ -1,4 +1,4 @@
-"""From a project folder to a published project: the steps that `project check`, `project publish` and the SDK share."""
+"""Loads, validates and publishes a project folder. `project check`, `project publish` and the Python API share this."""
 
 from dataclasses import dataclass, fields, replace
 from pathlib import Path
@@ -35,7 +35,7 @@ from zarathustra.sdk.trying.preflight import CANNOT_SCORE, OpenScorer, open_jail
 from zarathustra.store.unixfs import compute_cid
 
 LATER_TERMS: Final = ("deadline",)  # the fields that `Terms` has gained since release 0.2.0
-# Without a network, only terms that no network would accept are refused.
+# The loosest possible limits. Without a network, only terms that no network would accept are rejected.
 ANY_LIMITS: Final = MarketLimits(
     max_pending=0,
     max_pending_per_account=0,
@@ -51,7 +51,7 @@ ANY_LIMITS: Final = MarketLimits(
 
 @dataclass(frozen=True)
 class LocalProject:
-    """A project as it is on its owner's disk. `test_set` is empty unless it has a hidden one, at `test_set_path`."""
+    """A project loaded from its owner's folder. `test_set` is empty unless the project has a hidden test set."""
 
     folder: Path
     artefacts: Artefacts
@@ -65,7 +65,7 @@ class LocalProject:
 
     @property
     def test_data(self) -> str:
-        """What models are scored on, in words."""
+        """A description of the data that models are scored on."""
         return describe_test_data(self.measure, is_gated=self.terms.gate != ZERO_ADDRESS)
 
 
@@ -103,7 +103,7 @@ def _load_test_set(artefacts: Artefacts, path: Path) -> bytes:
     if not path.exists():
         advice = "`project init` wrote it next to the folder; if you moved either, pass --test-set FILE"
         raise Invalid(Reason.UNREADABLE, f"the hidden test set is missing: {advice}", path=path)
-    content = read_file(path, max_bytes=MAX_DATA_BYTES)  # never converted: the seal is of this very file
+    content = read_file(path, max_bytes=MAX_DATA_BYTES)  # never converted: the hash is of these exact bytes
     if content == artefacts.data:
         raise Invalid(Reason.BAD_DATA, "this is the public training file, not the hidden test set", path=path)
     try:
@@ -124,7 +124,7 @@ async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
 
 
 class _Verbatim(str):
-    """A text that is its own `repr`."""
+    """A string whose `repr` has no quotes."""
 
     __slots__ = ()
 
@@ -133,11 +133,11 @@ class _Verbatim(str):
 
 
 def open_project_payment(deployment: Deployment, account: Address, project: LocalProject) -> Payment:
-    """Open the journal that makes a project's payment happen once. It is named after the `repr` of what is published.
+    """Open the on-disk journal that makes a project's payment idempotent.
 
-    For a project that release 0.2.0 could publish, the name must stay what that release computed, or a command that
-    was interrupted before an upgrade would pay twice. So newer terms count only if they are set. The preprocessing
-    file counts through its link in the metadata.
+    The journal's name is derived from the `repr` of what is published. For a project that release 0.2.0 could publish,
+    the name must equal that release's, or a command that was interrupted before an upgrade would pay twice. Newer terms
+    are therefore included only if they are set. The preprocessing file is covered by its link in the metadata.
     """
     artefacts, terms = project.artefacts, project.terms
     files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)
@@ -153,7 +153,7 @@ async def validate_unpaid(
 ) -> Reason | None:
     """Check the network, the account's funds and the baseline's score before paying. Raises Invalid.
 
-    Returns what this machine lacks to score the baseline, if anything. Skip this once the payment has begun: a paid
+    If this machine cannot score the baseline, returns the reason. Skip this check once the payment has begun: a paid
     project must be finished even if the account is now empty or the deadline has passed.
     """
     await validate_competition(reader, project.artefacts, project.terms)

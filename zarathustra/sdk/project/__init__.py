@@ -1,1 +1,1 @@
-"""What a project consists of: its artefacts and terms, the folder that holds them, and their download."""
+"""The definition of a project: its artefacts and terms, the folder that holds them, and how to download them."""

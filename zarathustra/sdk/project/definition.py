@@ -1,4 +1,4 @@
-"""The two inputs of publishing a project: its artefacts and its terms."""
+"""`Artefacts` and `Terms`: the files and the rules that are needed to publish a project."""
 
 from dataclasses import dataclass
 
@@ -8,11 +8,11 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, Bps, Micro, Ppm, Wei
 
 @dataclass(frozen=True)
 class Artefacts:
-    """The artefacts that a project owner publishes, as bytes.
+    """The files that a project owner publishes, as bytes. `parameters` is the initial model.
 
-    `data` is empty if the evaluator names no data set, and `base` if the architecture names no base. `preprocessing`
-    turns raw rows into the model's inputs; it is empty unless the project was built from data. A hidden test set is
-    never part of the artefacts, so nothing that publishes them can leak it.
+    `data` is empty if the evaluator uses no data set, and `base` if the architecture has no frozen base model.
+    `preprocessing` turns raw rows into the model's inputs; it is empty unless the project was built from data. A hidden
+    test set is never part of the artefacts, so publishing them cannot leak it.
     """
 
     architecture: bytes
@@ -26,9 +26,10 @@ class Artefacts:
 
 @dataclass(frozen=True)
 class Terms:
-    """What a project owner offers and requires. Scores are in micro, periods in blocks.
+    """A project's rewards, fees and evaluation rules, as in `terms.toml`.
 
-    Amounts are in the smallest unit of `token`; its default, the zero address, stands for the chain's coin.
+    Scores are in millionths, and periods in blocks. Amounts are in the smallest unit of `token`, whose default, the
+    zero address, means ETH.
     """
 
     pool: Wei
@@ -52,6 +53,6 @@ class Terms:
     reward_rate: Wei = Wei(0)
     owner_pays_misses: bool = False
     token: Address = ZERO_ADDRESS
-    gate: Address = ZERO_ADDRESS  # the contract for whose data submissions wait; zero: they wait for none
+    gate: Address = ZERO_ADDRESS  # the contract that supplies the test data; zero if there is none
     gate_blocks: int = 100_000
     deadline: int = 0  # for registering models, in Unix seconds; zero unless the test set is hidden

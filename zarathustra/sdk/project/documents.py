@@ -1,7 +1,7 @@
-"""JSON files that an owner writes, as strict readers take them.
+"""Normalizes an owner's handwritten JSON files, so that the operators' strict parsers accept them.
 
-Operators refuse "linear" for an op, and "64" or 64.0 for an integer, though each has one meaning. What is written so
-becomes what they know before it is published. A file that they take stays as it is.
+Operators reject "linear" for the op "Linear", and "64" or 64.0 for an integer. Such unambiguous values are corrected
+before publishing. A file that needs no correction keeps its exact bytes.
 """
 
 import json
@@ -19,7 +19,7 @@ from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.formats.strict_json import parse_object
 from zarathustra.sdk.files import read_text
 
-# The names whose values are words of a format, and these words.
+# Keys whose values are keywords, and the keywords that each allows.
 WORDS: Final[Mapping[str, tuple[str, ...]]] = MappingProxyType(
     {
         "op": tuple(OPERATIONS),
@@ -30,15 +30,15 @@ WORDS: Final[Mapping[str, tuple[str, ...]]] = MappingProxyType(
         "change": ("shift", "crop", "flip", "noise", "mix"),
     }
 )
-TEXTS: Final = frozenset({"target", "title", "description", "licence", "tags", "links"})  # may be a number in words
+TEXTS: Final = frozenset({"target", "title", "description", "licence", "tags", "links"})  # free text, even if numeric
 _NUMBER: Final = re.compile(r"-?[0-9]{1,15}(?:\.[0-9]{1,15})?")
 _ADDRESS: Final = re.compile(r"(https?|ipfs)(?=://)", re.IGNORECASE)
 
 
 def read_document(path: Path, *, max_bytes: int) -> bytes:
-    """Return a JSON file as strict readers take it.
+    """Read and normalize a JSON file.
 
-    Raises as `files.read_text`, and Invalid(BAD_JSON) with the place of a mistake.
+    Raises like `files.read_text`, and Invalid(BAD_JSON) with the position of a syntax error.
     """
     raw = tidy_json(read_text(path, max_bytes=max_bytes)).encode()
     try:
@@ -49,7 +49,7 @@ def read_document(path: Path, *, max_bytes: int) -> bytes:
 
 
 def tidy_document(raw: bytes, document: Mapping[str, Any]) -> bytes:
-    """Return a document in the words that readers know; the same bytes if it has no others."""
+    """Normalize the keywords, numbers and URLs of a JSON document. Return `raw` itself if nothing changes."""
     tidy = _tidy(document, "")
     if list(_iter_values(tidy)) == list(_iter_values(document)):
         return raw
@@ -57,7 +57,7 @@ def tidy_document(raw: bytes, document: Mapping[str, Any]) -> bytes:
 
 
 def _tidy(value: Any, name: str) -> Any:
-    """Return what a value of that name means."""
+    """Normalize one JSON value recursively. `name` is its key."""
     match value:
         case dict():
             return {key: _tidy(one, name if name in TEXTS else key) for key, one in value.items()}
@@ -76,7 +76,7 @@ def _tidy(value: Any, name: str) -> Any:
 
 
 def _iter_values(value: Any) -> Iterator[tuple[type, Any]]:
-    """Yield what a document holds, with its type: 1.0 is another value than 1."""
+    """Yield each leaf value of a JSON document with its type, so that 1.0 differs from 1."""
     if isinstance(value, dict | list):
         for one in value.values() if isinstance(value, dict) else value:
             yield from _iter_values(one)

@@ -15,7 +15,7 @@ from zarathustra.store.cid import choose_data
 
 
 async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, bytes]:
-    """Return a project's artefacts by the names of their files; the champion in place of the first parameters."""
+    """Download a project's artefacts by file name, with the current champion instead of the initial model."""
     project = await reader.market.fetch_project(project_id)
     metadata_cid = await fetch_metadata_cid(reader, project_id, project)
     fetch = reader.artefacts.fetch
@@ -37,10 +37,10 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
 
 
 async def fetch_named(reader: Reader, artefact: bytes, *, data: bytes = b"") -> bytes:
-    """Return the base that an architecture names, or the data set of an evaluator; nothing if it names none.
+    """Download the base model or data set that an architecture or evaluator refers to. It is empty if there is none.
 
-    `data`: what the project's gate named for the task.
+    `data` is the digest of the test data that the project's gate supplied for this evaluation.
     """
-    is_hidden = data and find_holdout(artefact)  # the test set has a codec of its own
+    is_hidden = data and find_holdout(artefact)  # the test set's CID may use another codec
     cid = find_test_set_cid(artefact, data) if is_hidden else choose_data(find_named_cid(artefact), data)
     return b"" if cid is None else await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES)

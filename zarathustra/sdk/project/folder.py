@@ -1,4 +1,4 @@
-"""The folder of a project: its artefacts as files, under the same names for its owner and for contributors."""
+"""Reads and writes a project folder. Owners and contributors use the same file names."""
 
 import re
 from collections.abc import Callable, Mapping
@@ -25,26 +25,25 @@ from zarathustra.store.unixfs import compute_cid
 
 ARCHITECTURE: Final = "architecture.json"
 EVALUATOR: Final = "evaluator.json"
-PYTHON_EVALUATOR: Final = "evaluator.py"  # an owner has one or the other
+PYTHON_EVALUATOR: Final = "evaluator.py"  # replaces evaluator.json
 DATA: Final = "data.safetensors"  # only if the evaluator names a data set
-BASE: Final = "base.safetensors"  # only if the architecture names a base
+BASE: Final = "base.safetensors"  # only if the architecture has a frozen base model
 METADATA: Final = "metadata.json"
 PREPROCESSING: Final = "preprocessing.json"  # only if the project was built from data
 TEST_SET: Final = ".test-set.safetensors"  # appended to the folder's name
-INITIAL: Final = "initial.safetensors"  # the owner's: the first champion
-CHAMPION: Final = "champion.safetensors"  # what a contributor has to beat
+INITIAL: Final = "initial.safetensors"  # in the owner's folder: the baseline
+CHAMPION: Final = "champion.safetensors"  # in a pulled folder: the model to beat
 TERMS: Final = "terms.toml"
-SYSTEM_FILES: Final = {".DS_Store", "Thumbs.db", "desktop.ini"}  # which macOS and Windows put into folders
+SYSTEM_FILES: Final = {".DS_Store", "Thumbs.db", "desktop.ini"}  # created by macOS and Windows
 MAX_TERMS_BYTES: Final = 64 * 1024
 UNFINISHED: Final = ".unfinished"  # only while `project init` or `pull` writes the folder
 
 
 def load_artefacts(folder: Path) -> Artefacts:
-    """Return the artefacts in an owner's folder, as operators take them.
+    """Load the artefacts in an owner's folder, converted to the formats that operators accept.
 
-    What an editor or another program saved in its own way is written in theirs; the folder stays as it is. Raises as
-    `files.read_parameters` and `files.read_data_set`, Invalid(BAD_JSON) with the place in the file, and
-    Invalid(BAD_EVALUATOR) for two evaluators.
+    The files on disk are not changed. Raises like `files.read_parameters` and `files.read_data_set`, Invalid(BAD_JSON)
+    with the position in the file, and Invalid(BAD_EVALUATOR) if there are two evaluators.
     """
     architecture = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
     base, architecture = _read_named(folder / BASE, read_parameters, architecture)
@@ -68,7 +67,7 @@ def load_terms(folder: Path, limits: MarketLimits) -> Terms:
 
 
 def read_model_file(path: Path, architecture: bytes) -> bytes:
-    """Return a folder's model. Tensors of a fixed architecture are brought into the form that operators take."""
+    """Read a folder's model file. For a fixed architecture, its tensors are renamed and cast as operators require."""
     if is_open_architecture(architecture):
         return read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     return fit_parameters(read_parameters(path), parse_architecture(architecture))
@@ -83,7 +82,7 @@ def locate_test_set(folder: Path) -> Path:
 def _read_evaluator(folder: Path) -> bytes:
     declared, code = folder / EVALUATOR, folder / PYTHON_EVALUATOR
     if declared.exists() and code.exists():
-        raise Invalid(Reason.BAD_EVALUATOR, "the folder has two evaluators: remove the one that does not count")
+        raise Invalid(Reason.BAD_EVALUATOR, "the folder has two evaluators: keep only one")
     if code.exists():
         return read_text(code, max_bytes=MAX_EVALUATOR_BYTES).encode()
     return read_document(declared, max_bytes=MAX_EVALUATOR_BYTES)
@@ -101,9 +100,9 @@ def _read_preprocessing(path: Path) -> bytes:
 
 
 def _read_named(path: Path, read: Callable[[Path], bytes], artefact: bytes) -> tuple[bytes, bytes]:
-    """Return the file that an artefact names by its CID, empty if there is none, and the artefact.
+    """Read the file that an artefact refers to by CID. Return its content, empty if it is missing, and the artefact.
 
-    A file that operators take only when it is written in another way gets another CID, and the artefact names that.
+    If the file has to be converted, its CID changes, and the returned artefact refers to the new CID.
     """
     if not path.exists():
         return b"", artefact
@@ -120,11 +119,11 @@ def require_empty(folder: Path) -> None:
         if folder.exists() and (not folder.is_dir() or {path.name for path in folder.iterdir()} - ignored):
             raise Invalid(Reason.FILE_EXISTS, "the folder is not empty", path=folder)
     except OSError as error:
-        raise Invalid(Reason.UNREADABLE, "look into the folder", path=folder, error=error.strerror) from error
+        raise Invalid(Reason.UNREADABLE, "cannot list the folder", path=folder, error=error.strerror) from error
 
 
 def write_folder(folder: Path, files: Mapping[str, bytes]) -> list[Path]:
-    """Write the files. Until the last one is there, a marker lists them, so that a killed run can be repeated."""
+    """Write a project's files. A marker file lists them until all are written, so a killed run can be repeated."""
     marker = folder / UNFINISHED
     for path in _list_leftovers(folder):
         if path != marker:
@@ -136,7 +135,7 @@ def write_folder(folder: Path, files: Mapping[str, bytes]) -> list[Path]:
 
 
 def _list_leftovers(folder: Path) -> list[Path]:
-    """Return the files that an interrupted `write_folder` left, including the drafts of `durable.replace_file`."""
+    """List the files that an interrupted `write_folder` left behind, including temporary ones."""
     marker = folder / UNFINISHED
     names = [UNFINISHED, *(marker.read_text(errors="replace").split() if marker.is_file() else ())]
     pattern = re.compile(r"({0})|\.({0})\.[0-9a-f]{{16}}".format("|".join(map(re.escape, names))))
@@ -144,7 +143,7 @@ def _list_leftovers(folder: Path) -> list[Path]:
 
 
 def build_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
-    """Return the training rows as a table's file by its name; nothing if the project has no table."""
+    """Return the training rows as table files by name, or an empty mapping if the project's data is not a table."""
     if data and preprocessing:
         from zarathustra.kit.table import write_table  # pyarrow is slow to import
 

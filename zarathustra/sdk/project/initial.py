@@ -1,4 +1,4 @@
-"""Defaults for a new project: untrained parameters, and the time and the fee that operators get for an evaluation."""
+"""Defaults for a new project: untrained weights, and the time and the fee that operators get for an evaluation."""
 
 from math import ceil, prod, sqrt
 from typing import Final
@@ -15,20 +15,20 @@ from zarathustra.formats.open_architecture import is_open_architecture, parse_an
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.work import Effort, compute_work
 
-ONES: Final = ("weight", "running_var")  # of tensors with one dimension, which belong to norms
+ONES: Final = ("weight", "running_var")  # 1-D tensors with these names belong to normalization layers, and start at 1
 MIN_ATTEMPT_BLOCKS: Final = 30
 MAX_ATTEMPT_BLOCKS: Final = 1_990  # four attempts must fit into a task
-# An attempt scores two models twice in a row. This allows for a busy core at a tenth of the speed that the work budget
-# assumes.
+# An attempt scores two models, twice in sequence. This rate allows for a busy core that runs at a tenth of the speed
+# that the cost estimates assume.
 WORK_PER_SECOND: Final = 4_000_000_000 // 4
 FEE: Final = Wei(WEI_PER_ETHER // 20)
 WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
 
 
 def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
-    """Build untrained parameters: weights are normal with deviation `scale`/√fan-in, biases 0 and norms neutral.
+    """Build untrained weights: normal with standard deviation `scale`/√fan-in, zero biases and identity norms.
 
-    Raises Invalid as `parse_architecture`.
+    Raises Invalid like `parse_architecture`.
     """
     random = np.random.Generator(np.random.Philox(seed))
     tensors = parse_architecture(architecture).tensors
@@ -44,14 +44,14 @@ def count_attempt_blocks(
 
 
 def choose_fee(architecture: bytes, *, samples: int, rounds: int) -> Wei:
-    """Return the fee of an evaluation. With an open architecture it grows with the work of a model at the ceiling."""
+    """Return the default fee per evaluation. For an open architecture, it grows with the compute limit."""
     if not is_open_architecture(architecture):
         return FEE
     return Wei(FEE * ceil(compute_scoring_work(architecture, samples=samples, rounds=rounds) / WORK_PER_FEE))
 
 
 def compute_scoring_work(architecture: bytes, *, samples: int, rounds: int) -> int:
-    """Return the work to score one model; for an open architecture, one at the ceiling."""
+    """Return the estimated compute for scoring one model. For an open architecture, it assumes the compute limit."""
     parsed = parse_any_architecture(architecture)
     return compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
 

@@ -57,7 +57,7 @@ class Prize:
         return Wei(int(Context(prec=4, rounding=ROUND_UP).divide(MAX_REWARD, self.full_gain)))
 
     def compute_reward(self, proven_gain: int) -> Wei:
-        """Return what a model earns whose gain has this lower bound."""
+        """Return the reward for a gain with this lower confidence bound."""
         return Wei(min(MAX_REWARD, self.rate * proven_gain) if proven_gain >= self.min_gain else 0)
 
 

@@ -1,7 +1,7 @@
-"""`terms.toml`: what an owner offers and requires, and whether the contracts will accept it.
+"""Parses `terms.toml`, a project's rewards and rules, and checks that the contracts will accept them.
 
-The names are those of `owner.Terms`. Amounts are texts such as "0.05 ETH", scores are decimal numbers, and all that is
-left out has the default of `owner.Terms`, except `dispute_blocks`: the least that the network allows.
+The keys are the fields of `Terms`. Amounts are strings such as "0.05 ETH", and scores are decimal numbers. A missing
+key has the default in `Terms`, except `dispute_blocks`, which defaults to the network's minimum.
 """
 
 import json
@@ -40,7 +40,7 @@ PAYMENTS: Final = ("pool", "budget", "max_reward", "bond", "fee", "reward_rate")
 
 
 def parse_terms(text: str, limits: MarketLimits) -> Terms:
-    """Parse the file's text. Raises Invalid(BAD_TERMS) with the name of the value that is missing or wrong."""
+    """Parse the text of `terms.toml`. Raises Invalid(BAD_TERMS), naming the key that is missing or invalid."""
     try:
         document = parse_toml(text, parse_float=Decimal)
     except ValueError as error:
@@ -58,16 +58,16 @@ def parse_terms(text: str, limits: MarketLimits) -> Terms:
 
 
 def set_terms(text: bytes, **values: int | str) -> bytes:
-    """Return a `terms.toml` that `project init` wrote with other values, and the same comments."""
+    """Change values in a `terms.toml` that `project init` wrote, and keep its comments."""
     for name, value in values.items():
         text = re.sub(rf'(?m)^{name} = (\d+|".*")'.encode(), f"{name} = {json.dumps(value)}".encode(), text)
     return text
 
 
 def _require_units(document: Mapping[str, object], terms: Terms, limits: MarketLimits) -> None:
-    """Raise Invalid(BAD_TERMS) for `pool = 6`: nobody offers 6 wei.
+    """Raise Invalid(BAD_TERMS) for an amount that lacks its unit: `pool = 6` would mean 6 wei.
 
-    An amount without a unit counts if it is worth at least a fee. A rate does if some gain can be.
+    A plain number is accepted if it is at least the minimum fee. A rate is accepted if some gain would earn that much.
     """
     for name in PAYMENTS:
         amount = getattr(terms, name) * (MAX_GAIN if name == "reward_rate" else 1)
@@ -77,52 +77,55 @@ def _require_units(document: Mapping[str, object], terms: Terms, limits: MarketL
 
 
 def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]:
-    """Return why the contracts would refuse the terms, as `ProjectRules.sol` decides; empty if they accept them.
+    """List the reasons why the contracts would reject the terms. This mirrors `ProjectRules.sol`.
 
-    Operators ask for more rounds than the contracts, and their least number counts here.
-    `min_fee`: the least fee in the terms' token; zero if projects may not use it.
+    The minimum number of rounds is the operators', which is stricter than the contracts'. `min_fee` is the minimum fee
+    in the terms' token, or zero if the token is not allowed.
     """
     life = terms.seed_delay + terms.max_attempts * terms.attempt_blocks
     rules = (
         (min_fee > 0, "token: the network does not allow it"),
-        (terms.fee >= min_fee, f"fee: wanted at least {min_fee} wei, found {terms.fee}"),
-        (terms.bond >= 2 * terms.fee, f"bond: wanted at least two fees, {2 * terms.fee} wei, found {terms.bond}"),
-        (terms.budget >= 2 * terms.fee, f"budget: wanted at least two fees, {2 * terms.fee} wei, found {terms.budget}"),
+        (terms.fee >= min_fee, f"fee: must be at least {min_fee} wei, found {terms.fee}"),
+        (terms.bond >= 2 * terms.fee, f"bond: must be at least two fees, {2 * terms.fee} wei, found {terms.bond}"),
+        (
+            terms.budget >= 2 * terms.fee,
+            f"budget: must be at least two fees, {2 * terms.fee} wei, found {terms.budget}",
+        ),
         (terms.budget <= MAX_AMOUNT // 2, "budget: too large"),
-        (terms.max_reward > 0, "max_reward: wanted more than 0"),
-        (terms.pool >= terms.max_reward, f"pool: wanted at least max_reward, {terms.max_reward} wei"),
-        (terms.reward_rule is RewardRule.FIXED or terms.reward_rate > 0, "reward_rate: wanted more than 0"),
+        (terms.max_reward > 0, "max_reward: must be more than 0"),
+        (terms.pool >= terms.max_reward, f"pool: must be at least max_reward, {terms.max_reward} wei"),
+        (terms.reward_rule is RewardRule.FIXED or terms.reward_rate > 0, "reward_rate: must be more than 0"),
         (
             terms.reward_rule is RewardRule.FIXED or terms.gate == ZERO_ADDRESS,
             'gate: needs reward_rule = "fixed", because gains on different data have no common price',
         ),
-        (terms.min_gain > 0, "min_gain: wanted more than 0"),
-        (terms.min_gain >= MIN_GAIN_TOLERANCES * terms.tolerance, "min_gain: wanted at least 10 × tolerance"),
+        (terms.min_gain > 0, "min_gain: must be more than 0"),
+        (terms.min_gain >= MIN_GAIN_TOLERANCES * terms.tolerance, "min_gain: must be at least 10 × tolerance"),
         (terms.min_gain <= MAX_GAIN, "min_gain: too large"),
-        (0 <= terms.worse_tolerance <= MAX_GAIN, "worse_tolerance: wanted 0 or more, and no more than a gain can be"),
-        (MIN_ROUNDS <= terms.rounds <= MAX_ROUNDS, f"rounds: wanted {MIN_ROUNDS} to {MAX_ROUNDS}"),
-        (0 < terms.alpha_ppm <= MAX_ALPHA_PPM, f"alpha_ppm: wanted 1 to {MAX_ALPHA_PPM}"),
+        (0 <= terms.worse_tolerance <= MAX_GAIN, "worse_tolerance: must be between 0 and the largest possible gain"),
+        (MIN_ROUNDS <= terms.rounds <= MAX_ROUNDS, f"rounds: must be {MIN_ROUNDS} to {MAX_ROUNDS}"),
+        (0 < terms.alpha_ppm <= MAX_ALPHA_PPM, f"alpha_ppm: must be 1 to {MAX_ALPHA_PPM}"),
         (
             MIN_QUORUM_BPS <= terms.quorum_bps <= MAX_QUORUM_BPS,
-            f"quorum_bps: wanted {MIN_QUORUM_BPS} to {MAX_QUORUM_BPS}",
+            f"quorum_bps: must be {MIN_QUORUM_BPS} to {MAX_QUORUM_BPS}",
         ),
-        (terms.seed_delay > 1, "seed_delay: wanted 2 or more"),
-        (terms.max_attempts > 0, "max_attempts: wanted 1 or more"),
-        (terms.attempt_blocks >= limits.min_attempt_blocks, f"attempt_blocks: wanted {limits.min_attempt_blocks}"),
-        (life <= MAX_TASK_BLOCKS, f"seed_delay + max_attempts × attempt_blocks: wanted at most {MAX_TASK_BLOCKS}"),
-        (0 < terms.reveal_blocks <= MAX_REVEAL_BLOCKS, f"reveal_blocks: wanted 1 to {MAX_REVEAL_BLOCKS}"),
+        (terms.seed_delay > 1, "seed_delay: must be 2 or more"),
+        (terms.max_attempts > 0, "max_attempts: must be 1 or more"),
+        (terms.attempt_blocks >= limits.min_attempt_blocks, f"attempt_blocks: must be ≥ {limits.min_attempt_blocks}"),
+        (life <= MAX_TASK_BLOCKS, f"seed_delay + max_attempts × attempt_blocks: must be at most {MAX_TASK_BLOCKS}"),
+        (0 < terms.reveal_blocks <= MAX_REVEAL_BLOCKS, f"reveal_blocks: must be 1 to {MAX_REVEAL_BLOCKS}"),
         (
             limits.min_dispute_blocks <= terms.dispute_blocks <= limits.max_dispute_blocks,
-            f"dispute_blocks: wanted {limits.min_dispute_blocks} to {limits.max_dispute_blocks}",
+            f"dispute_blocks: must be {limits.min_dispute_blocks} to {limits.max_dispute_blocks}",
         ),
-        (0 < terms.open_blocks <= MAX_OPEN_BLOCKS, f"open_blocks: wanted 1 to {MAX_OPEN_BLOCKS}"),
-        (0 < terms.gate_blocks <= MAX_OPEN_BLOCKS, f"gate_blocks: wanted 1 to {MAX_OPEN_BLOCKS}"),
+        (0 < terms.open_blocks <= MAX_OPEN_BLOCKS, f"open_blocks: must be 1 to {MAX_OPEN_BLOCKS}"),
+        (0 < terms.gate_blocks <= MAX_OPEN_BLOCKS, f"gate_blocks: must be 1 to {MAX_OPEN_BLOCKS}"),
     )
     return [problem for is_fine, problem in rules if not is_fine]
 
 
 def validate_terms(terms: Terms, limits: MarketLimits, min_fee: Wei) -> None:
-    """Raise Invalid(BAD_TERMS) with all that `find_problems` finds."""
+    """Raise Invalid(BAD_TERMS) with every problem that `find_problems` lists."""
     if problems := find_problems(terms, limits, min_fee):
         raise Invalid(Reason.BAD_TERMS, "; ".join(problems))
 
@@ -188,7 +191,7 @@ def _parse_deadline(name: str, value: object) -> int:
 
 
 def _refuse(name: str, value: object, wanted: str) -> Invalid:
-    return Invalid(Reason.BAD_TERMS, f"{name}: found {str(value)[:40]!r}, wanted {wanted}")
+    return Invalid(Reason.BAD_TERMS, f"{name}: found {str(value)[:40]!r}, expected {wanted}")
 
 
 _PARSERS: Final[Mapping[str, Callable[[str, object], Any]]] = MappingProxyType(

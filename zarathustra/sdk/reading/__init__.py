@@ -1,1 +1,1 @@
-"""What anyone can read: projects, submissions, credits and verdicts, with their proofs."""
+"""Read-only queries for projects, competitions, submissions and account balances."""

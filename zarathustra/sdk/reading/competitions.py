@@ -18,12 +18,12 @@ UNKNOWN_MEASURE: Final = Measure(kind="", metric="", words="", best=None, sample
 
 
 async def is_in_competition(reader: Reader, project_id: ProjectId) -> bool:
-    """Return whether a project's models are registered with Holdout instead of being committed to the market."""
+    """Return whether a project is a competition on a hidden test set, rather than a continuous project."""
     return (await reader.holdout.fetch_competition(project_id)).deadline != 0
 
 
 async def fetch_measure(reader: Reader, project_id: ProjectId) -> Measure:
-    """Return a project's metric, for showing scores. If its files are not served soon, scores stay as on chain."""
+    """Return a project's metric for displaying scores, or UNKNOWN_MEASURE if its files cannot be fetched quickly."""
     try:
         async with asyncio.timeout(METADATA_SECONDS):
             params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch

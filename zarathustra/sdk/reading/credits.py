@@ -1,6 +1,6 @@
-"""What the contracts owe an account: the markets owe rewards, bonds and fees, AvsGovernance owes stake.
+"""Reads and withdraws an account's credit: rewards, bonds and fees in the markets, and stake in AvsGovernance.
 
-Stake that was slashed goes to those who found a lie, and that of an operator whose slot was freed to its owner.
+Stake is credited to accounts that proved an operator's fault, and to an operator that was removed from its slot.
 """
 
 from typing import Final
@@ -12,7 +12,7 @@ NONE: Final = Wei(0)
 
 
 async def fetch_credit(reader: Reader, account: Address, token: Address) -> Wei:
-    """Return what an account can withdraw of a token."""
+    """Return the amount of a token that an account can withdraw."""
     return Wei(await reader.market.fetch_credit(account, token) + await _fetch_stake_credit(reader, account, token))
 
 

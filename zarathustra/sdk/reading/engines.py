@@ -1,4 +1,4 @@
-"""Warns the owner and the contributors of a project whose engine scores its models wrongly."""
+"""Detects a published project whose legacy engine scores causal models incorrectly."""
 
 import asyncio
 
@@ -11,7 +11,7 @@ from zarathustra.sdk.reading.projects import METADATA_SECONDS
 
 
 async def fetch_engine_warning(reader: Reader, project_id: ProjectId) -> str:
-    """Return why the project should be closed. It is empty for a sound project, and if no node serves its files."""
+    """Return a warning if the project's engine is unsound. It is empty otherwise, or if the files are unavailable."""
     fetch = reader.artefacts.fetch
     try:
         async with asyncio.timeout(METADATA_SECONDS):

@@ -26,7 +26,7 @@ async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
 
 
 async def keep_preprocessing_link(reader: Reader, project_id: ProjectId, metadata: bytes) -> bytes:
-    """Return new metadata with the link of the published one: without it, nobody could run the model on raw rows."""
+    """Copy the published link to the preprocessing file into new metadata. Predicting raw rows needs that link."""
     published = await fetch_metadata(reader, project_id, await reader.market.fetch_project(project_id))
     if published is None or published.preprocessing_cid is None:
         return metadata

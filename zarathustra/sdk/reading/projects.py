@@ -1,4 +1,4 @@
-"""Projects as people look for them: with title, description and latest submissions."""
+"""Reads projects for display, with their title, description and latest submissions."""
 
 import asyncio
 from dataclasses import dataclass
@@ -15,12 +15,12 @@ from zarathustra.formats.metadata import MAX_BYTES, Metadata, parse_metadata
 from zarathustra.sdk.client import Reader
 
 MAX_SHOWN: Final = 20  # the latest submissions; a project may have thousands
-METADATA_SECONDS: Final = 5.0  # a title that nobody serves must not hide the project
+METADATA_SECONDS: Final = 5.0  # timeout: unavailable metadata must not hide the project
 
 
 @dataclass(frozen=True)
 class Entry:
-    """One submission and its place."""
+    """A submission, with its project id and index."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -29,10 +29,11 @@ class Entry:
 
 @dataclass(frozen=True)
 class Listing:
-    """One project. `metadata` is None when no node serves it or it is malformed.
+    """A project with the details that the CLI displays. `metadata` is None if it is unavailable or malformed.
 
-    `gate`: the contract for whose data its submissions wait. `covered`: how many more of them pool and budget can pay.
-    Both are None in a list. `competition` is None unless the project has a hidden test set.
+    `gate` is the contract that supplies the test data. `covered` is the number of further submissions that the pool and
+    budget can pay for. `list_projects` leaves both as None. `competition` is None unless the project has a hidden test
+    set.
     """
 
     project_id: ProjectId
@@ -93,7 +94,7 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
 
 
 async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project) -> Metadata | None:
-    """Return what a project says about itself; None when no node serves it soon or it is malformed."""
+    """Return a project's metadata, or None if it is malformed or cannot be fetched quickly."""
     cid = await fetch_metadata_cid(reader, project_id, project)
     try:
         async with asyncio.timeout(METADATA_SECONDS):

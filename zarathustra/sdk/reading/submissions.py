@@ -1,4 +1,4 @@
-"""One submission with its stages, and all submissions of an account."""
+"""Reads a submission's progress and timeline, and lists an account's submissions."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -78,7 +78,7 @@ async def fetch_progress(reader: Reader, project_id: ProjectId, index: Submissio
 
 
 async def fetch_events(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Sequence[Seen]:
-    """Return all that the chain says of a submission, in order. Raises Invalid(REVERTED) when there is none."""
+    """Return a submission's on-chain events in order. Raises Invalid(REVERTED) if it does not exist."""
     project = await reader.market.fetch_stored_project(project_id)
     submission = await reader.market.fetch_submission(project_id, index)
     first = _find_first_block(project, submission, index)
@@ -96,7 +96,7 @@ async def list_submissions(
 
 
 def _find_first_block(project: StoredProject, submission: Submission, index: SubmissionIndex) -> BlockNumber:
-    """Return a block that is not later than the commit: `since` is the block of the reveal after it."""
+    """Return a block from which to search for a submission's events. After a reveal, `since` is the reveal's block."""
     if index == BASELINE_INDEX:
         return project.created_at
     return BlockNumber(max(project.created_at, submission.since - project.reveal_blocks))
@@ -115,7 +115,7 @@ async def _fetch_stakes(reader: Reader, opened: TaskOpened | None) -> Mapping[Op
 
 
 async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:
-    """Return why the report has no scores; None when it has, and when it cannot be read any longer."""
+    """Return why an evaluation report has no scores, or None if it has scores or cannot be read."""
     try:
         return parse_reason(await reader.artefacts.fetch(report_cid, max_bytes=MAX_REPORT_BYTES))
     except (Invalid, Retry, KeyError):
@@ -123,6 +123,9 @@ async def _fetch_reason(reader: Reader, report_cid: Cid) -> Reason | None:
 
 
 def parse_reason(report: bytes) -> Reason | None:
-    """Return why a report has no scores; None when it has. Raises KeyError for a later release's, and Invalid."""
+    """Return why an evaluation report has no scores, or None if it has scores.
+
+    Raises KeyError for a reason code from a later release, and Invalid if the report is malformed.
+    """
     code = parse_object(report, max_bytes=MAX_REPORT_BYTES)["reason"]
     return Reason.from_code(str(code)) if code else None

@@ -1,6 +1,6 @@
-"""Waits until the chain shows the result of a project's baseline or of a submission.
+"""Polls the chain until a project opens, or a submission gets its turn or its outcome.
 
-No outage of a node ends a wait. Use `asyncio.timeout` to limit it.
+RPC outages are retried indefinitely. Use `asyncio.timeout` to limit a wait.
 """
 
 import asyncio
@@ -28,9 +28,9 @@ async def wait_for_project_open(reader: Reader, project_id: ProjectId) -> Projec
 
 
 async def wait_for_turn(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Wait until the market takes the reveal of a submission, or until it is not hidden any more.
+    """Wait until a submission can be revealed, or no longer needs to be.
 
-    In the first release that is at once. Since then it is the submission's turn when all earlier ones are final.
+    On 0.1.0 contracts, this returns at once. On later ones, all earlier submissions must be final first.
     """
 
     async def is_due() -> bool:
@@ -42,10 +42,7 @@ async def wait_for_turn(reader: Reader, project_id: ProjectId, index: Submission
 
 
 async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Submission:
-    """Wait until the submission is final, and return it.
-
-    Every state ends after a number of blocks, if keepers act.
-    """
+    """Wait until the submission is final, and return it. Every state times out as long as keepers are running."""
     return await _wait(
         lambda: reader.market.fetch_submission(project_id, index),
         lambda submission: submission.status is SubmissionStatus.FINAL,
@@ -58,7 +55,7 @@ async def wait_for_time(reader: Reader, timestamp_s: int) -> None:
 
 
 async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
-    """Ask again and again, and give each answer, or the failure in its place. It has no end."""
+    """Call `fetch` at a fixed interval forever, and yield each result or `Retry` error."""
     while True:
         try:
             yield await fetch()

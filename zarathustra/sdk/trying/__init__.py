@@ -1,1 +1,1 @@
-"""What an evaluator or a model is worth, tried on this machine before anybody pays."""
+"""Local trial runs of evaluators and models, which owners and contributors use before they pay anything."""

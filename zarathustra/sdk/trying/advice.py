@@ -1,4 +1,4 @@
-"""Which terms fit an evaluator: how small a gain it finds, and what would find the one that the terms ask for."""
+"""Power analysis for a new project: the smallest gain that its evaluator detects, and terms that would fit it."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -18,19 +18,20 @@ from zarathustra.sdk.trying.chances import Pool, Rule, estimate_chance
 ONE: Final = Micro(1_000_000)
 NANO: Final = 10**9
 WITHOUT_LOSS: Final = {"r2": ONE, "accuracy": ONE}  # the best scores; 0 for the other metrics
-USUAL: Final = 0.9  # a gain is found if so many of the tasks promote it
-DOUBLINGS: Final = range(12)  # of a gain
-MORE: Final = (1, 2, 4, 8)  # times what a task draws
-COMMON: Final = 0.999  # of the losses: what a good `loss_range` covers
+USUAL: Final = 0.9  # a gain counts as detected if this fraction of evaluations accepts it
+DOUBLINGS: Final = range(12)  # gains to try, as doublings of `min_gain`
+MORE: Final = (1, 2, 4, 8)  # multiples of the project's rounds to try
+COMMON: Final = 0.999  # the quantile of the losses that `loss_range` should cover
 
 
 @dataclass(frozen=True)
 class Advice:
-    """What the rounds of the initial parameters tell. Each number is None if there is none.
+    """Suggested terms, estimated from the baseline's per-round scores. A field is None if no value fits.
 
-    `found_gain`: the least gain that tasks usually promote with the owner's terms. `min_gain`: one that fits them, so
-    that twice as much is usually promoted. Or else `rounds` of `samples`, with which that holds for the owner's own.
-    `skew` is 0 for normal rounds. `loss_range` covers nearly all losses.
+    `found_gain` is the smallest gain that evaluations usually accept under the owner's terms. `min_gain` is a minimum
+    improvement such that twice that gain is usually accepted. Alternatively, `rounds` and `samples` achieve the same
+    for the owner's own minimum. `skew` is the skewness of the per-round scores, and `loss_range` covers nearly all
+    losses.
     """
 
     found_gain: Micro | None
@@ -44,9 +45,9 @@ class Advice:
 def advise(
     evaluator: bytes, drawn: Pool, champion: Pool, neighbour: ModelRun | None, rule: Rule, *, engine: str = CPU
 ) -> Advice:
-    """Return what fits. `neighbour` is a challenger that errs much as the champion does, on the same rounds.
+    """Run the power analysis. `neighbour` is a model with errors similar to the champion's, on the same rounds.
 
-    `engine` is the architecture's. Where rounds share the rows of a data set, more rounds find nothing more.
+    `engine` is the architecture's engine. More rounds are not suggested if the rounds divide up a fixed data set.
     """
     samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
     other = champion if neighbour is None else Pool.of([neighbour])
@@ -76,7 +77,7 @@ def _fit_min_gain(finds: Callable[[Micro, Rule], bool], rule: Rule, found: Micro
 
 
 def _find_rounds(finds: Callable[[Micro, Rule], bool], rule: Rule, samples: int) -> int | None:
-    """Return how many rounds find twice the project's least gain. More samples in each do the same as more rounds."""
+    """Return how many rounds detect twice the minimum improvement. More samples per round have the same effect."""
     for times in MORE:
         rounds = rule.rounds * times
         if rounds * samples <= MAX_LOSSES and finds(Micro(2 * rule.min_gain), replace(rule, rounds=rounds)):
@@ -92,7 +93,7 @@ def measure_skew(drawn: Pool) -> float:
 
 
 def find_loss_range(drawn: Pool) -> float | None:
-    """Return the least power of two that nearly all losses are below."""
+    """Return the smallest power of two that is above nearly all per-sample losses."""
     if drawn.losses is None:
         return None
     common = float(np.quantile(drawn.losses, COMMON)) / NANO
@@ -100,7 +101,7 @@ def find_loss_range(drawn: Pool) -> float | None:
 
 
 def _read_evaluator(raw: bytes, engine: str, rounds: int) -> tuple[int, Micro, bool]:
-    """Return the samples of a round, the score of a model without any loss, and whether a task can draw more."""
+    """Return an evaluator's samples per round, its perfect score, and whether it can sample more rounds."""
     if is_python(raw):
         return parse_python_evaluator(raw, engine).samples, Micro(0), True
     evaluator = parse_evaluator(raw, engine, rounds=rounds)

@@ -1,7 +1,7 @@
-"""How likely a promotion is: the contract's rule, asked of many tasks that are made from the rounds of a few.
+"""Bootstrap estimate of the probability that a challenger becomes the champion.
 
-A task draws its rounds independently. So rounds that were scored here, chosen again at random, stand for those of a
-task to come. The samples of a round stay together.
+An evaluation samples its rounds independently, so resampling locally scored rounds simulates future evaluations. The
+contract's promotion rule is applied to each. The samples of a round stay together.
 """
 
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ Integers = NDArray[np.int64]
 
 @dataclass(frozen=True)
 class Rule:
-    """What a project asks of a challenger. A constant `level` replaces `alpha_ppm` and the task's number `k`."""
+    """A project's promotion rule. A constant significance `level` replaces `alpha_ppm` and the task's number `k`."""
 
     rounds: int
     min_gain: Micro
@@ -33,7 +33,7 @@ class Rule:
 
 @dataclass(frozen=True, eq=False)
 class Pool:
-    """The rounds of several runs of one model; `losses`, rounds × samples, if the metric has them."""
+    """One model's pooled per-round scores from several runs. `losses` is rounds × samples, if the metric has losses."""
 
     scores: Integers
     losses: Integers | None
@@ -49,13 +49,13 @@ class Pool:
         return cls(scores, joined, runs[0].quantum, runs[0].largest_loss, runs[0].largest_difference)
 
     def choose(self, rounds: Integers) -> ModelRun:
-        """Return the run that has these rounds."""
+        """Return a simulated run that consists of the rounds with these indices."""
         losses = None if self.losses is None else self.losses[rounds].ravel()
         scores = tuple(map(Micro, self.scores[rounds].tolist()))
         return ModelRun(scores, losses, self.quantum, self.largest_loss, self.largest_difference)
 
     def lift(self, mean: float, best: Micro) -> "Pool":
-        """Return a model with this mean score that errs on the same samples. `best` is the score without any loss."""
+        """Simulate a model with this mean score by scaling the same per-sample errors. `best` is the perfect score."""
         if self.losses is None:
             return replace(self, scores=_round(self.scores + (mean - self.scores.mean()), MAX_SCORE_MICRO))
         share = (best - mean) / (best - self.scores.mean())
@@ -64,8 +64,11 @@ class Pool:
 
 
 def estimate_chance(champion: Pool, challenger: Pool, rule: Rule) -> float:
-    """Return the share of tasks that promote the challenger. The rounds of the two belong together, in their order."""
-    random = np.random.default_rng(0)  # equal rounds give an equal answer
+    """Return the fraction of simulated evaluations that promote the challenger.
+
+    The two pools must be paired by round.
+    """
+    random = np.random.default_rng(0)  # fixed seed, so the estimate is reproducible
     promoted = 0
     for _ in range(TASKS):
         rounds = random.integers(0, champion.scores.size, rule.rounds)

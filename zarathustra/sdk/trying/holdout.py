@@ -43,7 +43,7 @@ def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
-    name_engine()  # self-tests: a bond depends on the last digit
+    name_engine()  # runs the engine's self-test, because a bond depends on the last digit
     float32_digest.name_engine()
     architecture = parse_any_architecture(artefacts.architecture)
     evaluator = _load(architecture, artefacts.evaluator, test_set)

@@ -1,4 +1,4 @@
-"""The folder of an open-architecture project, as a training script uses it: rows in, a model file out."""
+"""`OpenFolder`: lets a training script read a project's rows, score a model and save it for submission."""
 
 from os import PathLike
 from pathlib import Path

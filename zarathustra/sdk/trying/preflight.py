@@ -1,8 +1,8 @@
-"""Try an evaluator before money is paid for it: the operators' own code, on this machine, on many drawings of data.
+"""Pre-flight checks of an evaluator: runs the operators' code locally, on many random seeds, before publishing.
 
-An evaluator that fails on some data, or that gives another result the next time, settles no task: operators disagree,
-submissions expire, and the owner pays for baselines that are never accepted. One that scores what is no model, or all
-models alike, pays rewards for nothing.
+An evaluator that fails on some data, or is not deterministic, settles no task: operators disagree, submissions expire,
+and the owner pays for baselines that are never accepted. An evaluator that scores invalid models, or gives all models
+the same score, pays rewards for nothing.
 """
 
 import asyncio
@@ -40,31 +40,32 @@ from zarathustra.sdk.trying.holdout import score_test_set
 from zarathustra.sdk.trying.probes import NEIGHBOUR, build_probes, build_wrong_probes
 from zarathustra.sdk.trying.rare_data import validate_drawings
 
-MIN_DRAWINGS: Final = 4  # of the data of a whole task
+MIN_DRAWINGS: Final = 4  # number of seeds to try, each a full evaluation
 MAX_DRAWINGS: Final = 128
-DRAWING_SECONDS: Final = 5.0  # after which no further one begins
+DRAWING_SECONDS: Final = 5.0  # no further seed is tried after this time
 SLOW_SECONDS: Final = 60.0  # a model that takes longer is scored once only
-OTHER_BLOCKS: Final = 6  # of an attempt: confirmations of the seed, messages, posting
-PRICE_MARGIN: Final = 2  # a model may take this many times its price
+OTHER_BLOCKS: Final = 6  # an attempt's overhead: seed confirmations, messages and posting
+PRICE_MARGIN: Final = 2  # a model may take this many times its cost estimate
 UNFINISHED: Final = frozenset({Reason.TIMEOUT, Reason.MEMORY, Reason.CRASH})
-CANNOT_SCORE: Final = (Reason.NO_TORCH, Reason.NO_SCIPY, Reason.NO_GPU, Reason.SANDBOX_UNAVAILABLE)  # on this machine
-# Operators pin an owner's code to the oldest x86-64 kernels. This lifts the pins of OpenBLAS, numpy and libm, and moves
-# all objects in memory. It stands in for an operator with another CPU or other library versions.
+CANNOT_SCORE: Final = (Reason.NO_TORCH, Reason.NO_SCIPY, Reason.NO_GPU, Reason.SANDBOX_UNAVAILABLE)  # missing locally
+# Operators run an owner's code with the oldest x86-64 kernels. This environment lets OpenBLAS, NumPy and libm use newer
+# ones, and changes the memory layout. It simulates an operator with another CPU or other library versions.
 OTHER_KERNELS: Final = {**PLAIN, "NPY_DISABLE_CPU_FEATURES": "", "PYTHONMALLOC": "malloc", "PYTHONHASHSEED": "0"}
 
 Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
-"""Opens a process of its own that scores models."""
+"""Opens a separate process that scores models."""
 
 
 @dataclass(frozen=True)
 class Preflight:
-    """What trying showed. `seconds`: of one model in a task; with an open architecture, one at the ceiling.
+    """The results of an evaluator's pre-flight checks.
 
-    Where a model is slow, there is one drawing and one untrained model, and no second process has repeated the first.
+    `drawings` is the number of seeds tried. `seconds` is the time to score one model; for an open architecture, the
+    slowest allowed one. `untrained` maps each untrained probe model to its score, or None if it has none, and
+    `paid_for_nothing` lists those that would become the champion.
 
-    `untrained` has what models score that learned nothing, by what they are; None for one without a score.
-    `paid_for_nothing` names those that would become the champion.
+    For a slow model, only one seed and one probe are tried, and determinism is not checked.
     """
 
     drawings: int
@@ -88,7 +89,7 @@ class CompetitionPreflight:
 
 
 async def try_drawings(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> None:
-    """Score the initial parameters on many drawings of data. Raises as `try_evaluator` if one has no score."""
+    """Score the initial model on many random seeds. Raises like `try_evaluator` if any of them fails."""
     async with open_scorer() as score:
         await _draw_often(score, _build_job(artefacts, terms, None))
 
@@ -101,14 +102,14 @@ async def try_evaluator(
     seed: Seed | None = None,
     block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> Preflight:
-    """Score the initial parameters on many drawings of data, and untrained ones beside them.
+    """Run all pre-flight checks: score the initial model on many random seeds, and compare it with untrained models.
 
-    `seed` is that of the first drawing; a failure names its own, so that it can be tried again.
+    `seed` is the first seed to try. An error names its seed, so that the failure can be reproduced. A Python evaluator
+    is also run with other CPU kernels, always in this machine's sandbox.
 
-    Raises Invalid with the reason for which the initial parameters have no score, Invalid(BAD_EVALUATOR) if two
-    processes find different results on equal data or if the score says nothing about a model, as
-    `validate_attempt_blocks`, and what `open_scorer` raises. A Python evaluator also runs with other kernels, always
-    in this machine's sandbox.
+    Raises Invalid with the cause if the initial model cannot be scored, and Invalid(BAD_EVALUATOR) if the evaluator is
+    not deterministic or its score does not depend on the model. Also raises like `validate_attempt_blocks` and
+    `open_scorer`.
     """
     job = _build_job(artefacts, terms, seed)
     engine = parse_any_architecture(artefacts.architecture).engine
@@ -180,7 +181,10 @@ def estimate_ceiling_seconds(artefacts: Artefacts, terms: Terms) -> float:
 
 
 def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) -> int:
-    """Return the blocks that an attempt needs at `seconds` per model. Raises Invalid(BAD_TERMS) if it has fewer."""
+    """Return the blocks that an evaluation attempt needs at `seconds` per model.
+
+    Raises Invalid(BAD_TERMS) if `terms.attempt_blocks` is lower.
+    """
     needed = OTHER_BLOCKS + int(4 * seconds / block_seconds)  # the performer scores two models, then the attesters do
     if needed > terms.attempt_blocks:
         raise Invalid(
@@ -194,7 +198,7 @@ def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) 
 
 
 def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> ScoringJob:
-    """Return the first job. Raises as `validate_drawings`: what needs no model is found first."""
+    """Build the first scoring job, after the checks that need no model. Raises like `validate_drawings`."""
     architecture = parse_any_architecture(artefacts.architecture)
     if not is_python(artefacts.evaluator):
         evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, terms.rounds)
@@ -211,9 +215,9 @@ def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> Scoring
 
 
 async def _draw_often(score: Score, job: ScoringJob) -> tuple[list[ModelRun], float]:
-    """Score the job, and then on new drawings as often as there is time for: some evaluators fail on rare data only.
+    """Score the job, then repeat it with new seeds while time allows, because some evaluators fail only on rare data.
 
-    Return the runs, and the seconds that each took.
+    Returns the runs, and the average seconds per run.
     """
     started = time.monotonic()
     runs = [await _score_initial(score, job)]
@@ -226,16 +230,16 @@ async def _draw_often(score: Score, job: ScoringJob) -> tuple[list[ModelRun], fl
 
 
 async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:
-    """Score the first champion. A task in which it has no score suspends the project, so the error names its seed.
+    """Score the initial model. A failure would suspend the project, so the error names the seed.
 
-    What this machine does not finish, operators don't either, as they give no evaluation more time or memory.
+    A timeout or a memory error is final, because operators apply the same limits.
     """
     try:
         return await score(job)
     except Retry as error:
         if error.reason not in UNFINISHED:
             raise
-        why = f"{error.message}: operators give an evaluation no more, and no task of the project would end"
+        why = f"{error.message}: operators have the same limits, so no evaluation would finish"
         raise Invalid(error.reason, why, **error.details, seed=job.seed.hex()) from error
     except Invalid as error:
         why = f"{error.message}: the initial parameters have no score in some tasks"
@@ -243,10 +247,10 @@ async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:
 
 
 async def _require_refusals(score: Score, job: ScoringJob) -> None:
-    """Raise Invalid if what is no model has a score."""
+    """Raise Invalid if the evaluator gives a score to an invalid model, such as one with NaN weights."""
     for name, probe in build_wrong_probes(job.architecture, job.parameters).items():
         if await _score_probe(score, replace(job, parameters=probe)) is not None:
-            raise Invalid(Reason.BAD_EVALUATOR, "what is no model has a score", parameters=name)
+            raise Invalid(Reason.BAD_EVALUATOR, "the evaluator gives a score to an invalid model", parameters=name)
 
 
 async def _score_probe(score: Score, job: ScoringJob) -> ModelRun | None:
@@ -259,11 +263,11 @@ async def _score_probe(score: Score, job: ScoringJob) -> ModelRun | None:
 
 def _require_differences(first: ModelRun, found: Mapping[str, ModelRun | None]) -> None:
     if all(run is not None and run.scores == first.scores for run in found.values()):
-        raise Invalid(Reason.BAD_EVALUATOR, "every model has the same score, whatever it answers")
+        raise Invalid(Reason.BAD_EVALUATOR, "every model has the same score, whatever it predicts")
 
 
 def _require_equal(first: ModelRun, second: ModelRun) -> None:
-    """Raise Invalid unless two processes found the same: every operator has one of its own."""
+    """Raise Invalid unless two runs in separate processes gave identical results, as operators' runs must."""
     has_same_losses = (first.losses is None) == (second.losses is None) and (
         first.losses is None or second.losses is None or (first.losses == second.losses).all()
     )
@@ -310,6 +314,6 @@ async def score_in_process(job: ScoringJob) -> ModelRun:
 
 @asynccontextmanager
 async def open_jailed() -> AsyncIterator[Score]:
-    """Score as the evaluator service does. The score raises Retry(NO_TORCH) where an engine needs torch."""
+    """Open a sandboxed scorer, like the evaluator service's. It raises Retry(NO_TORCH) if an engine needs torch."""
     async with Scorer() as scorer:
         yield scorer.score

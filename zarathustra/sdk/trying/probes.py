@@ -1,7 +1,7 @@
-"""Models that nobody trained, to try an evaluator on before it is published.
+"""Untrained and invalid probe models, for testing an evaluator before it is published.
 
-An evaluator that cannot tell them from each other measures nothing. One that promotes them over the first champion pays
-its first reward for nothing.
+An evaluator that cannot tell the probes apart measures nothing. One that ranks a probe above the baseline would pay its
+first reward for nothing.
 """
 
 import json
@@ -19,13 +19,13 @@ from zarathustra.formats.parameters import MAX_MAGNITUDE, Tensors, parse_trained
 from zarathustra.formats.tensor_file import read_metadata
 from zarathustra.sdk.project.initial import build_random_parameters
 
-NEIGHBOUR: Final = "neighbour"  # hardly another model than the first champion
-SHIFT: Final = 0.1  # of its weights
+NEIGHBOUR: Final = "neighbour"  # the baseline with slightly perturbed weights
+SHIFT: Final = 0.1  # relative size of that perturbation
 SCALE: Final = 4.0
 
 
 def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
-    """Build parameters that operators accept, by what they are."""
+    """Build valid but untrained probe models by name: constant, random, scaled up, and a perturbed baseline."""
     if is_open_architecture(architecture):
         factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
         return {name: _scale_outputs(architecture, initial, factor) for name, factor in factors.items()}
@@ -42,7 +42,7 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
 
 
 def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
-    """Build parameters that no evaluator may give a score."""
+    """Build invalid probe models by name, which every evaluator must reject."""
     if is_open_architecture(architecture):
         return {"NaN": _scale_outputs(architecture, initial, np.nan)}
     weights = _read(architecture, initial)
@@ -53,7 +53,7 @@ def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, byte
 
 
 def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
-    """Return a model file with its outputs multiplied. Its own tensors may be indices or keys, which must stay."""
+    """Append a node that multiplies a model's outputs. Its tensors cannot be scaled, because some may be indices."""
     project, graph = parse_open_architecture(architecture), json.loads(read_metadata(model)[GRAPH_KEY])
     names = {node["id"]: f"probed_{number}" for number, node in enumerate(graph["nodes"])}  # frees the outputs' ids
     nodes = [

@@ -24,9 +24,9 @@ from zarathustra.sdk.project.definition import Artefacts
 
 FOLDS: Final = 3
 MAX_ROWS: Final = 6_000
-MAX_COLUMNS: Final = 1_024  # of a row; with these limits the check takes seconds
+MAX_COLUMNS: Final = 1_024  # with these limits, the check takes seconds
 MAX_CLASSES: Final = 256
-SAMPLES: Final = 10_000  # augmented ones for each fit, and as many to score it
+SAMPLES: Final = 10_000  # augmented samples for each fit, and again for scoring it
 HIDDEN: Final = 128  # random ReLU features
 MIN_DIFFERENCE: Final = 0.005  # of accuracy or R²; smaller reversals are not worth a warning
 STANDARD_ERRORS: Final = 2
@@ -39,7 +39,7 @@ Rows = tuple[Columns, Columns]  # inputs, and targets: numbers, or one-hot class
 
 @dataclass(frozen=True)
 class Reversal:
-    """By how much the model that is tuned to the augmentation leads by the evaluator, and trails on held-out rows."""
+    """A ranking reversal: a model tuned to the augmentation wins by `paid_gain`, but loses on held-out rows."""
 
     metric: str  # "accuracy" or "R²"
     paid_gain: Micro

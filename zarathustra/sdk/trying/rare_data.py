@@ -1,8 +1,8 @@
-"""Data that a task seldom draws and that has no score, found before the project is published.
+"""Searches an evaluator's generated data for rare samples that cannot be scored, before the project is published.
 
-`log(x)` of integers from 0 on fails in each third task or in each thousandth. Operators then score nobody, and the
-project is suspended. So each integer that an input may hold is tried, and the data of many tasks is drawn. No model
-takes part, so this is quick.
+For example, `log(x)` of integers that start at 0 may fail in one evaluation out of three, or out of a thousand, and
+that suspends the project. So every possible value of an integer input is tried, and the data of many evaluations is
+sampled. No model is run, so this is fast.
 """
 
 import secrets
@@ -21,16 +21,16 @@ from zarathustra.formats.evaluators.evaluator import Evaluator, Samples
 from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.scoring.metrics import REGRESSION, score_rounds
 
-CHUNK: Final = 2**20  # numbers at one time
-MAX_TRIED: Final = 2**22  # integers in all places of an input; of more, only the outermost and those around zero
-MAX_DRAWN: Final = 2**21  # numbers
+CHUNK: Final = 2**20  # numbers per batch
+MAX_TRIED: Final = 2**22  # values × positions of an input; above this, only the extremes and -1, 0 and 1 are tried
+MAX_DRAWN: Final = 2**21  # total numbers to sample
 SHOWN: Final = 4  # values of a sample in a message
 
 Columns = Mapping[str, NDArray[np.float64]]
 
 
 def validate_integers(architecture: AnyArchitecture, evaluator: Evaluator) -> None:
-    """Raise Invalid(BAD_EVALUATOR) with the sample if the target of some integer is no number, or no class."""
+    """Raise Invalid(BAD_EVALUATOR), with the sample, if some value of an integer input gives an invalid target."""
     for name in evaluator.integers:
         if any(name in goal.target.names for goal in evaluator.goals):
             for samples in _iter_integers(architecture, evaluator, name):
@@ -38,7 +38,7 @@ def validate_integers(architecture: AnyArchitecture, evaluator: Evaluator) -> No
 
 
 def validate_drawings(architecture: AnyArchitecture, evaluator: Evaluator, rounds: int) -> None:
-    """Draw the data of many tasks. Raise Invalid(BAD_EVALUATOR) with the seed of one that has no score."""
+    """Sample the data of many evaluations. Raises Invalid(BAD_EVALUATOR) with the seed of one that fails."""
     if evaluator.data is not None and evaluator.data.is_stream:
         return  # each token of a text was compared with the vocabulary when it was loaded
     tasks = max(1, MAX_DRAWN // (rounds * evaluator.samples * _count_columns(architecture)))
@@ -61,7 +61,7 @@ def validate_drawings(architecture: AnyArchitecture, evaluator: Evaluator, round
 
 
 def _iter_integers(architecture: AnyArchitecture, evaluator: Evaluator, name: str) -> Iterator[Samples]:
-    """Yield samples in which each place of an input holds each of its integers once. The others are drawn."""
+    """Yield samples that try every value at every position of an integer input. All other values are random."""
     low, high = evaluator.integers[name]
     places = next(prod(item.shape) for item in architecture.inputs if item.id == name)
     tried = np.arange(low, high + 1)
@@ -77,7 +77,7 @@ def _iter_integers(architecture: AnyArchitecture, evaluator: Evaluator, name: st
 
 
 def _validate_targets(architecture: AnyArchitecture, evaluator: Evaluator, samples: Samples) -> None:
-    """Raise Invalid(BAD_EVALUATOR) with the first sample that has no number or no class for a target."""
+    """Raise Invalid(BAD_EVALUATOR) with the first sample whose target is not a finite number or a valid class."""
     columns = {name: values.reshape(len(values), -1).astype(np.float64) for name, values in samples.items()}
     widths = dict(zip(architecture.outputs, map(prod, architecture.output_shapes), strict=True))
     for goal in evaluator.goals:
@@ -90,7 +90,7 @@ def _validate_targets(architecture: AnyArchitecture, evaluator: Evaluator, sampl
             sample = {name: columns[name][row, :SHOWN].tolist() for name in sorted(goal.target.names)}
             raise Invalid(
                 Reason.BAD_EVALUATOR,
-                "some samples have no score: their target is no number, or no class of the output",
+                "some samples have no score: their target is not a finite number or a valid class",
                 target=targets[row, :SHOWN].tolist(),
                 **sample,
             )

@@ -27,31 +27,31 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.metrics import REGRESSION, score_round, to_micro
 from zarathustra.sdk.project.definition import Artefacts
 
-FEW_SAMPLES, MANY_SAMPLES = 256, 1024  # in a round; as many as the evaluator draws, if that is between them
+FEW_SAMPLES, MANY_SAMPLES = 256, 1024  # bounds on the samples per round
 REMEMBERED_SAMPLES: Final = 16 * MANY_SAMPLES
-MAX_GAIN: Final = Micro(100_000)  # a tenth of what parts a perfect model from one that knows only the mean
-SEED: Final = Seed(bytes(32))  # the same numbers each time: only a change of the project changes them
+MAX_GAIN: Final = Micro(100_000)  # a tenth of the gap between predicting the mean and a perfect model
+SEED: Final = Seed(bytes(32))  # fixed, so the result changes only if the project does
 
 Columns = NDArray[np.float64]
 
 
 @dataclass(frozen=True)
 class Recall:
-    """What the memory scores: R² or accuracy, as the target is a number or a class."""
+    """A nearest-neighbour model's scores on memorized rows and on unseen rows, as R² or accuracy."""
 
     seen_score: Micro
     other_score: Micro
 
     @property
     def gain(self) -> Micro:
-        """What knowing the rows is worth."""
+        """The score that memorizing the rows adds."""
         return Micro(self.seen_score - self.other_score)
 
 
 def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
-    """Measure memorization. Return None for a text, for generated data, and for a hidden test set.
+    """Measure the gain from memorizing a project's rows. Raises like `prepare_evaluator`.
 
-    Raises as `prepare_evaluator`. What a Python evaluator asks of its data set, only its own code knows.
+    Returns None for a text, generated data, a hidden test set, or a Python evaluator, whose use of the data is unknown.
     """
     if not artefacts.data or is_python(artefacts.evaluator) or find_holdout(artefacts.evaluator):
         return None
@@ -59,7 +59,7 @@ def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
     evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
     if evaluator.data is None or evaluator.data.rows < 2 or evaluator.data.is_stream:
         return None
-    recalls = [_ask_memory(architecture, evaluator, evaluator.data, goal) for goal in evaluator.goals]
+    recalls = [_measure_goal(architecture, evaluator, evaluator.data, goal) for goal in evaluator.goals]
     weights = [goal.weight / sum(one.weight for one in evaluator.goals) for goal in evaluator.goals]
     return Recall(
         seen_score=Micro(round(sum(map(mul, weights, (recall.seen_score for recall in recalls))))),
@@ -68,7 +68,7 @@ def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
 
 
 def validate_recall(recall: Recall) -> None:
-    """Raise Invalid(BAD_EVALUATOR) if knowing the rows is worth more than MAX_GAIN."""
+    """Raise Invalid(BAD_EVALUATOR) if memorizing the rows gains more than MAX_GAIN."""
     if recall.gain > MAX_GAIN:
         raise Invalid(
             Reason.BAD_EVALUATOR,
@@ -78,14 +78,14 @@ def validate_recall(recall: Recall) -> None:
         )
 
 
-def _ask_memory(architecture: Architecture, evaluator: Evaluator, data: DataSet, goal: Goal) -> Recall:
-    """Ask the memory for one output."""
-    samples = min(max(evaluator.samples, FEW_SAMPLES), MANY_SAMPLES)  # images need memory: no more than a task's
+def _measure_goal(architecture: Architecture, evaluator: Evaluator, data: DataSet, goal: Goal) -> Recall:
+    """Measure memorization for one output of the model."""
+    samples = min(max(evaluator.samples, FEW_SAMPLES), MANY_SAMPLES)  # bounds the memory that images need
     evaluator = replace(evaluator, samples=samples, goals=(goal,))
     seen, other = (replace(evaluator, data=_take_half(data, start)) for start in range(2))
     asked = [_draw(architecture, half, number) for number, half in enumerate((seen, other))]
     remembered = (_draw(architecture, seen, number) for number in range(2, 2 + REMEMBERED_SAMPLES // samples))
-    answers = np.split(_answer(np.concatenate([inputs for inputs, _ in asked]), remembered), 2)
+    answers = np.split(_predict_nearest(np.concatenate([inputs for inputs, _ in asked]), remembered), 2)
     return Recall(*(_score(goal, given, targets) for given, (_, targets) in zip(answers, asked, strict=True)))
 
 
@@ -103,11 +103,11 @@ def _draw(architecture: Architecture, evaluator: Evaluator, number: int) -> tupl
     return np.hstack(inputs), targets
 
 
-def _answer(asked: Columns, remembered: Iterable[tuple[Columns, Columns]]) -> Columns:
-    """Return, for each input that is asked for, the target of the nearest remembered one."""
+def _predict_nearest(asked: Columns, remembered: Iterable[tuple[Columns, Columns]]) -> Columns:
+    """Predict each input's target from its nearest neighbour among the memorized samples."""
     answers, nearest = np.zeros((len(asked), 1)), np.full((len(asked), 1), np.inf)
     for inputs, targets in remembered:
-        distances = np.square(inputs).sum(axis=1) - 2 * asked @ inputs.T  # less what is the same for all of a row
+        distances = np.square(inputs).sum(axis=1) - 2 * asked @ inputs.T  # squared distance, up to a constant per row
         found = distances.argmin(axis=1)
         least = distances.min(axis=1, keepdims=True)
         answers = np.where(least < nearest, targets[found], answers)

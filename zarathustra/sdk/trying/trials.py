@@ -101,10 +101,10 @@ class Trial:
 
 
 async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) -> Trial:
-    """Score parameters as an operator would, and pay nothing.
+    """Dry-run a submission: score the model against the champion locally, as an operator would.
 
-    Raises Invalid with the reason for which the parameters do not fit, Invalid(NO_TORCH) where their engine needs
-    torch, and Retry(SANDBOX_UNAVAILABLE) where models cannot be jailed.
+    Raises Invalid if the model does not fit the project, Invalid(NO_TORCH) if its engine needs torch, and
+    Retry(SANDBOX_UNAVAILABLE) if this machine has no sandbox.
     """
     project = await reader.market.fetch_project(project_id)
     files = await fetch_files(reader, project_id)
@@ -201,17 +201,17 @@ async def evaluate_jailed(request: EvaluateRequest) -> EvaluateResult:
 
 
 def require_torch(architecture: bytes | None = None) -> None:
-    """Raise Invalid(NO_TORCH) where torch is missing, unless models of this architecture are scored without it.
+    """Raise Invalid(NO_TORCH) if torch is not installed and the architecture's engine needs it.
 
-    Raises Invalid with the reason why an architecture is refused.
+    Also raises Invalid if the architecture is malformed.
     """
     needs_torch = architecture is None or not parse_any_architecture(architecture).is_exact
     if needs_torch and find_spec("torch") is None:
-        raise Invalid(Reason.NO_TORCH, "score model")
+        raise Invalid(Reason.NO_TORCH, "cannot score the model")
 
 
 def count_earlier_tasks(project: Project) -> int:
-    """Return the k of a submission that is entered now: those that wait are evaluated before it."""
+    """Return `k` for a model submitted now: the number of submissions that are evaluated before it."""
     return project.evaluated + project.submission_count - project.head
 
 
@@ -223,7 +223,7 @@ def build_trial(
     *,
     level: Decimal | None = None,
 ) -> Trial:
-    """Tell what the contract would conclude from these scores, and how often it would promote after such runs."""
+    """Build a dry run's result: the outcome that the scores would get, and the estimated chance of promotion."""
     params = project.params
     rule = Rule(params.rounds, params.min_gain, params.alpha_ppm, count_earlier_tasks(project), level)
     return Trial(
@@ -246,7 +246,7 @@ def _estimate_chance(pairs: Pairs, rule: Rule) -> float:
 
 
 def judge(scores: Scores, *, min_gain: Micro, worse_tolerance: Micro) -> Outcome:
-    """Return the outcome that the contract concludes (`contracts/src/libraries/projects/Outcomes.sol`)."""
+    """Return the outcome for these scores. This mirrors `contracts/src/libraries/projects/Outcomes.sol`."""
     if scores.code in FAILURES:
         return FAILURES[scores.code]
     if scores.gain_lower_bound >= min_gain:

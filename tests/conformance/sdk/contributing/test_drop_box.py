@@ -76,7 +76,7 @@ async def test_probe__proxy_lets_only_small_files_pass__is_known_before_the_bond
     async with hostile_server(answering("200 OK", b"{}")) as server:
         await DropBox(server.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
     async with hostile_server(answering("413 Content Too Large", b"<html>")) as proxy:
-        with pytest.raises(Retry, match="a proxy before the drop box"):
+        with pytest.raises(Retry, match="a proxy in front of the upload service"):
             await DropBox(proxy.url, PROJECT, may_be_local=True).probe(FREE_BYTES + 1)
     assert "Expect: 100-continue" in proxy.requests[0]
 

@@ -68,7 +68,7 @@ def mine_all(pool: FakePool) -> None:
 
 async def test_send_once__wallet_pays_and_its_answer_is_lost__does_not_pay_again(tmp_path: Path) -> None:
     pool = WalletPool(GETH, loses_answers=1)
-    for error, words in ((Retry, "provider"), (Invalid, "may have made it: look there")):
+    for error, words in ((Retry, "provider"), (Invalid, "may have made it")):
         with pytest.raises(error, match=words):
             await within(build_sender(pool).send_once(PAYMENT, open_payment(tmp_path)))
     assert len(pool.offered) == 1

@@ -89,6 +89,6 @@ def test_validate_engine__gpu__needs_operators_and_a_tolerance_of_its_own() -> N
     with pytest.raises(Invalid, match="no operator of this network has the architecture's engine"):
         validate_engine(on_gpu, terms, network)
     network = replace(network, engines=("exact", "cuda"))
-    with pytest.raises(Invalid, match="tolerance: wanted at least 10"):
+    with pytest.raises(Invalid, match="tolerance: must be at least 10"):
         validate_engine(on_gpu, terms, network)
     validate_engine(on_gpu, replace(terms, tolerance=Micro(10)), network)

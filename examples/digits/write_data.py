@@ -11,7 +11,7 @@ from pathlib import Path
 import numpy as np
 from sklearn.datasets import load_digits
 
-from zarathustra.sdk.arrays import encode_data_set
+from zarathustra import encode_data_set
 from zarathustra.store.unixfs import compute_cid
 
 BRIGHTEST = 16

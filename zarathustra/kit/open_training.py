@@ -22,7 +22,7 @@ from pathlib import Path
 import lightgbm
 import pandas as pd
 
-from zarathustra.sdk.trying.open_folder import OpenFolder
+from zarathustra import OpenFolder
 """
 
 TABLE_SETTINGS: Final = """\
@@ -68,7 +68,7 @@ import torch
 from torch import nn
 from torch.nn import functional
 
-from zarathustra.sdk.trying.open_folder import OpenFolder
+from zarathustra import OpenFolder
 """
 
 TORCH_SETTINGS: Final = """\

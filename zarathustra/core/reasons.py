@@ -9,7 +9,7 @@ from dataclasses import dataclass
 from enum import Enum
 from functools import partial
 
-from zarathustra.core.reason_texts import REWORDED
+from zarathustra.core.reason_texts import EXPLANATIONS, SUMMARIES
 
 
 @dataclass(frozen=True)
@@ -33,16 +33,15 @@ _service = partial(ReasonText, group="bus, webhook and settings")
 class Reason(Enum):
     """The cause of an error. `code` is a stable identifier, `short` is a summary, and `long` says what to do."""
 
-    OVERSIZE = _artefact("oversize", "too large", "The artefact exceeds its size limit. Publish a smaller one.")
-    CID_MISMATCH = _artefact(
-        "cid_mismatch", "bytes do not match CID", "The downloaded bytes do not hash to the requested CID."
-    )
+    # These values are public API and must not change. To reword a text, use `reason_texts.py`.
+    OVERSIZE = _artefact("oversize", "too large", "The artefact is larger than its limit; publish a smaller one.")
+    CID_MISMATCH = _artefact("cid_mismatch", "bytes do not match CID", "The fetched bytes hash to another CID.")
     BAD_CID = _artefact("bad_cid", "CID not accepted", "Use CIDv0 or v1, raw or dag-pb, sha2-256.")
     BAD_DAG = _artefact(
         "bad_dag", "file DAG not accepted", "The blocks do not form a plain UnixFS file within the limits."
     )
     UNAVAILABLE = _artefact(
-        "unavailable", "cannot be fetched", "No configured IPFS node serves the artefact. Pin it and try again."
+        "unavailable", "cannot be fetched", "No configured node serves the artefact; pin it and try again."
     )
     STORE_FULL = _artefact(
         "store_full",
@@ -51,20 +50,24 @@ class Reason(Enum):
     )
 
     BAD_JSON = _architecture(
-        "bad_json", "invalid JSON", "The file is not strict JSON: check keys, numbers and nesting."
+        "bad_json", "not the JSON we accept", "The file is not strict JSON: check keys, numbers and nesting."
     )
-    BAD_FORMAT = _architecture("bad_format", "unknown format", "This release does not support the file's `format`.")
+    BAD_FORMAT = _architecture(
+        "bad_format", "unknown format", "The file's `format` is not one that this version evaluates."
+    )
     UNKNOWN_OP = _architecture(
-        "unknown_op", "unsupported op", "The architecture uses an op that its format does not support."
+        "unknown_op",
+        "op not in the table",
+        "The architecture uses an op outside the table of `architecture/1`.",
     )
-    BAD_ARGUMENT = _architecture("bad_argument", "invalid argument", "An argument is missing, unknown or out of range.")
+    BAD_ARGUMENT = _architecture(
+        "bad_argument", "argument not accepted", "An argument is missing, unknown or out of its range."
+    )
     BAD_GRAPH = _architecture(
-        "bad_graph",
-        "invalid graph",
-        "Nodes must have unique ids, take only earlier nodes as inputs, and contribute to an output.",
+        "bad_graph", "graph not well-formed", "Node inputs must be earlier ids; ids unique; no dead nodes."
     )
     BAD_SHAPE = _architecture(
-        "bad_shape", "shapes do not match", "Tensor shapes, names or dtypes differ from the architecture's."
+        "bad_shape", "shapes do not fit", "Tensor shapes, names or dtypes differ from the architecture's."
     )
     TOO_EXPENSIVE = _architecture(
         "too_expensive",
@@ -73,137 +76,133 @@ class Reason(Enum):
     )
 
     BAD_HEADER = _parameters(
-        "bad_header", "invalid safetensors header", "The safetensors header is malformed or too long."
+        "bad_header", "safetensors header wrong", "The safetensors header is malformed or too long."
     )
-    NOT_FINITE = _parameters("not_finite", "NaN or infinity", "A weight or an output is not a finite number.")
+    NOT_FINITE = _parameters("not_finite", "NaN or infinity", "A parameter or an output is not a finite number.")
     OUT_OF_RANGE = _parameters(
-        "out_of_range", "value out of range", "A weight or a score is outside its allowed range."
+        "out_of_range", "value out of range", "A parameter or score lies outside its allowed range."
     )
 
     BAD_EVALUATOR = _evaluation(
         "bad_evaluator",
-        "invalid evaluator",
-        "The file is neither a valid JSON evaluator nor an accepted Python evaluator.",
+        "evaluator not accepted",
+        "The file is neither a valid `evaluator/1` nor a Python evaluator that is accepted.",
     )
     BAD_DATA = _evaluation(
         "bad_data",
-        "invalid data set or base model",
-        "The project's data set or base model is malformed, or does not match its declaration.",
+        "data set or base not accepted",
+        "The project's data set or base is malformed, or is not what the artefact that names it declares.",
     )
     EVALUATOR_ERROR = _evaluation(
         "evaluator_error",
         "evaluator raised an error",
         "The project's Python evaluator failed; the report names the line.",
     )
-    BAD_SCORE = _evaluation("bad_score", "invalid score", "The metric is undefined or outside its range on this data.")
+    BAD_SCORE = _evaluation(
+        "bad_score", "score not usable", "The metric is undefined or outside its range on this data."
+    )
     UNSTABLE = _evaluation(
-        "unstable", "numerically unstable", "The score depends on rounding, so different machines would disagree."
+        "unstable", "numerically unstable", "Rounding decides the score, so that it would depend on the machine."
     )
     TIMEOUT = _evaluation(
-        "timeout",
-        "timed out",
-        "This machine did not finish the evaluation in time. This is not a verdict on the model.",
+        "timeout", "over time", "This machine did not finish the evaluation in time. That is no verdict on the model."
     )
     MEMORY = _evaluation(
         "memory",
-        "out of memory",
-        "This machine has too little memory for the evaluation. This is not a verdict on the model.",
+        "over memory",
+        "This machine has too little memory for the evaluation. That is no verdict on the model.",
     )
     CRASH = _evaluation(
-        "crash", "worker crashed", "The worker process died during the evaluation, or the model did not respond."
+        "crash", "worker crashed", "The evaluation ended its worker process, or the model gives no answer."
     )
     EVALUATOR_BUSY = _evaluation(
-        "evaluator_busy", "evaluator busy", "The evaluator service's queue is full. The job will be retried."
+        "evaluator_busy", "evaluator busy", "The evaluator's queue is full; it will be tried again."
     )
     EVALUATOR_UNREACHABLE = _evaluation(
-        "evaluator_unreachable", "evaluator unreachable", "The evaluator service does not respond."
+        "evaluator_unreachable", "evaluator unreachable", "The evaluator service does not answer."
     )
     NO_TORCH = _evaluation(
-        "no_torch", "torch not installed", "This needs PyTorch. Install `zarathustra-avs[evaluation]`."
+        "no_torch",
+        "torch not installed",
+        "This needs torch, which is an extra: install `zarathustra-avs[evaluation]`.",
     )
     NO_SCIPY = _evaluation(
-        "no_scipy", "scipy not installed", "The project's evaluator needs SciPy. Install `zarathustra-avs[solvers]`."
+        "no_scipy",
+        "scipy not installed",
+        "The project's evaluator needs scipy, which is an extra: install `zarathustra-avs[solvers]`.",
     )
     NO_GPU = _evaluation(
         "no_gpu",
         "no GPU",
-        "The project's engine is `cuda`, but this evaluator service has no GPU enabled. The operator abstains unless "
-        "`CUDA` is set.",
+        "The project's engine is `cuda`, and this evaluator uses no GPU. With `CUDA` set it uses one; without it, the"
+        " operator abstains.",
     )
     TOO_LARGE = _evaluation(
         "too_large",
         "too large for this operator",
-        "The project's engine is `exact-large`, which this evaluator service has not enabled. The operator abstains "
-        "unless `LARGE` is set.",
+        "The project's engine is `exact-large`, and this evaluator computes such models only with `LARGE` set: without"
+        " it, the operator abstains.",
     )
     SANDBOX_UNAVAILABLE = _evaluation(
         "sandbox_unavailable",
         "sandbox unavailable",
-        "The evaluator service cannot sandbox its worker. See the message and the service's README.",
+        "The evaluator cannot jail its worker; see the message and its README.",
     )
 
-    UNPARSABLE = _record("unparsable", "record cannot be decoded", "The record does not match its topic's schema.")
+    UNPARSABLE = _record("unparsable", "record cannot be decoded", "The record is not a message of its topic's schema.")
     UNKNOWN_TYPE = _record(
-        "unknown_type", "unknown record type", "The record's `type` header is not a message type of its topic."
+        "unknown_type", "record type unknown", "The record's `type` header names no message of its topic."
     )
     BAD_ENVELOPE = _record(
-        "bad_envelope", "envelope missing or invalid", "The record's operator signature is missing or does not verify."
+        "bad_envelope",
+        "envelope missing or wrong",
+        "The record's operator signature is missing or does not verify.",
     )
     UNKNOWN_OPERATOR = _record(
         "unknown_operator", "operator not in the set", "The signer is not in the task's operator set."
     )
     BAD_SIGNATURE = _record("bad_signature", "signature does not verify", "The BLS or ECDSA signature does not verify.")
-    BAD_KEY = _record("bad_key", "invalid key", "The key is zero, the identity, or outside the subgroup.")
+    BAD_KEY = _record("bad_key", "key not accepted", "The key is zero, the identity, or outside the subgroup.")
     EARLIER_RECORD_WAITS = _record(
-        "earlier_record_waits",
-        "waits for an earlier record",
-        "An earlier record with the same key has to be retried first.",
+        "earlier_record_waits", "waits for an earlier record", "An earlier record of the same key is tried again first."
     )
     TOO_MANY_RECORDS = _record(
-        "too_many_records",
-        "sender over its rate limit",
-        "The operator sent more records in one block than the rate limit allows.",
+        "too_many_records", "sender over its share", "The operator sent more records in one block than are examined."
     )
-    TOO_MANY_FAILURES = _record("too_many_failures", "retries exhausted", "The record failed on every attempt.")
+    TOO_MANY_FAILURES = _record("too_many_failures", "retries used up", "The record failed on every attempt.")
 
-    UNKNOWN_TASK = _task("unknown_task", "task not on chain", "The operator's RPC node does not know the task.")
+    UNKNOWN_TASK = _task("unknown_task", "task not on chain", "The operator's own node does not know the task.")
     TASK_CLOSED = _task("task_closed", "task already final", "The task is settled or expired.")
-    RETRACTED = _task("retracted", "reorged away", "A chain reorg removed the block that opened the task.")
-    WRONG_INPUT = _task(
-        "wrong_input", "input hash differs", "The proposal is for different artefacts or a different seed."
-    )
+    RETRACTED = _task("retracted", "reorged away", "A chain reorganisation removed the block that opened the task.")
+    WRONG_INPUT = _task("wrong_input", "input hash differs", "The proposal is for other artefacts or another seed.")
     WRONG_PERFORMER = _task("wrong_performer", "not the attempt's performer", "Another operator performs this attempt.")
-    WRONG_ATTEMPT = _task("wrong_attempt", "not the current attempt", "The record belongs to an attempt that is over.")
+    WRONG_ATTEMPT = _task(
+        "wrong_attempt", "not the effective attempt", "The record belongs to an attempt that is over."
+    )
     OUT_OF_TIME = _task(
-        "out_of_time", "attempt ended first", "This operator did not finish evaluating before the attempt ended."
+        "out_of_time", "attempt ended first", "This operator did not evaluate before the attempt ended."
     )
-    NO_SEED = _task(
-        "no_seed",
-        "seed block not confirmed",
-        "The seed block does not have enough confirmations on the operator's RPC node yet.",
-    )
+    NO_SEED = _task("no_seed", "seed block not there", "The seed block is not yet deep enough on the operator's node.")
     NO_RANDOMNESS = _task(
         "no_randomness",
         "seed block without randomness",
         "The seed block has no PREVRANDAO: it is the first block, or the chain has no beacon chain.",
     )
     REPORT_MISMATCH = _task(
-        "report_mismatch", "report differs from evaluation", "The published report does not match the evaluation."
+        "report_mismatch",
+        "report differs from evaluation",
+        "The published report does not state the evaluation.",
     )
     SCORE_MISMATCH = _task(
-        "score_mismatch",
-        "scores differ",
-        "The attester's scores differ from the performer's by more than the tolerance.",
+        "score_mismatch", "scores differ", "The attester's own evaluation differs beyond the tolerance."
     )
     ALREADY_VOTED = _task(
-        "already_voted",
-        "other vote already signed",
-        "The slashing-protection database already holds a different vote for this attempt.",
+        "already_voted", "other vote already signed", "The vote log has another vote on this attempt."
     )
     LOW_FEE = _task(
         "low_fee",
-        "fee below the operator's minimum",
-        "The evaluation fee is below MIN_FEE or MIN_TOKEN_FEES, so this performer skips its attempt.",
+        "fee below the operator's least",
+        "The evaluation fee is lower than MIN_FEE or MIN_TOKEN_FEES, so this performer leaves its attempt out.",
     )
     NOT_ENABLED = _task(
         "not_enabled",
@@ -214,14 +213,13 @@ class Reason(Enum):
     STILL_RUNNING = _task(
         "still_running",
         "not final in time",
-        "The wait timed out, but nothing is lost. Keep watching with `zarathustra submission watch` or `project "
-        "watch`.",
+        "The wait ended first; nothing is lost. Look again with `zarathustra submission watch` or `project watch`.",
     )
     WRONG_VERDICT = _task(
         "wrong_verdict",
-        "verdict not reproduced",
-        "This machine's result differs from the one that the operators certified. Anyone can dispute a verdict that "
-        "promoted a model until its reward is released.",
+        "verdict does not hold",
+        "This machine finds something else than the operators certified. Until its reward is released, anyone can "
+        "dispute a verdict that promoted a model.",
     )
     QUORUM_UNREACHABLE = _task(
         "quorum_unreachable",
@@ -229,45 +227,43 @@ class Reason(Enum):
         "Too few operators voted before the attempt's window ended.",
     )
 
-    RPC_UNREACHABLE = _chain("rpc_unreachable", "node unreachable", "No configured RPC endpoint responds.")
-    RPC_ERROR = _chain("rpc_error", "node returned an error", "The RPC endpoint rejected the request.")
+    RPC_UNREACHABLE = _chain("rpc_unreachable", "node unreachable", "No configured RPC endpoint answers.")
+    RPC_ERROR = _chain("rpc_error", "node answered an error", "The RPC endpoint refused the call.")
     RPC_TIMEOUT = _chain(
-        "rpc_timeout", "node too slow", "The RPC endpoint did not respond before the request timed out."
+        "rpc_timeout", "node too slow", "The RPC endpoint did not answer within the time limit of one request."
     )
     RATE_LIMITED = _chain(
-        "rate_limited", "too many requests", "The RPC endpoint is rate-limiting requests. The request is retried later."
+        "rate_limited", "too many requests", "The RPC endpoint limits the rate of requests; it is asked again later."
     )
     STALE_HEAD = _chain(
         "stale_head",
-        "no recent block",
-        "No new block has arrived within the service's limit. Either the RPC nodes or the chain have stalled.",
+        "no new block for long",
+        "The chain's head has not moved for longer than the service allows: its nodes stand, or the chain does.",
     )
-    REVERTED = _chain("reverted", "call reverts", "The contract rejected the call. The message says why.")
+    REVERTED = _chain("reverted", "call reverts", "The contract refuses the call; the fact says why.")
     GAS_CAP = _chain(
         "gas_cap",
         "call needs too much gas",
-        "The project's gate or token makes the call need more gas than a keeper pays. Anyone else can send it.",
+        "The call needs more gas than a keeper pays: the project's gate or token uses it. Anyone else may send it.",
     )
     NO_EFFECT = _chain(
         "no_effect",
-        "transaction had no effect",
-        "The call succeeded in simulation but not on chain. Someone else was first, or a gate or token misbehaves.",
+        "transaction achieved nothing",
+        "The call worked in a simulation but not in its block: someone else was first, or a gate or token misbehaves.",
     )
     BAD_TICKET = _chain(
         "bad_ticket",
-        "invalid ticket",
-        "The ticket file is malformed, already exists, or belongs to another account or network. See the message.",
+        "ticket not usable",
+        "The ticket's file is malformed, is kept already, or belongs to another account or network; see the message.",
     )
-    BAD_RECEIPT = _chain("bad_receipt", "invalid receipt", "The file is not a receipt, or has been modified.")
-    DEEP_FORK = _chain(
-        "deep_fork",
-        "fork below finalized",
-        "The chain forked below a finalized block. The service halts, and an operator must investigate.",
+    BAD_RECEIPT = _chain(
+        "bad_receipt", "receipt not usable", "The file is no receipt, or was changed since it was written."
     )
+    DEEP_FORK = _chain("deep_fork", "fork below finalized", "The chain forked below a finalized block: halt and page.")
     WRONG_DEPLOYMENT = _chain(
         "wrong_deployment",
         "contracts differ from the file",
-        "The contracts on chain do not match the deployment file. Get the file again from a source that you trust.",
+        "The contracts on chain are not those of the deployment file; get the file again from a source that you trust.",
     )
     UNFIT_CHAIN = _chain(
         "unfit_chain",
@@ -277,7 +273,7 @@ class Reason(Enum):
     EARLIER_CONTRACTS = _chain(
         "earlier_contracts",
         "contracts cannot do this",
-        "This network runs an earlier release of the contracts, which lacks this feature. Everything else still works.",
+        "The contracts of this network are of an earlier release, which cannot do this. All else goes on working.",
     )
     NOT_DISPUTABLE = _chain(
         "not_disputable",
@@ -297,117 +293,111 @@ class Reason(Enum):
     )
     BAD_TERMS = _chain(
         "bad_terms",
-        "invalid terms",
+        "terms not accepted",
         "A value in `terms.toml` is missing, malformed or outside what the contracts allow; see the message.",
     )
     MISSING_ROLE = _chain(
         "missing_role",
         "account may not do this",
-        "The account lacks the required role, both directly and through a timelock. See `zarathustra admin roles`.",
+        "Neither the account nor a timelock to which it can propose may do this; see `zarathustra admin roles`.",
     )
     NOT_SCHEDULED = _chain(
         "not_scheduled",
-        "operation not scheduled",
-        "The timelock has no such pending operation. List them with `zarathustra admin operations`.",
+        "operation not in this state",
+        "The timelock has no such operation waiting; `zarathustra admin operations` shows those that it has.",
     )
-    TOO_EARLY = _chain(
-        "too_early", "delay not over", "The timelock's delay has not passed yet. Try again at the time shown."
-    )
+    TOO_EARLY = _chain("too_early", "delay not over", "The timelock's delay is not over; run it from the time shown.")
     LOW_BALANCE = _chain(
         "low_balance",
-        "insufficient balance",
-        "The account has too little ETH, or too little of the project's token. Nothing was sent. Add funds and try "
-        "again.",
+        "account holds too little",
+        "The account holds fewer coins, or less of the project's token, than this takes. Nothing was sent: get more, "
+        "and try again.",
     )
     NO_REWARD = _chain(
         "no_reward",
         "nothing can be won",
-        "The project cannot pay another winner. Nothing was sent. Choose another project, or ask its owner to add "
-        "funds.",
+        "The project has no money for one more winner. Nothing was sent: choose another, or ask its owner for more.",
     )
     NOT_APPROVED = _chain(
         "not_approved",
         "token gave no allowance",
-        "The token accepted the approval but did not grant the allowance, so it cannot be used.",
+        "The token took the approval, but the contract still may not take the amount; this token cannot be used.",
     )
 
-    BUS_UNREACHABLE = _service("bus_unreachable", "Kafka unreachable", "The Kafka brokers do not respond.")
+    BUS_UNREACHABLE = _service("bus_unreachable", "Kafka unreachable", "The Kafka brokers do not answer.")
     LEASE_LOST = _service(
         "lease_lost",
         "another process took over",
-        "Another replica holds the lease. This one is on standby, and nothing is lost.",
+        "A replica holds the lease now; this one stands by, and loses nothing.",
     )
     SIGNER_UNREACHABLE = _service(
         "signer_unreachable",
         "signer unreachable",
-        "The operator's signer does not respond, so votes are delayed. Start it, or correct SIGNER_URLS.",
+        "The operator's signer does not answer. Votes wait for it: start it, or correct SIGNER_URLS.",
     )
     INCOMPLETE_REQUEST = _service(
         "incomplete_request",
-        "incomplete request",
-        "The request body was cut off, arrived too slowly or is malformed. Send it again.",
+        "request did not arrive",
+        "The request's body stopped, came too slowly or is malformed; send it again.",
     )
     DATABASE_UNREACHABLE = _service(
-        "database_unreachable",
-        "database unreachable",
-        "The portal's database does not respond. The request will be retried.",
+        "database_unreachable", "database unreachable", "The portal's database does not answer; it is tried again."
     )
     PROJECTION_DIFFERS = _service(
         "projection_differs",
         "portal differs from the chain",
-        "The portal's data does not match its RPC node. The log shows the values. Run `python -m "
-        "services.portal.rebuild` to rebuild the database.",
+        "What the portal shows is not what its chain node says. The log names the values; "
+        "`python -m services.portal.rebuild` fills the portal's database again.",
     )
-    NOT_FOUND = _service("not_found", "not found", "There is no such page, project, submission, task or operator.")
+    NOT_FOUND = _service(
+        "not_found",
+        "nothing of that name",
+        "The service that was asked knows no such page, project, submission, task or operator.",
+    )
     TOO_MANY_REQUESTS = _service(
-        "too_many_requests",
-        "rate limit exceeded",
-        "This address sent too many requests or too much data. Wait and try again.",
+        "too_many_requests", "share used up", "This address asked too often or sent too much; wait, and try again."
     )
     WEBHOOK_FAILED = _service(
-        "webhook_failed", "message not delivered", "The receiver rejected the webhook or message, or did not respond."
+        "webhook_failed", "message not delivered", "The receiver of a webhook or message refused or did not answer."
     )
     NO_DROP_BOX = _service(
         "no_drop_box",
-        "nowhere to upload the model",
-        "The network file has no IPFS node, and the project's metadata has no upload service. Add `ipfs_api_url` to "
-        "the network file.",
+        "no place for the parameters",
+        "The network file names no IPFS node of yours, and the project's metadata names no drop box: "
+        "add `ipfs_api_url` to the network file.",
     )
     DROP_BOX_FAILED = _service(
         "drop_box_failed",
-        "upload failed",
-        "The project's upload service rejected the file or did not respond. If you paid the bond, run `zarathustra "
-        "submission resume` before the reveal deadline. Set `ipfs_api_url` in the network file to use your own IPFS "
-        "node instead.",
+        "drop box did not take it",
+        "The project's drop box refused or did not answer. If the bond is paid, run `zarathustra submission resume` "
+        "before the time to reveal is over; with `ipfs_api_url` in the network file it uses your own IPFS node.",
     )
     PINNING_FAILED = _service(
         "pinning_failed",
         "pinning service has no copy",
-        "The pinning service rejected the request, did not respond, or could not copy the model from your IPFS node. "
-        "Run `zarathustra submission resume` before the reveal deadline. Unset ZARATHUSTRA_PINNING_URL to continue "
+        "The pinning service refused, did not answer, or could not copy the model from your IPFS node. Run "
+        "`zarathustra submission resume` before the time to reveal is over; unset ZARATHUSTRA_PINNING_URL to go on "
         "without a copy.",
     )
     UNREADABLE = _service(
         "unreadable",
         "file cannot be read",
-        "The file is missing, is not a regular file, or is not readable. See the message.",
+        "The file is missing, is no plain file, or may not be read; see the message.",
     )
     FILE_EXISTS = _service(
-        "file_exists", "file already exists", "Nothing was written. Choose another file name or a new folder."
+        "file_exists", "file is there already", "Nothing was written: name another file, or a new folder."
     )
     NOT_ACTIVE = _service(
         "not_active",
-        "operator not active",
-        "The operator is unregistered, jailed, leaving, or not in the latest sealed set. See the message.",
+        "operator takes no part",
+        "The operator is not registered, jailed, leaving, or not in the newest sealed set; see the message.",
     )
     WRONG_CLOCK = _service(
-        "wrong_clock",
-        "machine's clock is wrong",
-        "The latest block's timestamp is in the future according to this machine's clock.",
+        "wrong_clock", "machine's clock is wrong", "The chain's newest block is from this machine's future."
     )
     DISK_FULL = _service("disk_full", "disk is almost full", "The disk has too little space left for the services.")
     BAD_SETTING = _service(
-        "bad_setting", "missing or invalid setting", "A setting is missing, malformed or unknown; see the message."
+        "bad_setting", "setting missing or wrong", "A setting is missing, malformed or unknown; see the message."
     )
 
     @property
@@ -416,11 +406,11 @@ class Reason(Enum):
 
     @property
     def short(self) -> str:
-        return self.value.short
+        return SUMMARIES.get(self.code, self.value.short)
 
     @property
     def long(self) -> str:
-        return REWORDED.get(self.code, self.value.long)
+        return EXPLANATIONS.get(self.code, self.value.long)
 
     @property
     def group(self) -> str:

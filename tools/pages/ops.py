@@ -88,8 +88,9 @@ def _describe_price(price: prices.OpPrice) -> str:
 
 
 def parse_closed_form(name: str, operation: Operation) -> Mapping[str, str]:
-    """The rules in the measure's docstring. Raises ValueError when it is missing or has other rules."""
-    lines = re.sub(r"\n\s+(?!\w+: )", " ", inspect.getdoc(operation.measure) or "").split("\n")
+    """Parse the formulas that end the docstring of an op's measure. Raises ValueError if any is missing or unknown."""
+    formulas = (inspect.getdoc(operation.measure) or "").split("\n\n")[-1]
+    lines = re.sub(r"\n\s+(?!\w+: )", " ", formulas).split("\n")
     rules = dict(line.partition(": ")[::2] for line in lines)
     if not {"takes", "gives", "flops"} <= rules.keys() or not rules.keys() <= set(RULES):
         raise ValueError(f"{name}: the docstring of its measure must have the lines {', '.join(RULES)}, not {lines}")

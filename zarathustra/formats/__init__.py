@@ -1,1 +1,1 @@
-"""Readers of what strangers publish: architectures, parameters, evaluators and reports. None needs torch."""
+"""Strict parsers for untrusted artefacts: architectures, weights, evaluators and reports. None needs PyTorch."""

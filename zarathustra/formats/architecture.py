@@ -1,23 +1,23 @@
-"""`architecture/1`: a flat list of typed ops. Checks and costs use closed forms, before anything is allocated.
+"""Parser for `architecture/1`, which describes a neural network as a flat list of typed ops.
 
     {"format": "architecture/1",
      "inputs":  [{"id": "x", "shape": [1], "dtype": "float32"}],
      "nodes":   [{"id": "h", "op": "Linear", "in": ["x"], "args": {"in_features": 1, "out_features": 16}}, …],
      "outputs": ["y"]}
 
-It may name a base: a file with the tensors of some nodes, which are frozen. Contributors then submit the others only.
+It may name a base model: a file with frozen weights for some nodes. Contributors then submit only the other weights.
 
      "base": {"cid": "bafk…", "nodes": ["h"]}
 
-Two nodes may share their tensors, as a language model's first and last layer do. The later one names the other:
+Two nodes may have tied weights, like the first and last layers of a language model. The later names the earlier:
 
-     {"id": "logits", "op": "Linear", "in": ["h"], "args": {…, "bias": false}, "weights": "tokens"}
+    {"id": "logits", "op": "Linear", "in": ["h"], "args": {…, "bias": false}, "weights": "tokens"}
 
-It may name the engine that computes it. `float32` gives the same bits on every machine, and `float32-large` is the same
-engine with higher limits, which not all operators serve. The others are legacy engines: `exact` and `exact-large` are
-bit-exact too, while `cpu` (the default) and `cuda` use torch and need operators with similar CPUs or GPUs.
+It may also name its inference engine. `float32` is bit-exact on every machine, and `float32-large` is the same engine
+with higher limits, which not all operators serve. The others are legacy engines: `exact` and `exact-large` are
+bit-exact too, while `cpu` (the default) and `cuda` use PyTorch and need operators with similar CPUs or GPUs.
 
-Pure Python: costs, limits and errors need no torch.
+Shapes, costs and limits are checked with closed-form formulas in pure Python, before any tensor is allocated.
 """
 
 from collections.abc import Iterable
@@ -92,20 +92,20 @@ __all__ = [
 FORMAT = "architecture/1"
 OPEN_FORMAT = "architecture/2"  # see `open_architecture`
 REQUIRED_KEYS = ("format", "inputs", "nodes", "outputs")
-LEAST_BATCH_ELEMENTS = 2**19  # with `exact`, and as many as there are parameters: each is read for many samples
-MAX_BATCH = 4096  # samples; more save nothing
+LEAST_BATCH_ELEMENTS = 2**19  # minimum for bit-exact engines; larger models get bigger batches to reuse their weights
+MAX_BATCH = 4096  # samples; larger batches are no faster
 
 MAX_NODES = max(price.max_nodes for price in PRICES.values())
 
 
 @dataclass(frozen=True)
 class Architecture:
-    """A checked architecture and its totals. They are for one sample, except parameters and batch_work."""
+    """A validated architecture and its total costs, which are per sample except `parameters` and `batch_work`."""
 
     inputs: tuple[Input, ...]
     nodes: tuple[Node, ...]
     outputs: tuple[str, ...]
-    frozen: frozenset[str]  # the nodes whose tensors the base holds
+    frozen: frozenset[str]  # the nodes whose weights come from the base model
     engine: str
     parameters: int
     flops: int
@@ -113,12 +113,12 @@ class Architecture:
     live_elements: int
     work: int
     batch_work: int
-    is_late: bool  # whether its output is computed for a few positions at one time, when the loss reads them
+    is_late: bool  # whether the final logits are computed lazily, a few positions at a time, as the loss needs them
     output_bounds: tuple[float, ...] = ()  # in an open-architecture project, outputs are clipped to ± these
 
     @property
     def price(self) -> ScorePrice:
-        """What the engine takes for all but the ops, and its limits."""
+        """The engine's limits, and its cost estimates for everything other than the ops."""
         return PRICES[self.engine]
 
     @property
@@ -127,10 +127,10 @@ class Architecture:
 
     @property
     def batch_size(self) -> int:
-        """How many samples are computed at one time: the largest power of two whose live elements fit.
+        """The number of samples per batch, chosen so that the activations fit the memory budget.
 
-        With the engine `exact` it is no part of the score. A large model gets more samples, so that a weight is read
-        for many of them.
+        For `cpu` and `cuda` this is the largest power of two that fits. With bit-exact engines it does not affect the
+        score, and large models get bigger batches so that each weight is reused for many samples.
         """
         if self.is_exact:
             elements = min(max(self.parameters, LEAST_BATCH_ELEMENTS), BATCH_ELEMENTS)
@@ -144,21 +144,21 @@ class Architecture:
 
     @property
     def tensors(self) -> dict[str, TensorSpec]:
-        """What a parameters file holds, by full name, `<node id>.<tensor>`, in the order of the nodes."""
+        """The tensors expected in a weights file, keyed by `<node id>.<tensor>`, in node order."""
         return _name_tensors(node for node in self.nodes if node.id not in self.frozen)
 
     @property
     def base_tensors(self) -> dict[str, TensorSpec]:
-        """What the base holds, named in the same way."""
+        """The frozen tensors expected in the base model file, keyed by `<node id>.<tensor>`."""
         return _name_tensors(node for node in self.nodes if node.id in self.frozen)
 
     def count_rows(self, input_id: str) -> int:
-        """Return the rows of the smallest Embedding that an int64 input feeds. Its values name them, from 0 on."""
+        """Return the size of the smallest Embedding table that an int64 input indexes. Valid values are below it."""
         return min(get_integer(node.arguments, "num_embeddings") for node in self.nodes if input_id in node.sources)
 
 
 def parse_architecture(raw: bytes) -> Architecture:
-    """Parse and check an architecture. Raises Invalid with the reason why it is refused."""
+    """Parse and validate an `architecture/1` file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES)
     if document.get("format") == OPEN_FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "this needs a fixed architecture, but the project has an open architecture")
@@ -180,7 +180,7 @@ def parse_architecture(raw: bytes) -> Architecture:
 def build_architecture(
     inputs: tuple[Input, ...], nodes: tuple[Node, ...], outputs: tuple[str, ...], *, engine: str, is_late: bool = False
 ) -> Architecture:
-    """Add up the costs of parsed nodes. Raises Invalid(TOO_EXPENSIVE) if one sample needs too much memory."""
+    """Build an `Architecture` from parsed nodes. Raises Invalid(TOO_EXPENSIVE) if a sample needs too much memory."""
     held = (nodes[:-1], nodes[-1].sources) if is_late and len(nodes) > 1 else (nodes, outputs)
     live_elements = compute_live_elements(inputs, *held)
     return Architecture(
@@ -206,11 +206,11 @@ def _parse_engine(value: object) -> str:
 
 
 def _parse_base(value: object, nodes: tuple[Node, ...]) -> frozenset[str]:
-    """Return the ids of the nodes whose tensors the base holds."""
+    """Parse an architecture's `base` entry and return the ids of the frozen nodes."""
     fields = expect_object(value, "base")
     validate_keys(fields, "base", required=("cid", "nodes"))
     if not isinstance(fields["cid"], str):
-        raise Invalid(Reason.BAD_ARGUMENT, "the base's cid is not text")
+        raise Invalid(Reason.BAD_ARGUMENT, "the base's cid is not a string")
     return frozenset(parse_node_ids(fields["nodes"], "the base's nodes", nodes, high=MAX_NODES))
 
 

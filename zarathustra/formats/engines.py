@@ -1,4 +1,4 @@
-"""The engines that an architecture can name, with their prices and limits."""
+"""The inference engines that an architecture can name, with their cost estimates ("prices") and limits."""
 
 from collections.abc import Mapping
 

@@ -1,7 +1,8 @@
-"""Detects models that the legacy engine `exact` scores wrongly.
+"""Detects models that the legacy `exact` engine scores incorrectly.
 
-That engine rounds a group of values to a grid that the largest of them sets. In attention and convolutions the group
-is a whole sequence, so a later token changes earlier results. In a Linear it is a row, so small columns vanish.
+That engine rounds each group of values to a precision set by the group's largest value. In attention and convolutions
+the group is a whole sequence, so a later token affects earlier results. In a Linear it is a row, so small columns are
+lost.
 """
 
 from contextlib import suppress
@@ -22,11 +23,11 @@ LEAK: Final = "lets a causal model see later tokens through its rounding, so a w
 
 
 def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
-    """Return a node through which a causal model can see later positions, if there is one."""
+    """Return a node where the `exact` engine's rounding leaks future tokens to a causal model, or None."""
     if architecture.engine not in SUCCESSORS:
         return None
     is_language_model = False
-    with suppress(Invalid):  # Python code has no metric
+    with suppress(Invalid):  # a Python evaluator declares no metric
         is_language_model = parse_evaluator(evaluator, architecture.engine).goals[0].metric == NEXT_TOKEN
     for node in architecture.nodes:
         is_convolution = node.op.startswith("Conv")
@@ -50,14 +51,14 @@ def _is_trimmed(convolution: Node, architecture: Architecture) -> bool:
 
 
 def refuse_leak(architecture: Architecture, evaluator: bytes) -> None:
-    """Raise Invalid(BAD_ARGUMENT) for a new project that has a leak."""
+    """Raise Invalid(BAD_ARGUMENT) if a new project's engine would leak future tokens to a causal model."""
     if node := find_leak(architecture, evaluator):
         fix = f'set "engine": "{SUCCESSORS[architecture.engine]}" in architecture.json, on a network that lists it'
         raise Invalid(Reason.BAD_ARGUMENT, f"the engine {architecture.engine} {LEAK}: {fix}", node=node.id)
 
 
 def describe_leak(architecture: bytes, evaluator: bytes) -> str:
-    """Return a warning for the owner and the contributors of a published project; empty if it has no leak."""
+    """Return a warning if a published project's engine leaks future tokens to its model, or else an empty string."""
     with suppress(Invalid):
         if find_leak(parsed := parse_architecture(architecture), evaluator):
             return (

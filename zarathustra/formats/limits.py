@@ -1,12 +1,12 @@
-"""Size limits of artefacts. They bound what a stranger's file makes an operator fetch and hold in memory.
+"""Size limits for artefacts, which bound what an untrusted file can make an operator download and hold in memory.
 
-They are not in the readers' modules, because services that only fetch must not import numpy.
+They are kept apart from the parsers because services that only download files must not import NumPy.
 """
 
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
 
 MAX_ARCHITECTURE_BYTES = 256 * 1024
 MAX_EVALUATOR_BYTES = 64 * 1024
-MAX_PARAMETERS_BYTES = MAX_ARTEFACT_BYTES  # with any engine; `parameters` has the limit for an architecture
-STANDARD_MODEL_BYTES = 256 * 1024 * 1024  # parameters or a base, with every engine but `float32-large`
+MAX_PARAMETERS_BYTES = MAX_ARTEFACT_BYTES  # for any engine; `parameters` computes the limit per architecture
+STANDARD_MODEL_BYTES = 256 * 1024 * 1024  # weights or a base model, for every engine except `float32-large`
 MAX_REPORT_BYTES = 4096

@@ -1,11 +1,11 @@
-"""`metadata/1`: what a project says about itself. No evaluation reads it; pages and commands show it.
+"""Parser for `metadata/1`: a project's title, description and links. It is only displayed, never evaluated.
 
-{"format": "metadata/1",
- "title": "f(x) = x²",
- "description": "…", "licence": "Apache-2.0", "tags": ["regression"],      all optional
- "links": {"paper": "https://…"}, "dropBox": "https://…"}                  dropBox: where contributors put parameters
+    {"format": "metadata/1",
+     "title": "f(x) = x²",
+     "description": "…", "licence": "Apache-2.0", "tags": ["regression"],    all optional
+     "links": {"paper": "https://…"}, "dropBox": "https://…"}                dropBox: the upload service for weights
 
-The link `"preprocessing": "ipfs://CID"` names the project's `preprocessing/1` file.
+The link `"preprocessing": "ipfs://CID"` points to the project's `preprocessing/1` file.
 """
 
 import json
@@ -31,21 +31,22 @@ MAX_ADDRESS: Final = 2_000  # characters; longer ones do not work in every brows
 MAX_ITEMS: Final = 32  # of tags and of links
 PREPROCESSING_LINK: Final = "preprocessing"
 IPFS: Final = "ipfs://"
-LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run or read what is local
-DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools send parameters there
-# A scheme, a host, and the rest: ASCII without spaces, controls and what could end an address in a page or a shell.
+LINK_SCHEMES: Final = ("https", "http", "ipfs")  # others, such as javascript: and file:, run code or read local files
+DROP_BOX_SCHEMES: Final = ("https", "http")  # contributors' tools upload weights to this URL
+# A scheme, a host and a path, in ASCII without spaces, control characters, or anything that ends a URL in HTML or a
+# shell.
 _ADDRESS: Final = re.compile(r"""([a-z]+)://[A-Za-z0-9\[][^\x00-\x20"'<>\\^`{|}\x7f-\U0010ffff]*""")
-# Controls, and halves of surrogate pairs: a terminal obeys the first, and nothing can print the second.
+# Control characters, which terminals interpret, and lone surrogates, which cannot be printed.
 _UNPRINTABLE: Final = ("Cc", "Cs")
-# What turns the direction of the text behind it: after such a title, a table would show a reward of 0.1 as 1.0.
-_TURNING: Final = ("LRE", "RLE", "LRO", "RLO", "PDF", "LRI", "RLI", "FSI", "PDI")
+# Bidirectional text controls. After a title with one of these, a table could show a reward of 0.1 as 1.0.
+_BIDI_CONTROLS: Final = ("LRE", "RLE", "LRO", "RLO", "PDF", "LRI", "RLI", "FSI", "PDI")
 
 
 @dataclass(frozen=True)
 class Metadata:
-    """Checked for form only. Show every text as text, never as markup, and no link without its address.
+    """A project's metadata. It is well-formed but untrusted, and its URLs lead wherever the owner chose.
 
-    An address is well formed, not safe: it leads to what the owner chose.
+    Display every field as plain text, never as markup, and always show a link's URL.
     """
 
     title: str
@@ -63,7 +64,7 @@ class Metadata:
 
 
 def parse_metadata(raw: bytes) -> Metadata:
-    """Parse and check a metadata file. Raises Invalid with the reason why it is refused."""
+    """Parse and validate a metadata file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_BYTES)
     if document.get("format") != FORMAT:
         raise Invalid(Reason.BAD_FORMAT, "format is not metadata/1")
@@ -81,7 +82,7 @@ def parse_metadata(raw: bytes) -> Metadata:
 
 
 def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
-    """Return the metadata with its link to the preprocessing file set, or removed. Raises as `parse_metadata`."""
+    """Set the metadata's link to the preprocessing file, or remove it for None. Raises like `parse_metadata`."""
     metadata = parse_metadata(raw)
     if metadata.preprocessing_cid == cid:
         return raw
@@ -95,14 +96,14 @@ def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
 
 
 def clean_text(text: str) -> str:
-    """Return a text that is safe to print: control characters and runs of white space become one space."""
+    """Make untrusted text safe to print by replacing control characters and runs of whitespace with one space."""
     if not text.isprintable():
         text = "".join(" " if _is_control(one) else one for one in text)
     return " ".join(text.split())
 
 
 def _is_control(character: str) -> bool:
-    return category(character) in _UNPRINTABLE or bidirectional(character) in _TURNING
+    return category(character) in _UNPRINTABLE or bidirectional(character) in _BIDI_CONTROLS
 
 
 def _parse_links(value: object) -> Mapping[str, str]:
@@ -133,7 +134,7 @@ def _expect_name(value: object, name: str) -> str:
 
 def _expect_text(value: object, name: str, limit: int, *, allowed: str = "") -> str:
     if not isinstance(value, str) or len(value) > limit:
-        raise Invalid(Reason.BAD_JSON, f"{name} is not a text of at most {limit} characters")
+        raise Invalid(Reason.BAD_JSON, f"{name} is not a string of at most {limit} characters")
     if any(_is_control(one) and one not in allowed for one in value):
         raise Invalid(Reason.BAD_JSON, f"{name} has control characters")
     return value

@@ -37,7 +37,7 @@ INTEGER_DTYPES: Final[Dtypes] = {"U8": np.dtype("u1"), "U16": np.dtype("<u2"), "
 
 @dataclass(frozen=True)
 class Usage:
-    """A model's file size and work per sample, with the project's ceilings."""
+    """A model's file size and work per sample, together with the project's limits for both."""
 
     size: int
     max_bytes: int
@@ -45,7 +45,7 @@ class Usage:
     max_work: int
 
     def describe(self) -> str:
-        """Return both in words."""
+        """Describe the model's size and work as percentages of the project's limits."""
         size = f"{self.size:,} bytes, {self.size / self.max_bytes:.1%} of the ceiling"
         return f"{size}; {self.work:,} work per sample, {self.work / self.max_work:.1%} of the ceiling"
 
@@ -53,7 +53,7 @@ class Usage:
 def encode_model(
     nodes: Sequence[Mapping[str, object]], outputs: Sequence[str], tensors: Mapping[str, NDArray[Any]]
 ) -> bytes:
-    """Return a model file, unchecked. `nodes` are JSON objects, and `tensors` are named `<node id>.<tensor>`."""
+    """Encode a model file without validating it. `nodes` are JSON objects; tensors are named `<node id>.<tensor>`."""
     graph = json.dumps({"nodes": list(nodes), "outputs": list(outputs)}, separators=(",", ":"), allow_nan=False)
     # One key only: safetensors writes several keys in random order, which would change the file's CID.
     return save({name: np.ascontiguousarray(values) for name, values in tensors.items()}, {GRAPH_KEY: graph})
@@ -76,7 +76,7 @@ def read_model(architecture: AnyArchitecture, raw: bytes, base: bytes = b"") -> 
 
 
 def validate_submission(architecture: AnyArchitecture, raw: bytes) -> None:
-    """Raise Invalid if operators would refuse the file. Unlike `read_model`, this needs no base."""
+    """Raise Invalid if operators would reject the submitted file. Unlike `read_model`, this needs no base model."""
     if isinstance(architecture, Architecture):
         parameters.parse_trained(architecture, raw)
     else:
@@ -84,13 +84,16 @@ def validate_submission(architecture: AnyArchitecture, raw: bytes) -> None:
 
 
 def measure_usage(architecture: OpenArchitecture, raw: bytes) -> Usage:
-    """Return how much of the ceilings a model uses. Raises as `read_graph`."""
+    """Measure a model's size and work against the project's limits. Raises like `read_graph`."""
     work = architecture.compute_sample_work(read_graph(architecture, raw))
     return Usage(len(raw), architecture.max_bytes, work, architecture.max_work)
 
 
 def read_graph(architecture: OpenArchitecture, raw: bytes) -> Architecture:
-    """Return a model file's graph, checked against the project's ceilings. Reads no tensor. Raises Invalid."""
+    """Parse a model file's graph and check it against the project's limits, without reading tensors.
+
+    Raises Invalid if the graph is malformed or exceeds a limit.
+    """
     if len(raw) > architecture.max_bytes:
         why = "the model is larger than the project's max_bytes"
         raise Invalid(Reason.OVERSIZE, why, length=len(raw), limit=architecture.max_bytes)

@@ -1,4 +1,4 @@
-"""Parses and prices the inputs and nodes of a graph, for `architecture/1` and for the model files of open projects."""
+"""Parses a graph's inputs and nodes and estimates their cost, for `architecture/1` and for open model files."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -24,7 +24,7 @@ from zarathustra.formats.ops.operations import (
 )
 from zarathustra.formats.strict_json import expect_list, expect_object, validate_keys
 
-BATCH_ELEMENTS = 2**22  # live in a batch: 32 MiB; part of the score's definition, because kernels depend on its size
+BATCH_ELEMENTS = 2**22  # live elements per batch (32 MiB); part of the score's definition, as kernels depend on it
 MAX_INPUTS = 8
 MAX_OUTPUTS = 4
 
@@ -46,11 +46,11 @@ class Node:
     sources: tuple[str, ...]
     arguments: Arguments
     cost: Cost
-    work: int  # for each sample, see `costs` and `prices`
+    work: int  # per sample; see `costs` and `prices`
     batch_work: int
-    owner: str  # the node whose tensors it uses: its own id, unless the two share them
+    owner: str  # the node whose tensors it uses: its own id, unless its weights are tied
     resident: int = 0  # elements that the float32 engine keeps for this node, such as packed weights
-    layout: Layout = Layout.PLAIN  # of its output, with that engine
+    layout: Layout = Layout.PLAIN  # memory layout of its output in the float32 engine
 
     @property
     def parameters(self) -> int:
@@ -65,7 +65,7 @@ class Node:
 
 @dataclass(frozen=True)
 class GraphRules:
-    """The engine that prices a graph, the ops that it may use, and how many nodes it may have."""
+    """Constraints on a graph: the engine whose cost model applies, the allowed ops, and the maximum node count."""
 
     engine: str
     ops: Mapping[str, Operation]
@@ -76,7 +76,7 @@ def parse_inputs(value: object, *, is_open: bool = False) -> tuple[Input, ...]:
     """Parse an architecture's `inputs`. In an open architecture, integer inputs state their `num_values`."""
     inputs = tuple(_parse_input(item, is_open) for item in expect_list(value, "inputs", low=1, high=MAX_INPUTS))
     if len({item.id for item in inputs}) != len(inputs):
-        raise Invalid(Reason.BAD_GRAPH, "input ids repeat")
+        raise Invalid(Reason.BAD_GRAPH, "duplicate input ids")
     return inputs
 
 
@@ -93,7 +93,7 @@ def _parse_input(value: object, is_open: bool) -> Input:
 
 
 def parse_nodes(value: object, inputs: tuple[Input, ...], rules: GraphRules) -> tuple[Node, ...]:
-    """Parse, check and price a graph's `nodes`. Raises Invalid."""
+    """Parse and validate a graph's `nodes`, and estimate their cost. Raises Invalid."""
     price = PRICES[rules.engine]
     shapes: dict[str, Shape] = {item.id: item.shape for item in inputs}
     layouts = dict.fromkeys(shapes, Layout.PLAIN)
@@ -121,7 +121,7 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
     validate_keys(fields, "a node", required=("id", "op", "in"), optional=("args", "weights"))
     identifier, op = parse_identifier(fields["id"]), fields["op"]
     if identifier in shapes:
-        raise Invalid(Reason.BAD_GRAPH, "id repeats", id=identifier)
+        raise Invalid(Reason.BAD_GRAPH, "duplicate id", id=identifier)
     # Checked before the arguments, so that releases which know the op and releases which do not give the same reason.
     if not isinstance(op, str) or op not in rules.ops:
         raise Invalid(Reason.UNKNOWN_OP, "op is not allowed in this architecture", id=identifier, op=str(op)[:64])
@@ -131,7 +131,7 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
         raise Invalid(Reason.UNKNOWN_OP, f"this op needs the engine {FLOAT32} or {EXACT}", id=identifier, op=op)
     sources = _parse_sources(fields["in"], operation, shapes)
     if any((source in integers) != operation.is_indexed for source in sources):
-        raise Invalid(Reason.BAD_SHAPE, "Embedding takes integers, and no other op does", id=identifier)
+        raise Invalid(Reason.BAD_SHAPE, "Embedding needs integer inputs, and other ops need floats", id=identifier)
 
     arguments = _parse_arguments(op, operation, expect_object(fields.get("args", {}), "args"))
     taken = [shapes[source] for source in sources]
@@ -153,12 +153,12 @@ def _price_for_float32(node: Node, shapes: Mapping[str, Shape], layouts: Mapping
 
 
 def _find_owner(node: Node, fields: dict[str, object], nodes: list[Node]) -> str:
-    """Return the id of the node whose tensors this one uses."""
+    """Return the id of the node that owns this node's tensors: itself, unless `weights` ties it to another."""
     if "weights" not in fields:
         return node.id
     owner = next((one for one in nodes if one.id == fields["weights"]), None)
     if owner is None or owner.owner != owner.id or not node.cost.tensors or owner.cost.tensors != node.cost.tensors:
-        raise Invalid(Reason.BAD_GRAPH, "weights is no earlier node with tensors of the same shapes", id=node.id)
+        raise Invalid(Reason.BAD_GRAPH, "weights must name an earlier node with tensors of the same shapes", id=node.id)
     return owner.id
 
 
@@ -242,7 +242,7 @@ def parse_node_ids(value: object, name: str, nodes: tuple[Node, ...], *, high: i
 
 
 def validate_used(nodes: tuple[Node, ...], outputs: tuple[str, ...], inputs: tuple[Input, ...] = ()) -> None:
-    """Raise Invalid on nodes and `inputs` without effect: they cost work and mislead a reader."""
+    """Raise Invalid if a node or one of `inputs` does not affect any output. These waste work and mislead readers."""
     used = set(outputs)
     for node in reversed(nodes):
         if node.id not in used:
@@ -254,7 +254,7 @@ def validate_used(nodes: tuple[Node, ...], outputs: tuple[str, ...], inputs: tup
 
 
 def compute_live_elements(inputs: tuple[Input, ...], nodes: tuple[Node, ...], outputs: tuple[str, ...]) -> int:
-    """Return the most elements held at one time, if each value is dropped after its last use."""
+    """Return the peak number of elements in memory per sample, if each value is freed after its last use."""
     last_use = compute_last_uses(nodes, outputs)
     sizes = {item.id: prod(item.shape) for item in inputs} | {node.id: prod(node.cost.shape) for node in nodes}
     held, peak = sum(sizes[item.id] for item in inputs), 0

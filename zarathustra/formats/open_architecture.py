@@ -1,4 +1,4 @@
-"""`architecture/2`: an open architecture. It fixes inputs, outputs and ceilings, and each model brings its own graph.
+"""Parser for `architecture/2`, an open architecture: fixed inputs, outputs and limits, but any graph per model.
 
     {"format": "architecture/2", "engine": "float32",
      "inputs":  [{"id": "x", "shape": [9]}, {"id": "words", "shape": [16], "dtype": "int64", "num_values": 5000}],
@@ -47,7 +47,7 @@ class Output:
 
 @dataclass(frozen=True)
 class OpenArchitecture:
-    """A checked `architecture/2`. Its properties match those of an `Architecture` at the work ceiling."""
+    """A validated `architecture/2`. Its properties mimic an `Architecture` that uses the maximum allowed work."""
 
     inputs: tuple[Input, ...]
     output_specs: tuple[Output, ...]
@@ -57,7 +57,7 @@ class OpenArchitecture:
     batch_size: int = DEFAULT_BATCH_SIZE
     engine: str = FLOAT32
 
-    frozen: ClassVar[frozenset[str]] = frozenset()  # there is no base
+    frozen: ClassVar[frozenset[str]] = frozenset()  # there is no base model
     is_exact: ClassVar[bool] = True
     is_late: ClassVar[bool] = False
     work: ClassVar[int] = 0  # a model may spend its whole allowance per batch, so `batch_work` has all of it

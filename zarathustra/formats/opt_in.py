@@ -1,4 +1,4 @@
-"""Finds the formats and engines in a task that operators have to enable, because earlier releases do not know them."""
+"""Finds the formats and engines in a task that operators must opt in to, because older releases lack them."""
 
 from contextlib import suppress
 
@@ -10,9 +10,10 @@ from zarathustra.formats.versions import find_opt_in_format
 
 
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
-    """Return the names that FORMATS must list for these artefacts. `float32` also stands for `float32-large`.
+    """Return the names that the FORMATS setting must list for these artefacts. `float32` covers `float32-large`.
 
-    Only the names count, not whether the files are valid: two releases may refuse a file in different ways.
+    This looks only at the declared names and does not validate the files, because two releases may reject a file for
+    different reasons.
     """
     names = [name] if (name := find_opt_in_format(evaluator)) else []
     with suppress(Invalid):

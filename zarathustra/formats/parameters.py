@@ -1,7 +1,7 @@
-"""A strict reader of parameters: a safetensors file with the tensors `<node>.<tensor>` of an architecture.
+"""Strict reader for model weights: a safetensors file with an architecture's tensors, named `<node>.<tensor>`.
 
-Their dtype is F32, F16 or BF16; the small ones are cast up, which is exact. All values are finite and within ±1000.
-An architecture's base is such a file too, with the tensors that are frozen.
+Tensors may be F32, F16 or BF16, and are converted losslessly to float32. All values must be finite and within ±1000. A
+base model uses the same format for its frozen tensors.
 """
 
 from collections.abc import Mapping
@@ -20,7 +20,7 @@ from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitect
 from zarathustra.formats.ops.costs import TensorSpec
 from zarathustra.formats.tensor_file import LENGTH_BYTES, MAX_HEADER_BYTES, Dtypes, read_tensors
 
-MAX_MAGNITUDE = 1e3  # larger weights are useful only if they cancel each other, and floats are inexact there
+MAX_MAGNITUDE = 1e3  # larger weights are only useful if they cancel, which loses precision
 # numpy has no bfloat16: its bits are read as integers.
 DTYPES: Dtypes = {"F32": np.dtype("<f4"), "F16": np.dtype("<f2"), "BF16": np.dtype("<u2")}
 
@@ -28,21 +28,21 @@ Tensors = dict[str, NDArray[Any]]  # float32, except for the integer tensors of 
 
 
 def compute_max_bytes(expected: Mapping[str, TensorSpec], *, limit: int = STANDARD_MODEL_BYTES) -> int:
-    """Return the size above which no file can hold exactly these tensors."""
+    """Return the largest size, at most `limit`, that a valid file with exactly these tensors can have."""
     elements = sum(prod(spec.shape) for spec in expected.values())
     item_bytes = max(dtype.itemsize for dtype in DTYPES.values())
     return min(limit, LENGTH_BYTES + MAX_HEADER_BYTES + item_bytes * elements)
 
 
 def compute_max_parameters_bytes(architecture: AnyArchitecture) -> int:
-    """Return the size above which no submission fits the architecture."""
+    """Return the largest size that a valid submission to this architecture can have."""
     if isinstance(architecture, OpenArchitecture):
         return architecture.max_bytes
     return compute_max_bytes(architecture.tensors, limit=compute_parameters_limit(architecture))
 
 
 def compute_parameters_limit(architecture: AnyArchitecture) -> int:
-    """Return the engine's or the project's limit for a submission. An operator holds two of them, and the base."""
+    """Return the engine's or project's size limit for a submission. An operator holds two, plus the base model."""
     if isinstance(architecture, OpenArchitecture):
         return architecture.max_bytes
     if architecture.engine != FLOAT32_LARGE:
@@ -52,29 +52,29 @@ def compute_parameters_limit(architecture: AnyArchitecture) -> int:
 
 
 def compute_max_base_bytes(architecture: AnyArchitecture) -> int:
-    """Return the size above which a base is refused: what its tensors need, if that is more than any file may have."""
+    """Return the size limit for a base model: MAX_DATA_BYTES, or more if its tensors need it and the engine allows."""
     if isinstance(architecture, OpenArchitecture):
         return MAX_DATA_BYTES
     return max(MAX_DATA_BYTES, compute_max_bytes(architecture.base_tensors, limit=architecture.price.max_base_bytes))
 
 
 def parse_model(architecture: Architecture, base: bytes, parameters: bytes) -> Tensors:
-    """Return all tensors of a model: those of its parameters and, if the architecture names a base, those of that.
+    """Return all of a model's tensors: the submitted weights plus those of the base model, if there is one.
 
-    Raises Invalid as `parse_base`, then as `parse_parameters`.
+    Raises Invalid like `parse_base`, then like `parse_parameters`.
     """
     return parse_base(architecture, base) | parse_trained(architecture, parameters)
 
 
 def parse_trained(architecture: Architecture, raw: bytes) -> Tensors:
-    """Return the tensors that contributors train. Raises as `parse_parameters`, with the engine's limit."""
+    """Parse a submission's trainable weights, with the engine's size limit. Raises like `parse_parameters`."""
     return parse_parameters(raw, architecture.tensors, limit=compute_parameters_limit(architecture))
 
 
 def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
-    """Return the frozen tensors; none if the architecture names no base.
+    """Parse the base model's frozen tensors. Returns an empty dict if the architecture has no base.
 
-    Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) unless the file is what the architecture declares.
+    Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) if the file does not match the architecture.
     """
     if not architecture.frozen:
         return {}
@@ -88,9 +88,9 @@ def parse_base(architecture: Architecture, raw: bytes) -> Tensors:
 
 
 def parse_parameters(raw: bytes, expected: Mapping[str, TensorSpec], *, limit: int = STANDARD_MODEL_BYTES) -> Tensors:
-    """Return the tensors in `raw` as float32; those that are float32 in the file are read-only views of it.
+    """Parse a weights file into float32 tensors. Those stored as float32 are read-only views of `raw`.
 
-    Raises Invalid unless names and shapes are exactly the expected ones and all values are finite and in range.
+    Raises Invalid unless the names and shapes match `expected` exactly and all values are finite and in range.
     """
     if len(raw) > limit:
         raise Invalid(Reason.OVERSIZE, "parameters are too large", length=len(raw), limit=limit)
@@ -114,7 +114,7 @@ def convert_floats(
 
 
 def _cast_up(values: NDArray[Any]) -> NDArray[np.float32]:
-    """Return the values as float32. Every float16 and every bfloat16 is one, so nothing is rounded."""
+    """Convert float16 or bfloat16 values to float32, which is lossless."""
     if values.dtype == DTYPES["BF16"]:  # the upper half of a float32
         bits: NDArray[np.uint32] = np.left_shift(values, 16, dtype=np.uint32)
         return bits.view(np.float32)

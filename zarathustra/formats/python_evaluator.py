@@ -1,23 +1,22 @@
-"""A Python evaluator: the owner's own code that scores a model. This module reads the file and never runs it.
+"""Static validation of Python evaluators, the project owner's own scoring code. This module never runs the code.
 
     import numpy as np
 
-    SAMPLES = 1024                                  the model computes at most this many samples a round; optional
-    LOSS_RANGE = 4.0                                only if `evaluate` returns losses: the greatest that counts
+    SAMPLES = 1024                                  optional: the maximum number of samples per round
+    LOSS_RANGE = 4.0                                only if `evaluate` returns losses: they are clipped to this
 
     def evaluate(model, rng):
         x = rng.uniform(-2, 2, (SAMPLES, 1))
         return np.square(model(x) - x * x)[:, 0]
 
-With a line `CALLS = 1000` the model may be asked so often in a round, each time for up to SAMPLES samples: a simulator
-plays many episodes at once, and an episode is a sample. `DIFFERENCE_RANGE` is as in `goals`. What the model gets and
-gives is rounded to multiples of `GRID`, if there is one.
+`CALLS = 1000` allows that many model calls per round, each with up to SAMPLES samples. This suits a simulator that
+plays many episodes at once, where each episode is one sample. `DIFFERENCE_RANGE` is explained in `goals`. If `GRID` is
+set, the model's inputs and outputs are rounded to multiples of it.
 
-With a line `DATA = "bafk…"` it reads a data set, and is `evaluate(model, rng, data)`: the arrays of that file by name.
+`DATA = "bafk…"` names a data set. The function is then `evaluate(model, rng, data)`, where `data` maps names to the
+file's arrays. `versions` shows how a file declares `evaluator/3` to get a constant significance level.
 
-`versions` shows how a file declares `evaluator/3`, which gives it a constant significance level.
-
-Whether a file is Python or JSON follows from its first character: every `evaluator/1` file starts with a brace.
+The first character tells Python from JSON, because every JSON evaluator starts with a brace.
 """
 
 import ast
@@ -37,22 +36,22 @@ from zarathustra.formats.named_file import find_named_cid
 from zarathustra.formats.open_architecture import AnyArchitecture
 from zarathustra.formats.work import Effort, validate_budget, validate_public_rows
 
-SYNTAX = (3, 11)  # the oldest Python that operators use: newer syntax would run on some of them only
+SYNTAX = (3, 11)  # the oldest Python that operators use; newer syntax would only run on some of them
 ALLOWED_IMPORTS = frozenset({"math", "numpy", "zarathustra.scoring.metrics"})
-# Their results differ between machines in the last bits: with a GRID no score should.
+# SciPy's results differ between machines in the last bits. Setting GRID keeps that out of the score.
 SOLVERS = frozenset(f"scipy.{name}" for name in ("integrate", "interpolate", "linalg", "optimize", "signal", "special"))
 EXACT_IMPORTS = ALLOWED_IMPORTS | {"zarathustra.exact.elementwise"} | SOLVERS
-MAX_CALLS = 64  # of the model, in one run of a round that declares none; the price follows from them
-MOST_CALLS = 100_000  # that can be declared
+MAX_CALLS = 64  # model calls per run of a round if CALLS is not set; the cost estimate assumes this many
+MOST_CALLS = 100_000  # the maximum value of CALLS
 CONSTANTS = frozenset({"SAMPLES", "LOSS_RANGE", "DATA", "CALLS", "DIFFERENCE_RANGE", "GRID"})
 
 
 @dataclass(frozen=True)
 class PythonEvaluator:
-    """What a file declares. `loss_range` is None if `evaluate` returns one score a round.
+    """The settings that a Python evaluator declares. `loss_range` is None if it returns one score per round.
 
-    `has_data` says that the file names a data set. `calls` is 0 if none are declared, and `difference_range` 0 for no
-    limit. `has_solvers` says that it imports scipy.
+    `has_data` is true if the file names a data set, and `has_solvers` if it imports SciPy. `calls` is 0 if CALLS is not
+    set, and `difference_range` is 0 if there is no limit.
     """
 
     samples: int
@@ -64,19 +63,19 @@ class PythonEvaluator:
 
     @property
     def asked_samples(self) -> int:
-        """How many samples the model may compute in a round."""
+        """The maximum number of samples that the model may be asked to compute in one round."""
         return self.samples * max(1, self.calls)
 
 
 def is_python(raw: bytes) -> bool:
-    """Return whether an evaluator's file is to be read as Python."""
+    """Return whether an evaluator file is Python code rather than JSON."""
     return not raw.lstrip().startswith(b"{")
 
 
 def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, rounds: int) -> PythonEvaluator:
-    """Parse a Python evaluator, price it, and check its data set; `raw_data` is empty if it has none.
+    """Parse a Python evaluator, check its cost against the budget, and validate its data set (`raw_data`, if any).
 
-    Raises Invalid with the reason for which operators refuse it.
+    Raises Invalid with the reason for which operators would reject it.
     """
     evaluator = parse_python_evaluator(raw, architecture.engine)
     if evaluator.has_data:
@@ -100,14 +99,14 @@ def parse_python_evaluator(raw: bytes, engine: str = CPU) -> PythonEvaluator:
     _validate_level(raw, tree, is_declared=imports.pop(versions.__name__, None) is not None)
     for name, line in imports.items():
         if name not in (EXACT_IMPORTS if engine in EXACT_ENGINES else ALLOWED_IMPORTS):
-            raise _refuse("the evaluator may not import this module", module=name[:64], line=line)
+            raise _invalid("the evaluator may not import this module", module=name[:64], line=line)
     constants = dict(_iter_constants(tree, CONSTANTS))
     if constants.get("DATA") != find_named_cid(raw):
-        raise _refuse('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
+        raise _invalid('DATA is not a CID on a line of its own, such as DATA = "bafk…"')
     has_data = constants.get("DATA") is not None
     _validate_function(tree, has_data=has_data)
     if engine not in EXACT_ENGINES and constants.keys() & {"CALLS", "DIFFERENCE_RANGE", "GRID"}:
-        raise _refuse(f"CALLS, DIFFERENCE_RANGE and GRID need the engine {EXACT}")
+        raise _invalid(f"CALLS, DIFFERENCE_RANGE and GRID need the engine {EXACT}")
     low = MIN_DEALT_SAMPLES if (has_data or "CALLS" in constants) and engine in EXACT_ENGINES else MIN_SAMPLES
     loss_range = _parse_range("LOSS_RANGE", constants, MAX_LOSS)
     _parse_range("GRID", constants, 1.0)
@@ -125,13 +124,13 @@ def _parse(raw: bytes) -> ast.Module:
     try:
         return ast.parse(raw.decode("utf-8"), feature_version=SYNTAX)
     except SyntaxError as error:
-        raise _refuse("the evaluator is not Python 3.11", error=error.msg, line=error.lineno) from error
+        raise _invalid("the evaluator is not Python 3.11", error=error.msg, line=error.lineno) from error
     except (ValueError, RecursionError, MemoryError) as error:  # not UTF-8, a null byte, or nested too deep
-        raise _refuse("the evaluator cannot be parsed", error=type(error).__name__) from error
+        raise _invalid("the evaluator cannot be parsed", error=type(error).__name__) from error
 
 
 def _iter_imports(tree: ast.Module) -> Iterator[tuple[str, int]]:
-    """Yield the module and line of each import statement. The jail holds without this: it keeps scores reproducible."""
+    """Yield the module and line of each import. The allowlist is for reproducibility; the sandbox gives security."""
     for node in ast.walk(tree):
         if isinstance(node, ast.Import):
             yield from ((alias.name, node.lineno) for alias in node.names)
@@ -142,12 +141,15 @@ def _iter_imports(tree: ast.Module) -> Iterator[tuple[str, int]]:
 
 
 def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
-    """Raise Invalid unless the code means what services find without parsing it. Other formats may use LEVEL freely."""
+    """Raise Invalid if the parsed code disagrees with the significance level that services find by regex.
+
+    Formats other than `evaluator/3` may use the name LEVEL freely.
+    """
     level = versions.find_level(raw)
     if is_declared and level is None:
-        raise _refuse(f"`{versions.DECLARATION}` must be on a line of its own, among the first imports")
+        raise _invalid(f"`{versions.DECLARATION}` must be on a line of its own, among the first imports")
     if level and dict(_iter_constants(tree, {"LEVEL"})).get("LEVEL", float(LEVEL)) != float(level):
-        raise _refuse("LEVEL must be set once, on a line of its own, such as LEVEL = 0.0001")
+        raise _invalid("LEVEL must be set once, on a line of its own, such as LEVEL = 0.0001")
 
 
 def _validate_function(tree: ast.Module, *, has_data: bool) -> None:
@@ -155,9 +157,9 @@ def _validate_function(tree: ast.Module, *, has_data: bool) -> None:
     for node in tree.body:
         if isinstance(node, ast.FunctionDef) and node.name == "evaluate":
             if len(node.args.posonlyargs) + len(node.args.args) != len(names):
-                raise _refuse(f"evaluate must take {', '.join(names)}", line=node.lineno)
+                raise _invalid(f"evaluate must take {', '.join(names)}", line=node.lineno)
             return
-    raise _refuse(f"the evaluator defines no function evaluate({', '.join(names)})")
+    raise _invalid(f"the evaluator defines no function evaluate({', '.join(names)})")
 
 
 def _iter_constants(tree: ast.Module, names: Collection[str]) -> Iterator[tuple[str, object]]:
@@ -168,25 +170,25 @@ def _iter_constants(tree: ast.Module, names: Collection[str]) -> Iterator[tuple[
                 | ast.AnnAssign(target=ast.Name(id=name), value=value)
             ) if name in names:
                 if not isinstance(value, ast.Constant):
-                    raise _refuse(f"{name} is not a plain value", line=node.lineno)
+                    raise _invalid(f"{name} is not a literal value", line=node.lineno)
                 yield name, value.value
 
 
 def _parse_count(name: str, value: object, low: int, high: int) -> int:
     if type(value) is not int or not low <= value <= high:
-        raise _refuse(f"{name} is not an integer in its range", low=low, high=high)
+        raise _invalid(f"{name} is not an integer in its range", low=low, high=high)
     return value
 
 
 def _parse_range(name: str, constants: Mapping[str, object], high: float) -> float | None:
-    """Return a positive number, or None if the file has none of this name."""
+    """Return the constant `name`, which must be positive and at most `high`, or None if it is not defined."""
     if name not in constants:
         return None
     value = constants[name]
     if not isinstance(value, int | float) or isinstance(value, bool) or not 0 < value <= high:
-        raise _refuse(f"{name} is not a number in its range", high=high)
+        raise _invalid(f"{name} is not a number in its range", high=high)
     return float(value)
 
 
-def _refuse(message: str, **details: object) -> Invalid:
+def _invalid(message: str, **details: object) -> Invalid:
     return Invalid(Reason.BAD_EVALUATOR, message, **details)

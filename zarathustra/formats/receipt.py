@@ -1,12 +1,12 @@
-"""A receipt: what a verdict stands on, in one file that anyone can check with a chain node of their own.
+"""Receipt format: the evidence for a submission's verdict, in one file that anyone can verify with an RPC node.
 
 {"format": "receipt/1", "chain_id": 1, "attestation_center": "0x…", "project_id": 1, "submission": 3,
- "transaction": "0x…",                                        in which the contract accepted the certificate
- "evaluation": {"task_id": "0x…", "challenger_score": …, …},  what the operators signed
+ "transaction": "0x…",                                        the transaction that posted the certificate
+ "evaluation": {"task_id": "0x…", "challenger_score": …, …},  the values that the operators signed
  "votes": {"approved": true, "bitmap": "0x7", "signature": "0x…"},
- "seed_header": "0x…",                                        of the block whose randomness drew the data
+ "seed_header": "0x…",                                        header of the block that seeded the sampling
  "report_cid": "bafk…", "report": "…", "outcome": "IMPROVED",
- "claim": {"number": 2, "gain": 40000, "test_set": "0x…", "reward": "40000000000000000"}}      only in a competition
+ "claim": {"number": 2, "gain": 40000, "test_set": "0x…", "reward": "40000000000000000"}}    competitions only
 """
 
 import json
@@ -32,7 +32,7 @@ class ReceiptClaim:
 
 @dataclass(frozen=True)
 class Receipt:
-    """What the file says. `transaction`: the hash of the one that posted the certificate."""
+    """The contents of a receipt file. `transaction` is the hash of the transaction that posted the certificate."""
 
     chain_id: int
     attestation_center: Address
@@ -51,9 +51,9 @@ class Receipt:
 
 
 def encode_receipt(receipt: Receipt) -> bytes:
-    """Build the file. Equal values give equal bytes."""
+    """Serialize a receipt deterministically."""
     plain = ("chain_id", "attestation_center", "project_id", "submission", "transaction", "seed_header", "report_cid")
-    claim = receipt.claim  # its reward is text: JSON readers lose digits of an amount in wei
+    claim = receipt.claim  # the reward is a string, as JSON readers lose digits of amounts in wei
     return encode_document(
         {
             "format": FORMAT,
@@ -72,7 +72,7 @@ def encode_receipt(receipt: Receipt) -> bytes:
 
 
 def encode_document(document: Mapping[str, object]) -> bytes:
-    """Encode a receipt's document as it is written: a file with other bytes was changed."""
+    """Encode a receipt document as canonical JSON. A receipt file with different bytes has been modified."""
     text = json.dumps(document, default=_format_bytes, indent=1, sort_keys=True, ensure_ascii=True)
     return text.encode("ascii") + b"\n"
 

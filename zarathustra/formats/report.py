@@ -1,7 +1,7 @@
-"""Turns the evaluator service's integers into the scores that an operator signs and the report that it publishes.
+"""Turns an evaluation result into the scores that an operator signs and the report that it publishes.
 
-Performer and attester both use `conclude`, so rounds become scores in one way only. The report is canonical JSON:
-equal evaluations by equal versions have equal bytes and one CID.
+Performers and attesters both call `conclude`, so they derive scores from rounds identically. The report is canonical
+JSON, so equal evaluations by the same release produce the same bytes and CID.
 """
 
 import json
@@ -30,19 +30,19 @@ REPORT_KEYS = (
 
 @dataclass(frozen=True)
 class Conclusion:
-    """Scores of one evaluation, and the report that states them."""
+    """The scores of one evaluation, and the encoded report that states them."""
 
     scores: Scores
     report: bytes
 
 
 def unavailable_result() -> EvaluateResult:
-    """Return the result for challenger parameters that cannot be fetched. The evaluator service is not asked."""
+    """Return the result for a challenger whose weights cannot be fetched, without calling the evaluator service."""
     return EvaluateResult(Code.UNAVAILABLE, Reason.UNAVAILABLE, (), ())
 
 
 def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> Conclusion:
-    """Compute the scores and the report of `result`."""
+    """Compute the scores to sign and the report to publish for an evaluation result."""
     validate_length("task_id", task_id, 32)
     validate_length("input_hash", input_hash, 32)
     scores = compute_scores(result)
@@ -66,10 +66,10 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> C
 
 
 def compute_scores(result: EvaluateResult) -> Scores:
-    """Compute the mean scores, and pass on the bounds of the gain.
+    """Compute both models' mean scores, and copy the confidence bounds of the gain.
 
-    All are zero unless the code is VALID: operators then need to agree on the code only.
-    Raises Invalid(BAD_SCORE) on too few rounds.
+    Unless the code is VALID, all values are zero, so operators only need to agree on the code. Raises
+    Invalid(BAD_SCORE) if there are too few rounds.
     """
     if result.gain is None:
         return Scores(result.code, ZERO, ZERO, ZERO)
@@ -85,7 +85,7 @@ def compute_scores(result: EvaluateResult) -> Scores:
 
 
 def name_bound(gain: Gain | None) -> str:
-    """Return the report's word for how far the bound can be trusted; empty without one."""
+    """Return the report's name for the kind of confidence bound used, or an empty string if there is no gain."""
     if gain is None:
         return ""
     if gain.is_jackknife:
@@ -96,11 +96,11 @@ def name_bound(gain: Gain | None) -> str:
 
 
 def check_report(report: bytes, evaluation: Evaluation) -> None:
-    """Raise Invalid(REPORT_MISMATCH) unless `report` is canonical and states the values of `evaluation`.
+    """Raise Invalid(REPORT_MISMATCH) unless `report` is canonical and matches `evaluation`.
 
-    The rounds must have the stated means. Only the attester's own evaluation can show whether they are *true*. A later
-    release may say more in a report: for that, no honest performer is rejected. Raises Unknown(BAD_FORMAT) for a later
-    version of the format.
+    The round scores must average to the stated means. Only the attester's own evaluation can show whether they are
+    correct. Extra fields are allowed, so that an honest performer on a newer release is not rejected. Raises
+    Unknown(BAD_FORMAT) for a newer version of the format.
     """
     document = _parse(report)
     _require(_encode(document) == report, "report is not canonical")
@@ -115,7 +115,7 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
         "gainLowerBound": evaluation.gain_lower_bound,
     }
     for name, value in expected.items():
-        _require(document[name] == value and type(document[name]) is type(value), f"report states another {name}")
+        _require(document[name] == value and type(document[name]) is type(value), f"report states a different {name}")
     _require((document["reason"] == "") == (evaluation.code == Code.VALID), "report's reason and code differ")
     _require((document["bound"] != "") == (evaluation.code == Code.VALID), "report's bound and code differ")
     if evaluation.code == Code.VALID:
@@ -124,7 +124,7 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
 
 
 def has_known_bound(report: bytes) -> bool:
-    """Return whether this release knows the bound that a checked report names, if it names one."""
+    """Return whether a validated report uses a kind of confidence bound that this release knows, or none."""
     return _parse(report)["bound"] in ("", *BOUNDS)
 
 
@@ -144,11 +144,11 @@ def _check_rounds(rounds: object, mean: Micro) -> None:
     integers = [Micro(score) for score in rounds if type(score) is int] if isinstance(rounds, list) else []
     _require(len(integers) >= MIN_ROUNDS, "report has too few rounds")
     _require(integers == rounds, "report's rounds are not integers")
-    _require(mean_score(integers) == mean, "report's rounds have another mean")
+    _require(mean_score(integers) == mean, "report's rounds have a different mean")
 
 
 def _encode(document: dict[str, object]) -> bytes:
-    """Canonical: sorted keys, no spaces, ASCII."""
+    """Encode a report as canonical JSON: sorted keys, no spaces, ASCII only."""
     return json.dumps(document, sort_keys=True, separators=(",", ":"), ensure_ascii=True).encode("ascii")
 
 

@@ -1,4 +1,4 @@
-"""A strict JSON parser for strangers' files. It refuses extensions, duplicate keys, long integers and deep nesting."""
+"""Strict JSON parser for untrusted files. Rejects extensions, duplicate keys, long integers and deep nesting."""
 
 import json
 import math
@@ -13,7 +13,7 @@ MAX_INTEGER_DIGITS = 18  # int() takes quadratic time; 18 digits always fit into
 
 
 class NumberError(ValueError):
-    """A number that JSON, or another reader of it, does not have."""
+    """A number that is not valid JSON, or that other JSON parsers cannot represent."""
 
     def __init__(self, text: str, why: str) -> None:
         super().__init__(why)
@@ -23,8 +23,8 @@ class NumberError(ValueError):
 def parse_object(raw: bytes, *, max_bytes: int) -> dict[str, object]:
     """Parse `raw`, which must be one JSON object in UTF-8.
 
-    Raises Invalid(OVERSIZE) if `raw` is longer than `max_bytes`, Invalid(BAD_JSON) if it is not one UTF-8 object or has
-    duplicate keys, half characters, NaN, infinities, integers over MAX_INTEGER_DIGITS or more than MAX_NESTING levels.
+    Raises Invalid(OVERSIZE) if it is longer than `max_bytes`. Raises Invalid(BAD_JSON) if it is malformed or has
+    duplicate keys, lone surrogates, NaN, infinities, integers over MAX_INTEGER_DIGITS or more than MAX_NESTING levels.
     """
     if len(raw) > max_bytes:
         raise Invalid(Reason.OVERSIZE, "JSON file is too long", length=len(raw), limit=max_bytes)
@@ -35,18 +35,18 @@ def parse_object(raw: bytes, *, max_bytes: int) -> dict[str, object]:
         value = json.loads(
             text,
             object_pairs_hook=lambda pairs: build_object(pairs, text),
-            parse_constant=_refuse_constant,
+            parse_constant=_reject_constant,
             parse_float=_parse_float,
             parse_int=_parse_integer,
         )
-        if "\\u" in text:  # an escape can name half a character, which no UTF-8 has and other readers refuse
+        if "\\u" in text:  # an escape can be a lone surrogate, which UTF-8 cannot encode and other parsers reject
             json.dumps(value, ensure_ascii=False).encode("utf-8")
     except NumberError as error:
         place = locate(text, max(0, text.find(error.text)))
         raise Invalid(Reason.BAD_JSON, f"parse JSON: {place}: {error}") from error
     except json.JSONDecodeError as error:
         raise Invalid(Reason.BAD_JSON, f"parse JSON: {explain_json(error)}") from error
-    except ValueError as error:  # a UnicodeError too
+    except ValueError as error:  # includes UnicodeError
         raise Invalid(Reason.BAD_JSON, f"parse JSON: {error}") from error
     return expect_object(value, "the file")
 
@@ -79,7 +79,7 @@ def validate_keys(
         )
 
 
-def _refuse_constant(text: str) -> NoReturn:
+def _reject_constant(text: str) -> NoReturn:
     raise NumberError(text, f"{text} is no number in JSON")
 
 
@@ -91,7 +91,7 @@ def _parse_float(text: str) -> float:
 
 
 def _parse_integer(text: str) -> int | float:
-    if text == "-0":  # other readers take it for the float that it is
+    if text == "-0":  # other parsers read this as the float -0.0
         return -0.0
     if len(text.lstrip("-")) > MAX_INTEGER_DIGITS:
         raise NumberError(text, f"the integer has more than {MAX_INTEGER_DIGITS} digits")

@@ -1,13 +1,13 @@
-"""A strict reader of safetensors files, which hold parameters and data sets.
+"""Strict reader for safetensors files, which hold weights and data sets.
 
     header length  u64, little-endian
     header         JSON: {"<name>": {"dtype": "F32", "shape": […], "data_offsets": [from, to]}, …}
     data           the tensors' bytes, without gaps or overlaps
 
-`__metadata__` maps text to text. Only model files use it, for their graph.
+`__metadata__` maps strings to strings. Only model files use it, for their graph.
 
-The safetensors library accepts extra tensors and headers of 90 MB. Here a file has exactly the expected tensors. What
-the library refuses is refused here too, so that every file that operators accept can be loaded by other tools.
+The safetensors library accepts extra tensors and 90 MB headers, whereas this reader requires exactly the expected
+tensors. It also rejects everything that the library rejects, so other tools can load any file that operators accept.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -23,16 +23,16 @@ from zarathustra.core.reasons import Reason
 from zarathustra.formats.strict_json import expect_object, parse_object, validate_keys
 
 MAX_HEADER_BYTES = 1024 * 1024  # a huge header would cost seconds of JSON parsing before the first tensor
-LENGTH_BYTES = 8  # of the header's length, before it
+LENGTH_BYTES = 8  # size of the header-length prefix
 MAX_RANK = 6
 
 Shape = tuple[int, ...]
-Dtypes = Mapping[str, np.dtype[Any]]  # that a file may use: the format's word, and what its bytes are read as
+Dtypes = Mapping[str, np.dtype[Any]]  # allowed safetensors dtype names, and their NumPy dtypes
 
 
 @dataclass(frozen=True)
-class _Place:
-    """Where one tensor lies in the data, and as what."""
+class _Entry:
+    """One tensor's entry in a safetensors header: its dtype, shape and byte range."""
 
     name: str
     dtype: np.dtype[Any]
@@ -56,7 +56,7 @@ def read_tensors(
         raise Invalid(Reason.BAD_SHAPE, "tensor names differ", found=_shorten(found), wanted=_shorten(wanted))
 
     places = [
-        _parse_place(name, entry, expected[name], dtypes(name) if callable(dtypes) else dtypes)
+        _parse_entry(name, entry, expected[name], dtypes(name) if callable(dtypes) else dtypes)
         for name, entry in header.items()
     ]
     _validate_tiling(places, len(data))
@@ -71,14 +71,14 @@ def read_metadata(raw: bytes) -> dict[str, str]:
 
 
 def find_shapes(raw: bytes) -> dict[str, Shape]:
-    """Return the shapes that a file's own header states, for a reader who expects none. Raises Invalid(BAD_HEADER)."""
+    """Return the tensor shapes in a file's header, for callers that do not know them. Raises Invalid(BAD_HEADER)."""
     header, _ = _split(raw)
     header.pop("__metadata__", None)
     shapes: dict[str, Shape] = {}
     for name, entry in header.items():
         shape = _parse_integers(entry.get("shape")) if isinstance(entry, dict) else None
         if shape is None or len(shape) > MAX_RANK or min(shape, default=1) < 1:
-            raise Invalid(Reason.BAD_HEADER, "tensor has no shape of at most 6 sizes", name=name)
+            raise Invalid(Reason.BAD_HEADER, "tensor needs a shape of at most 6 positive sizes", name=name)
         shapes[name] = shape
     return shapes
 
@@ -90,7 +90,7 @@ def _shorten(names: Sequence[str]) -> list[str]:
 def _split(raw: bytes) -> tuple[dict[str, object], memoryview]:
     length = int.from_bytes(raw[:LENGTH_BYTES], "little")
     if LENGTH_BYTES + length > len(raw):
-        raise Invalid(Reason.BAD_HEADER, "file ends within its header, or is no safetensors file", length=length)
+        raise Invalid(Reason.BAD_HEADER, "file is truncated, or is not a safetensors file", length=length)
     if raw[LENGTH_BYTES : LENGTH_BYTES + 1] != b"{":
         raise Invalid(Reason.BAD_HEADER, "header does not start with {")
     try:
@@ -102,11 +102,11 @@ def _split(raw: bytes) -> tuple[dict[str, object], memoryview]:
 
 def _parse_metadata(value: object) -> dict[str, str]:
     if not isinstance(value, dict) or not all(isinstance(text, str) for text in value.values()):
-        raise Invalid(Reason.BAD_HEADER, "__metadata__ does not map text to text")
+        raise Invalid(Reason.BAD_HEADER, "__metadata__ does not map strings to strings")
     return value
 
 
-def _parse_place(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Place:
+def _parse_entry(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Entry:
     try:
         entry = expect_object(value, "a tensor")
         validate_keys(entry, "a tensor", required=("dtype", "shape", "data_offsets"))
@@ -114,7 +114,7 @@ def _parse_place(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Pla
         raise Invalid(Reason.BAD_HEADER, "parse tensor entry", name=name) from error
     dtype = entry["dtype"]
     if not isinstance(dtype, str) or dtype not in dtypes:
-        raise Invalid(Reason.BAD_SHAPE, f"tensor's dtype is none of {', '.join(dtypes)}", name=name)
+        raise Invalid(Reason.BAD_SHAPE, f"tensor's dtype is not one of {', '.join(dtypes)}", name=name)
     if (found := _parse_integers(entry["shape"])) != shape:
         raise Invalid(Reason.BAD_SHAPE, "tensor has a different shape", name=name, found=str(found)[:64], wanted=shape)
     offsets = _parse_integers(entry["data_offsets"])
@@ -123,7 +123,7 @@ def _parse_place(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Pla
     start, stop = offsets
     if stop - start != dtypes[dtype].itemsize * prod(shape):
         raise Invalid(Reason.BAD_HEADER, "data_offsets do not span the shape", name=name)
-    return _Place(name, dtypes[dtype], shape, start, stop)
+    return _Entry(name, dtypes[dtype], shape, start, stop)
 
 
 def _parse_integers(value: object) -> Shape | None:
@@ -133,7 +133,7 @@ def _parse_integers(value: object) -> Shape | None:
     return tuple(value)
 
 
-def _validate_tiling(places: list[_Place], length: int) -> None:
+def _validate_tiling(places: list[_Entry], length: int) -> None:
     """Raise Invalid unless the tensors cover the data exactly: a gap hides bytes, an overlap uses them twice."""
     end = 0
     for place in sorted(places, key=lambda place: place.start):

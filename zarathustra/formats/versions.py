@@ -1,12 +1,12 @@
-"""An evaluator's format and significance level, for services that do not parse evaluators and load no numpy.
+"""Detects an evaluator's format and significance level without fully parsing it or importing NumPy.
 
-`evaluator/3` is `evaluator/1`, or a Python evaluator, whose entries are all tested at one significance level:
+`evaluator/3` is an `evaluator/1` or Python evaluator that tests all submissions at one constant significance level:
 
     {"format": "evaluator/3", "level": 0.001, …}        from zarathustra.formats.versions import EVALUATOR_3
                                                         LEVEL = 0.001
 
-Python declares it with an import because earlier releases refuse that. They would ignore a constant, and compute
-another bound than this release.
+A Python evaluator declares the format with an import because older releases reject that import. They would ignore a
+constant and compute a different confidence bound.
 """
 
 import re

@@ -1,4 +1,4 @@
-"""The work budget: which scoring jobs an operator accepts, decided before anything is drawn or allocated."""
+"""The work budget: decides whether operators accept a scoring job, before anything is sampled or allocated."""
 
 from bisect import bisect_left
 from dataclasses import dataclass, replace
@@ -17,18 +17,23 @@ from zarathustra.formats.open_architecture import AnyArchitecture, OpenArchitect
 
 MAX_ROUNDS = 128  # two integers per round must fit into the report's 4 KiB
 MAX_ROUND_ELEMENTS = 2**23  # held at one time: 64 MiB per array
-MAX_DEALT_ROWS = 2 * MAX_LOSSES  # a task can use no more, and they are shuffled
+MAX_DEALT_ROWS = 2 * MAX_LOSSES  # a task cannot use more, and all rows get shuffled
 HEADER_BYTES = 4096  # enough for the header of a data set with the most inputs and labels
 
 
 @dataclass(frozen=True)
 class Effort:
-    """What an evaluator asks of a model: samples in each round, and rounds.
+    """The size of a scoring job, from which its cost is estimated: `rounds` rounds of `samples` samples each.
 
-    `steps` is how often each drawn element is read in a round, `calls` how often the model is started. A data set has
-    `dealt` rows and `loaded` numbers, of which each sample holds `beside` its inputs. The owner's code gets `sent`
-    bytes in each round. The outputs of so many samples are `kept` at one time; of all, if it is 0. If they are `late`,
-    none are kept. The model computes as many samples so many `times` in a round.
+    steps    passes over each sampled element per round
+    calls    separate model calls per round
+    beside   data set values that each sample holds in addition to its inputs
+    loaded   values in the data set
+    dealt    rows that are shuffled and split among the rounds
+    sent     bytes sent to a Python evaluator per round
+    kept     samples whose outputs are in memory at once; 0 means all
+    is_late  the logits are computed lazily, so no outputs are kept
+    times    how often per round the model computes `samples` samples
     """
 
     samples: int
@@ -45,10 +50,11 @@ class Effort:
 
 
 def prepare_evaluator(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, rounds: int) -> Evaluator:
-    """Parse an evaluator, price it, and load its data set: in this order, so that what costs too much is never read.
+    """Parse an evaluator, check its cost, and only then load its data set, so over-budget data is never read.
 
-    `raw_data` is empty for an evaluator without one. For an `evaluator/2` it is the training file or the hidden test
-    set, and `data.rows` of the result is that file's. Raises Invalid with the reason for which operators refuse it.
+    `raw_data` is empty if there is no data set. For an `evaluator/2` it is either the training file or the hidden test
+    set, and the result's `data.rows` is that file's row count. Raises Invalid with the reason for which operators would
+    reject it.
     """
     evaluator = parse_evaluator(raw, architecture.engine, rounds=rounds)
     validate_work(architecture, evaluator, rounds)
@@ -69,7 +75,7 @@ def _scale_losses(architecture: OpenArchitecture, evaluator: Evaluator) -> Evalu
 
 
 def find_max_work(architecture: OpenArchitecture, evaluator: Evaluator, rounds: int) -> int:
-    """Return the highest `max_work` with which the project fits the work budget, or 0 if it is refused with any."""
+    """Return the highest `max_work` with which the project fits the work budget, or 0 if no value fits."""
 
     def is_refused(max_work: int) -> bool:
         try:
@@ -82,9 +88,10 @@ def find_max_work(architecture: OpenArchitecture, evaluator: Evaluator, rounds: 
 
 
 def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> int:
-    """Return the most rows of `row_bytes` each that a hidden test set may have, by the limits on size and work.
+    """Return the maximum number of `row_bytes`-sized rows that the size and work limits allow in a hidden test set.
 
-    The CID and the row counts in the `evaluator/2` do not matter, if they are valid. Raises Invalid if an artefact is.
+    The CID and row counts in the `evaluator/2` are ignored as long as they are valid. Raises Invalid if an artefact is
+    invalid.
     """
     model = parse_any_architecture(architecture)
     parsed = parse_evaluator(evaluator, model.engine)
@@ -110,7 +117,7 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
     _validate_outputs(architecture, {goal.output for goal in evaluator.goals})
     for item in architecture.inputs:
         if item.is_integer and changes.get(item.id):
-            raise Invalid(Reason.BAD_EVALUATOR, "integers that name rows cannot be augmented", input=item.id)
+            raise Invalid(Reason.BAD_EVALUATOR, "an int64 input cannot be augmented", input=item.id)
         if item.is_integer and item.id not in changes:
             _validate_rows(architecture, evaluator, item)
     if evaluator.dealt is not None:
@@ -127,7 +134,7 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
 
 
 def validate_public_rows(architecture: AnyArchitecture) -> None:
-    """Raise Invalid unless the architecture may be scored on public rows. With an open one, a lookup table wins."""
+    """Raise Invalid for an open architecture, which cannot be scored on public data: a lookup table would win."""
     if isinstance(architecture, OpenArchitecture):
         why = "an open architecture needs generated data or a hidden test set: a model could memorize public rows"
         raise Invalid(Reason.BAD_EVALUATOR, why)
@@ -152,14 +159,14 @@ def _estimate_holdout(architecture: AnyArchitecture, evaluator: Evaluator, data:
 
 
 def _validate_deal(data: DataSet, rounds: int, samples: int) -> None:
-    """Raise Invalid unless the rows suffice for all rounds of a task, which uses none twice."""
+    """Raise Invalid unless the data set has enough rows to sample all of a task's rounds without replacement."""
     if data.rows > MAX_DEALT_ROWS:
         raise Invalid(Reason.TOO_EXPENSIVE, "too many rows in the data set", count=data.rows, limit=MAX_DEALT_ROWS)
     needed = rounds * samples * data.rows_per_sample
     if needed > data.rows:
         raise Invalid(
             Reason.BAD_EVALUATOR,
-            "the data set has too few rows: a task uses none twice",
+            "the data set has too few rows: a task uses each row at most once",
             rows=data.rows,
             needed=needed,
             rounds=rounds,
@@ -168,7 +175,7 @@ def _validate_deal(data: DataSet, rounds: int, samples: int) -> None:
 
 
 def _add_data(effort: Effort, architecture: AnyArchitecture, data: DataSet) -> Effort:
-    """Return the effort with that of a data set: to load it, and to draw and change its rows."""
+    """Add the effort of loading a data set and of sampling and augmenting its rows."""
     row = data.count_elements(architecture.inputs)
     changes = sum(map(len, data.changes.values()))
     return replace(
@@ -195,7 +202,7 @@ def validate_budget(architecture: AnyArchitecture, effort: Effort) -> None:
 
 
 def compute_work(architecture: AnyArchitecture, effort: Effort) -> int:
-    """Return the work to score one model: its time on a core, in FLOPs of a large float64 matrix product there."""
+    """Estimate the work to score one model: CPU time, in units of one FLOP of a large float64 matrix product."""
     price = architecture.price
     batches = effort.times * -(-effort.samples // architecture.batch_size) + effort.calls - 1
     computed = effort.times * effort.samples
@@ -215,14 +222,14 @@ def _count_outputs(architecture: AnyArchitecture) -> int:
 
 
 def _validate_outputs(architecture: AnyArchitecture, named: set[str]) -> None:
-    """Raise Invalid unless the evaluator has a goal for each output. The only one is not named."""
+    """Raise Invalid unless the evaluator has a target and metric for each output. A single output is unnamed."""
     outputs = architecture.outputs
     if named != (set(outputs) if len(outputs) > 1 else {""}):
-        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator must say what each output should be", outputs=outputs)
+        raise Invalid(Reason.BAD_EVALUATOR, "the evaluator must define a target for each output", outputs=outputs)
 
 
 def _validate_rows(architecture: AnyArchitecture, evaluator: Evaluator, item: Input) -> None:
-    """Raise Invalid unless every integer that may be drawn for an input names a row of each Embedding that it feeds."""
+    """Raise Invalid unless every integer generated for an input is a valid index into each Embedding it feeds."""
     interval = evaluator.integers.get(item.id)
     if interval is None:
         raise Invalid(Reason.BAD_EVALUATOR, "an int64 input needs the integers generator", input=item.id)
@@ -231,7 +238,7 @@ def _validate_rows(architecture: AnyArchitecture, evaluator: Evaluator, item: In
     if low < 0 or high >= rows:
         raise Invalid(
             Reason.BAD_EVALUATOR,
-            "integers are drawn that name no row of an Embedding",
+            "generated integers are outside the range of an Embedding",
             input=item.id,
             low=low,
             high=high,

@@ -92,7 +92,7 @@ def test_apply__unseen_missing_and_extreme_values__are_defined() -> None:
     [
         ({"income": None}, "does not have: 'income'"),
         ({"income": np.full(ROWS, "high", object)}, "'income' was numeric"),
-        ({"pair": np.zeros(ROWS)}, "'pair' has another shape"),
+        ({"pair": np.zeros(ROWS)}, "'pair' has a different shape"),
     ],
 )
 def test_apply__column_does_not_fit__is_named(change, why: str) -> None:

@@ -57,7 +57,7 @@ def test_find_level__file_that_earlier_releases_accept__keeps_their_rules(raw: b
         *((evaluator(format=EVALUATOR_3, level=one), "1e-12 to 0.001") for one in (0.0011, 9e-13, 0, "0.001", None)),
         (code(DECLARATION, "LEVEL = 0.01"), "1e-12 to 0.001"),
         (code(DECLARATION, "LEVEL=0.0001"), "on a line of its own"),
-        (code(DECLARATION, "LEVEL = 0.001 / 10"), "not a plain value"),
+        (code(DECLARATION, "LEVEL = 0.001 / 10"), "not a literal value"),
         (code(DECLARATION, "LEVEL = 0.001", "LEVEL = 0.0001"), "set once"),
         (code("SAMPLES = 256", DECLARATION), "among the first imports"),
     ],

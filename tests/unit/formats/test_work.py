@@ -50,7 +50,7 @@ TWO_TABLES = architecture(
     ],
     inputs=[{"id": "x", "shape": [1], "dtype": "int64"}],
 )
-NO_ROW = "integers are drawn that name no row of an Embedding"
+NO_ROW = "generated integers are outside the range of an Embedding"
 
 
 @pytest.mark.parametrize(
@@ -68,7 +68,7 @@ NO_ROW = "integers are drawn that name no row of an Embedding"
         (SQUARE, evaluator(), 1, "rounds out of range"),
         (SQUARE, evaluator(), MAX_ROUNDS + 1, "rounds out of range"),
         (SQUARE, evaluator(inputs={}, target="1"), 32, "generators and the architecture's inputs differ"),
-        (TWO_OUTPUTS, evaluator(), 32, "the evaluator must say what each output should be"),
+        (TWO_OUTPUTS, evaluator(), 32, "the evaluator must define a target for each output"),
         (TOKENS, evaluator(), 32, "an int64 input needs the integers generator"),
         (wide(60_000), evaluator(samples=32_768), 128, "too much work in the scoring job"),
         (BROAD, evaluator(samples=65_536), 16, "too many elements in a round"),

@@ -1,1 +1,1 @@
-"""Evaluators: which samples a seed draws, and what a model's outputs should be."""
+"""JSON evaluators, which define how test samples are generated from a seed, their targets, and the metric."""

@@ -1,13 +1,13 @@
-"""Changes that the seed draws for the samples of a data set: whoever memorised its rows does not know the samples.
+"""Seeded data augmentation, so that memorizing a data set's rows does not reveal the test samples.
 
-{"change": "shift", "by": 2}        moves each sample by up to 2 places in each direction, and fills up with zeros
-{"change": "crop", "by": 4}         cuts a window out of each sample, which is 4 places larger in the data set
-{"change": "flip"}                  mirrors half of the samples: their last direction
-{"change": "noise", "std": 0.1}     adds normal noise
-{"change": "mix", "share": 0.3}     blends up to this share of another row in; the label stays
+    {"change": "shift", "by": 2}        shifts each sample by up to 2 positions per axis, padding with zeros
+    {"change": "crop", "by": 4}         random crop; stored samples are 4 positions larger per axis
+    {"change": "flip"}                  mirrors half of the samples along their last axis
+    {"change": "noise", "std": 0.1}     adds Gaussian noise
+    {"change": "mix", "share": 0.3}     blends in up to this fraction of another row, keeping the label
 
-The directions of an image, channels × height × width, are its height and its width; of anything smaller, the last one.
-Only arithmetic that a standard defines to the last digit is used, so every machine gets the same samples.
+Shifts and crops apply to the height and width of an image (channels × height × width), and to the last axis of anything
+with fewer dimensions. Only exactly specified arithmetic is used, so every machine gets the same samples.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,9 +24,9 @@ from zarathustra.formats.evaluators.random_stream import Random
 from zarathustra.formats.ops.costs import Shape
 from zarathustra.formats.strict_json import expect_list, expect_object, validate_keys
 
-MAX_CHANGES = 8  # for one input
+MAX_CHANGES = 8  # augmentations per input
 MAX_PLACES = 64
-MAX_SHARE = 0.5  # beyond it the label would be the other sample's
+MAX_SHARE = 0.5  # beyond this, the other row's label would be the right one
 
 Values = NDArray[np.float64]  # samples × a sample's shape
 Places = NDArray[np.int64]
@@ -35,9 +35,9 @@ Apply = Callable[[Random, Values], Values]
 
 @dataclass(frozen=True)
 class Change:
-    """One change. `margin`: how many places larger a sample is before it, in each direction.
+    """One augmentation step. `margin` is how much larger a sample is before this step, along each spatial axis.
 
-    With `is_paired`, it takes samples of which the second half is there for the first: sample i of n has i + n / 2.
+    If `is_paired`, the step takes twice as many rows as samples, and combines row i of n with row i + n / 2.
     """
 
     apply: Apply
@@ -46,18 +46,18 @@ class Change:
 
 
 def parse_changes(value: object) -> tuple[Change, ...]:
-    """Parse the `augment` of an input. Raises Invalid(BAD_JSON) or Invalid(BAD_EVALUATOR)."""
+    """Parse an input's list of augmentations (`augment`). Raises Invalid(BAD_JSON) or Invalid(BAD_EVALUATOR)."""
     changes = expect_list(value, "augment", low=0, high=MAX_CHANGES)
     return tuple(_parse_change(expect_object(one, "a change")) for one in changes)
 
 
 def find_directions(rank: int) -> range:
-    """Return the axes along which samples of this rank are moved, with the samples themselves as axis 0."""
+    """Return the spatial axes that shifts and crops apply to, for samples of this rank. Axis 0 is the batch."""
     return range(rank - 1 if rank >= 3 else rank, rank + 1)
 
 
 def add_margin(shape: Shape, changes: tuple[Change, ...]) -> Shape:
-    """Return the shape of a sample before its changes, given the one after them."""
+    """Return the stored shape of a sample, given its shape after augmentation."""
     margin = sum(change.margin for change in changes)
     directions = find_directions(len(shape))
     return tuple(size + margin * (axis in directions) for axis, size in enumerate(shape, start=1))
@@ -110,7 +110,7 @@ def _flip(random: Random, values: Values) -> Values:
 
 
 def _mix(random: Random, values: Values, share: float) -> Values:
-    """Blend pairs, which meet nobody else: the bound of the gain needs samples that do not depend on each other."""
+    """Mixup within disjoint pairs of rows, because the confidence bound needs independent samples."""
     others = np.roll(values, len(values) // 2, axis=0)
     shares = _align(share * random.random((len(values), 1)), values, 1)
     mixed: Values = (1 - shares) * values + shares * others
@@ -118,12 +118,12 @@ def _mix(random: Random, values: Values, share: float) -> Values:
 
 
 def _take(values: Values, places: Places, axis: int) -> Values:
-    """Return, for each sample, its values at `places` (samples × places) along an axis."""
+    """Gather each sample's values at the indices `places` (samples × indices) along an axis."""
     return np.take_along_axis(values, _align(places, values, axis), axis)
 
 
 def _align(columns: NDArray[Any], values: Values, axis: int) -> NDArray[Any]:
-    """Reshape samples × columns, so that the columns lie along `axis` of `values`."""
+    """Reshape a samples × columns array to broadcast against `values`, with its columns along `axis`."""
     shape = [1] * values.ndim
     shape[0], shape[axis] = columns.shape
     return columns.reshape(shape)

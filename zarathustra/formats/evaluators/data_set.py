@@ -1,13 +1,13 @@
-"""A labelled data set: a safetensors file of rows, of which the seed draws the samples.
+"""Labelled data sets: safetensors files of rows, from which test samples are chosen by the seed.
 
-An evaluator names it, and says which inputs take their values from it:
+An evaluator names the file, and lists the inputs that it feeds:
 
-"data": {"cid": "bafk…", "rows": 1797, "labels": {"digit": 1}}
-"inputs": {"image": {"generator": "data", "augment": [{"change": "shift", "by": 1}]}}      see `augmentation`
+    "data": {"cid": "bafk…", "rows": 1797, "labels": {"digit": 1}}
+    "inputs": {"image": {"generator": "data", "augment": [{"change": "shift", "by": 1}]}}      see `augmentation`
 
-The file has one tensor for each of these inputs and for each label, F32, F16, U8 or I64. Its first direction is the
-rows; the rest is the input's shape, or the label's columns, if it has more than one. So the evaluator says how large
-the file is, and what it costs, before anybody reads it. Tokens of a text can be one stream: see `token_stream`.
+The file has one tensor per such input and per label, in one of DTYPES. Axis 0 is the rows. The other axes are the
+input's shape, or the label's columns if it has more than one. The file's size and cost are therefore known from the
+evaluator alone, before it is read. Text can also be stored as one stream of tokens; see `token_stream`.
 """
 
 from collections.abc import Collection, Mapping
@@ -33,7 +33,7 @@ from zarathustra.formats.strict_json import expect_object, validate_keys
 from zarathustra.formats.tensor_file import Dtypes, find_shapes, read_tensors
 
 MAX_LABELS = 8
-MAX_COLUMNS = 65_536  # as many features as a target can name
+MAX_COLUMNS = 65_536  # the number of columns that a target expression can index
 DTYPES: Dtypes = {
     "F32": np.dtype("<f4"),
     "F16": np.dtype("<f2"),
@@ -44,28 +44,28 @@ DTYPES: Dtypes = {
 }
 
 Drawn = dict[str, NDArray[Any]]
-Rows = NDArray[np.int64]  # numbers of rows
+Rows = NDArray[np.int64]  # row indices
 
 
 @dataclass(frozen=True, eq=False)
 class DataSet:
-    """What an evaluator declares of its data set; `tensors` are there once it is loaded."""
+    """A data set as an evaluator declares it. `tensors` is empty until `load_data` fills it."""
 
     cid: Cid
     rows: int
-    labels: Mapping[str, int]  # columns by name
-    changes: Mapping[str, tuple[Change, ...]]  # of each input that takes its values from here
+    labels: Mapping[str, int]  # label name -> number of columns
+    changes: Mapping[str, tuple[Change, ...]]  # the augmentations of each input that this data set feeds
     tensors: Mapping[str, NDArray[Any]] = field(default_factory=dict)
     is_stream: bool = False  # the only tensor of the file holds all rows as one sequence of tokens
 
     @property
     def label_names(self) -> Collection[str]:
-        """What a target may name."""
+        """The label names that a target expression may refer to."""
         return (NEXT,) if self.is_stream else self.labels.keys()
 
     @property
     def rows_per_sample(self) -> int:
-        """How many rows make a sample: two, if some change blends a second one in."""
+        """The number of rows consumed per sample: two if an augmentation mixes rows, otherwise one."""
         return 1 + any(change.is_paired for changes in self.changes.values() for change in changes)
 
     def find_shapes(self, inputs: tuple[Input, ...]) -> dict[str, Shape]:
@@ -74,19 +74,19 @@ class DataSet:
         return taken | {name: () if columns == 1 else (columns,) for name, columns in self.labels.items()}
 
     def count_elements(self, inputs: tuple[Input, ...]) -> int:
-        """Return how many numbers one row has."""
+        """Return the number of values in one row, over all tensors."""
         return sum(map(prod, self.find_shapes(inputs).values()))
 
     def draw(self, random: Random, samples: int) -> Drawn:
-        """Draw rows, each time from all of them, and then their changes."""
+        """Sample rows with replacement, and augment them."""
         return self.change(random, random.integers(0, self.rows, (samples * self.rows_per_sample,)))
 
     def deal(self, random: Random, rounds: int, samples: int) -> Rows:
-        """Return the rows of each round. See `deal_rows`."""
+        """Assign row indices to each round without replacement; see `deal_rows`."""
         return deal_rows(random, self.rows, (rounds, samples * self.rows_per_sample))
 
     def change(self, random: Random, rows: Rows) -> Drawn:
-        """Return the samples that these rows make, with the changes of each input in the evaluator's order."""
+        """Build samples from the given rows, applying each input's augmentations in the evaluator's order."""
         drawn = {name: values[rows] for name, values in self.tensors.items()}
         for name, changes in self.changes.items():
             for change in changes:
@@ -95,10 +95,10 @@ class DataSet:
 
 
 def deal_rows(random: Random, rows: int, shape: tuple[int, int]) -> Rows:
-    """Return the rows of each round, rounds × rows. None comes twice, so there must be enough.
+    """Sample row indices without replacement, in the given shape (rounds × rows). There must be enough rows.
 
-    The samples are then as independent as the rows themselves. A bound of the gain holds for the data that the rows
-    were taken from, and not just for these rows, among which equal models differ by luck.
+    The samples are then as independent as the rows themselves, so a confidence bound on the gain holds for the
+    underlying distribution. Otherwise it would hold only for these rows, on which equally good models differ by chance.
     """
     return random.random((rows,)).argsort(kind="stable")[: prod(shape)].reshape(shape)
 
@@ -112,10 +112,10 @@ def parse_data_set(value: object, inputs: Mapping[str, dict[str, object]]) -> Da
     for one in inputs.values():
         validate_keys(one, "an input", required=("generator",), optional=("augment",))
     if not isinstance(fields["cid"], str):
-        raise Invalid(Reason.BAD_EVALUATOR, "the data set's cid is not text")
+        raise Invalid(Reason.BAD_EVALUATOR, "the data set's cid is not a string")
     is_stream = fields.get("stream", False)
     if not isinstance(is_stream, bool) or (is_stream and (len(inputs) != 1 or NEXT in inputs or fields.get("labels"))):
-        raise Invalid(Reason.BAD_EVALUATOR, "stream is true or false, and a stream feeds one input and has no labels")
+        raise Invalid(Reason.BAD_EVALUATOR, "stream must be a boolean; a stream feeds one input and has no labels")
     return DataSet(
         cid=Cid(fields["cid"]),
         rows=parse_integer(fields["rows"], "rows", low=1, high=MAX_DATA_BYTES),
@@ -126,9 +126,9 @@ def parse_data_set(value: object, inputs: Mapping[str, dict[str, object]]) -> Da
 
 
 def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataSet:
-    """Return the data set with the tensors in `raw`, which are read-only views of it.
+    """Load a data set's tensors from `raw`, as read-only views, and validate their values.
 
-    Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) unless the file is what the evaluator declares.
+    Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) if the file does not match the evaluator's declaration.
     """
     _validate_length(raw)
     shapes = {name: (data.rows, *shape) for name, shape in data.find_shapes(architecture.inputs).items()}
@@ -139,8 +139,8 @@ def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataS
     for name, values in tensors.items():
         if isinstance(architecture, OpenArchitecture):
             _validate_raw_values(name, values, is_input=name in data.changes)
-        elif not np.abs([float(values.min()), float(values.max())]).max() <= MAX_BOUND:  # NaN is refused too
-            raise Invalid(Reason.BAD_DATA, "tensor holds a value that is no number within a million", name=name)
+        elif not np.abs([float(values.min()), float(values.max())]).max() <= MAX_BOUND:  # also rejects NaN
+            raise Invalid(Reason.BAD_DATA, "tensor holds NaN or a value beyond ±1,000,000", name=name)
     for item in architecture.inputs:
         if item.is_integer and item.id in data.changes:
             _validate_indices(tensors[item.id], architecture, item)
@@ -148,7 +148,7 @@ def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataS
 
 
 def count_file_rows(data: DataSet, inputs: tuple[Input, ...], raw: bytes) -> int | None:
-    """Return how many rows a file's header states, or None if it is malformed: `load_data` then says why."""
+    """Return the row count in a data file's header, or None if it is malformed (`load_data` reports why)."""
     name, row = next(iter(data.find_shapes(inputs).items()))
     try:
         length, *_ = find_shapes(raw).get(name) or (0,)
@@ -158,9 +158,9 @@ def count_file_rows(data: DataSet, inputs: tuple[Input, ...], raw: bytes) -> int
 
 
 def read_arrays(raw: bytes) -> dict[str, NDArray[Any]]:
-    """Return the data set of a Python evaluator: whatever names and shapes it has, as read-only views of `raw`.
+    """Load a Python evaluator's data set, with any tensor names and shapes, as read-only views of `raw`.
 
-    Its values are not checked: only the owner's code reads them. Raises as `load_data`.
+    The values are not validated, because only the owner's code reads them. Raises like `load_data`.
     """
     _validate_length(raw)
     try:
@@ -177,12 +177,12 @@ def _validate_length(raw: bytes) -> None:
 def _parse_labels(value: object, inputs: Mapping[str, dict[str, object]]) -> dict[str, int]:
     labels = expect_object(value, "labels")
     if len(labels) > MAX_LABELS or labels.keys() & inputs:
-        raise Invalid(Reason.BAD_EVALUATOR, "labels are too many, or have an input's name", limit=MAX_LABELS)
+        raise Invalid(Reason.BAD_EVALUATOR, "too many labels, or a label has an input's name", limit=MAX_LABELS)
     return {name: parse_integer(columns, name, low=1, high=MAX_COLUMNS) for name, columns in labels.items()}
 
 
 def _validate_raw_values(name: str, values: NDArray[Any], *, is_input: bool) -> None:
-    """Models of open architectures do their own preprocessing: numbers have any size, and NaN is a missing input."""
+    """Validate unpreprocessed data for an open architecture: any finite value, or NaN for a missing input."""
     if np.isinf(values).any():
         raise Invalid(Reason.BAD_DATA, "tensor holds infinity", name=name)
     if not is_input and np.isnan(values).any():
@@ -190,7 +190,7 @@ def _validate_raw_values(name: str, values: NDArray[Any], *, is_input: bool) -> 
 
 
 def _validate_indices(values: NDArray[Any], architecture: AnyArchitecture, item: Input) -> None:
-    """Raise Invalid unless each value names a row of each Embedding that the input feeds."""
+    """Raise Invalid unless every value is a valid index into each Embedding that the input feeds."""
     rows = architecture.count_rows(item.id)
     if values.dtype.kind not in "iu" or int(values.min()) < 0 or int(values.max()) >= rows:
-        raise Invalid(Reason.BAD_DATA, "an int64 input needs integers that name rows of its Embedding", rows=rows)
+        raise Invalid(Reason.BAD_DATA, "an int64 input needs valid indices into its Embedding", rows=rows)

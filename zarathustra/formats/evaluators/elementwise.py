@@ -1,4 +1,4 @@
-"""What the targets of an evaluator may call: functions of float64 arrays, with the same bits on every machine."""
+"""The functions available in an evaluator's target expressions. They are bit-identical on every machine."""
 
 from collections.abc import Callable, Mapping
 
@@ -12,7 +12,7 @@ Function = Callable[..., Values]
 
 
 def _choose_smaller(left: Values, right: Values) -> Values:
-    """Return the minimum. Of 0 and -0, numpy's own returns either."""
+    """Return the elementwise minimum deterministically. `np.minimum` may return either of 0 and -0."""
     return np.where((left < right) | np.isnan(left), left, right)
 
 

@@ -1,15 +1,15 @@
-"""`evaluator/1`: the evaluator that a project owner declares, and the samples it draws. It contains no code.
+"""Parser and sampler for `evaluator/1`, in which a project owner declares, without code, how models are tested.
 
-{"format": "evaluator/1",
- "inputs": {"x": {"generator": "uniform", "low": -2, "high": 2}},      one generator per input
- "target": "x*x",                                                      see `expression`
- "metric": "r2",                                                       one of METRIC_NAMES
- "loss_range": 16,                                                     the most that a sample can lose; optional
- "samples": 1024}                                                      per round; optional
+    {"format": "evaluator/1",
+     "inputs": {"x": {"generator": "uniform", "low": -2, "high": 2}},      one generator per input
+     "target": "x*x",                                                      see `expression`
+     "metric": "r2",                                                       one of METRIC_NAMES
+     "loss_range": 16,                                                     maximum loss per sample; optional
+     "samples": 1024}                                                      per round; optional
 
-Inputs may also come from a data set, whose labels a target may name: see `data_set`. An architecture with several
-outputs has a target and a metric for each: see `goals`. For a hidden test set, see `holdout`. `evaluator/3` adds a
-constant significance level: see `versions`.
+Inputs may also come from a data set, whose labels the target may use (see `data_set`). An architecture with several
+outputs needs a target and a metric for each (see `goals`). For hidden test sets, see `holdout`. `evaluator/3` adds a
+constant significance level (see `versions`).
 """
 
 from collections.abc import Callable, Iterator, Mapping
@@ -46,12 +46,12 @@ from zarathustra.formats.strict_json import expect_object, parse_object, validat
 from zarathustra.formats.versions import EVALUATOR_1, EVALUATOR_3, JSON_FORMATS, find_level
 
 FORMAT = EVALUATOR_1
-MIN_SAMPLES = 256  # with fewer, chance decides a round's score; R² of one sample is 0/0
-MIN_DEALT_SAMPLES = 4  # if each row is used once: the rounds of a small data set are small too
+MIN_SAMPLES = 256  # with fewer, a round's score is mostly noise; R² of one sample is 0/0
+MIN_DEALT_SAMPLES = 4  # when rows are sampled without replacement, a small data set has small rounds
 DEFAULT_SAMPLES = 1024
 MAX_SAMPLES = 65_536
 GOAL_OPTIONS = ("loss_range", "difference_range", "bytes_per_token")
-DEALING = 2**33  # no round has this number, nor has what else draws from a task's seed
+DEALING = 2**33  # sub-seed index for shuffling rows; distinct from all rounds and other uses of the seed
 
 Samples = dict[str, NDArray[np.float64] | NDArray[np.int64]]
 Targets = tuple[NDArray[np.float64], ...]  # of each goal
@@ -60,11 +60,11 @@ Generate = Callable[[Random, tuple[int, ...]], NDArray[np.float64] | NDArray[np.
 
 @dataclass(frozen=True)
 class Evaluator:
-    """A checked evaluator. With a `holdout`, `samples` is the size of the hidden test set's largest block."""
+    """A validated JSON evaluator. With a `holdout`, `samples` is the size of the hidden test set's largest block."""
 
     generators: Mapping[str, Generate]  # of the inputs that no data set feeds
     data: DataSet | None
-    integers: Mapping[str, tuple[int, int]]  # the least and the greatest value of each input that draws integers
+    integers: Mapping[str, tuple[int, int]]  # the minimum and maximum of each input with the `integers` generator
     goals: tuple[Goal, ...]  # one for each output
     samples: int
     engine: str
@@ -72,7 +72,7 @@ class Evaluator:
 
     @property
     def dealt(self) -> DataSet | None:
-        """The data set, if the rounds of a task share its rows and use none twice."""
+        """The data set if its rows are sampled without replacement across a task's rounds, otherwise None."""
         return self.data if self.engine in EXACT_ENGINES and self.holdout is None else None
 
     def iter_blocks(self, inputs: tuple[Input, ...]) -> Iterator[Samples]:
@@ -86,8 +86,8 @@ class Evaluator:
             yield _convert({name: values[block] for name, values in self.data.tensors.items()}, inputs)
 
     def open_task(self, inputs: tuple[Input, ...], seed: Seed, rounds: int) -> Callable[[int], Samples]:
-        """Return what draws the samples of each of the task's rounds, by its number from 0 on. Raises as `draw`."""
-        from zarathustra.core.sub_seeds import sub_seed  # not loaded where an owner's code is forked
+        """Return a function that generates the samples of a task's round from its 0-based index. Raises like `draw`."""
+        from zarathustra.core.sub_seeds import sub_seed  # keep this out of the evaluator zygote
 
         data = self.dealt
         if data is None:
@@ -101,11 +101,10 @@ class Evaluator:
         return draw_round
 
     def draw(self, inputs: tuple[Input, ...], key: bytes) -> Samples:
-        """Draw samples from the first 128 bits of the key, in the order of `inputs`; int64 for inputs of that type.
+        """Generate one round of samples in the order of `inputs`, seeded by the first 128 bits of `key`.
 
-        The data set comes first, each row from all of them, and its labels are among the samples.
-
-        Raises Invalid(BAD_EVALUATOR) if `grid` is used for an input with several features.
+        Data set rows are sampled first, with replacement, and their labels are included in the result. Integer inputs
+        are int64. Raises Invalid(BAD_EVALUATOR) if `grid` is used for an input with several features.
         """
         random = self._open_random(key)
         return self._complete({} if self.data is None else self.data.draw(random, self.samples), inputs, random)
@@ -115,16 +114,16 @@ class Evaluator:
         return RandomStream(np.random.Philox(key=number)) if self.engine in EXACT_ENGINES else open_generator(number)
 
     def _complete(self, drawn: Drawn, inputs: tuple[Input, ...], random: Random) -> Samples:
-        """Add the inputs that no data set feeds."""
+        """Generate the inputs that do not come from the data set, and add them to `drawn`."""
         for item in inputs:
             if item.id in self.generators:
                 drawn[item.id] = self.generators[item.id](random, (self.samples, *item.shape))
         return _convert(drawn, inputs)
 
     def compute_targets(self, samples: Samples) -> Targets:
-        """Return what each output should be, samples × columns, in the order of `goals`.
+        """Compute the target for each output, as samples × columns, in the order of `goals`.
 
-        Raises Invalid(BAD_SCORE) unless all are finite, Invalid(BAD_EVALUATOR) if columns do not fit.
+        Raises Invalid(BAD_SCORE) if a target is not finite, and Invalid(BAD_EVALUATOR) if column counts mismatch.
         """
         columns = {name: values.reshape(len(values), -1).astype(np.float64) for name, values in samples.items()}
         return tuple(self._compute_target(goal.target, columns) for goal in self.goals)
@@ -147,9 +146,9 @@ def _convert(drawn: Drawn, inputs: tuple[Input, ...]) -> Samples:
 
 
 def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) -> Evaluator:
-    """Parse and check an evaluator for an architecture with this engine, and for tasks of so many rounds.
+    """Parse and validate a JSON evaluator, given the architecture's engine and the number of rounds per task.
 
-    Raises Invalid with the reason why it is refused.
+    Raises Invalid with the reason if it is rejected.
     """
     document = parse_object(raw, max_bytes=MAX_EVALUATOR_BYTES)
     if document.get("format") == holdout.FORMAT:
@@ -181,7 +180,7 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
 
 
 def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evaluator:
-    """Parse an `evaluator/2`. Entrants compute their own verdict, so nothing may depend on seed or machine."""
+    """Parse an `evaluator/2`. Contributors compute their own result, so nothing may depend on a seed or machine."""
     required = ("format", "data", "holdout", "inputs", "target", "metric")
     validate_keys(document, "evaluator", required=required, optional=("bytes_per_token",))
     if engine not in EXACT_ENGINES:
@@ -198,7 +197,7 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
 
 
 def _parse_samples(document: dict[str, object], goals: tuple[Goal, ...], dealt: DataSet | None, rounds: int) -> int:
-    """Return the samples of a round. If the file does not say, `dealt` rows are shared out, up to the usual number."""
+    """Return the samples per round. By default, `dealt` rows are split among the rounds, up to DEFAULT_SAMPLES."""
     low, usual = MIN_SAMPLES, DEFAULT_SAMPLES
     if dealt is not None:
         low = MIN_SAMPLES if any(goal.metric in ROUND_METRICS for goal in goals) else MIN_DEALT_SAMPLES
@@ -229,9 +228,10 @@ def _build_uniform(low: float, high: float) -> Generate:
 
 
 def _build_grid(low: float, high: float) -> Generate:
-    """Space values evenly, shifted by one draw per round: a model cannot memorise a fixed set of points.
+    """Build a generator of evenly spaced values with a random offset per round, so they cannot be memorized.
 
-    Their order is random: the bets on the gain would follow a sorted one, and two grids would be a diagonal.
+    The values are shuffled. Sorted values would bias the betting-based confidence bound, and two grid inputs would only
+    cover the diagonal.
     """
 
     def generate(random: Random, shape: tuple[int, ...]) -> NDArray[np.float64]:

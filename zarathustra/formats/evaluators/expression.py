@@ -1,4 +1,4 @@
-"""The target of an evaluator: an arithmetic expression over columns, and its parser.
+"""Parser for an evaluator's target: an arithmetic expression over input and label columns.
 
     comparison := sum (("<" | "<=" | ">" | ">=") sum)?           1 where true, else 0
     sum        := product (("+" | "-") product)*
@@ -7,10 +7,9 @@
     power      := atom ("**" integer)?                           0 to 16, by multiplication
     atom       := number | name ("[" integer "]")? | function "(" comparison ("," comparison)* ")" | "(" comparison ")"
 
-A name stands for an input: its flattened features are the columns; `x[2]` is the third one. Columns combine with the
-same number of columns, with one column, or with a number. Anything else is refused, so no shape broadcasts by accident.
-
-Operators are single IEEE operations: the same bits on every machine. `elementwise` has such functions.
+A name refers to an input, whose flattened features are its columns; `x[2]` is the third one. Two operands must have the
+same number of columns, or one of them must be a single column or a number, so nothing broadcasts by accident. Operators
+are single IEEE operations, and like the functions in `elementwise` they are bit-identical on every machine.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,7 +23,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 from zarathustra.formats.evaluators.elementwise import TARGET_FUNCTIONS, Function
 
-MAX_LENGTH = 1024  # of the text; bounds the operations, and so the time per sample
+MAX_LENGTH = 1024  # characters; this bounds the operations, and so the time per sample
 MAX_DEPTH = 32  # of nesting: each level takes a few Python frames
 MAX_EXPONENT = 16
 MAX_INDEX = 65_535
@@ -49,7 +48,7 @@ _PAIR_FUNCTIONS = ("min", "max")  # take two arguments; all others take one
 
 @dataclass(frozen=True)
 class Expression:
-    """A parsed target. `operations` is the number of its steps, for the work budget."""
+    """A parsed target expression. `operations` counts its steps for the work budget."""
 
     names: frozenset[str]
     operations: int
@@ -67,7 +66,7 @@ class Expression:
 def parse_expression(text: str, functions: Mapping[str, Function] = TARGET_FUNCTIONS) -> Expression:
     """Parse an expression that may call `functions`, and `sum`. Raises Invalid(BAD_EVALUATOR)."""
     if len(text) > MAX_LENGTH:
-        raise _refuse("target is too long", limit=MAX_LENGTH)
+        raise _invalid("target is too long", limit=MAX_LENGTH)
     parser = _Parser(_split_tokens(text), functions)
     evaluate = parser.parse_comparison()
     parser.expect_end()
@@ -81,7 +80,7 @@ def _split_tokens(text: str) -> list[tuple[str, str]]:
     while position < end:
         match = _TOKEN.match(text, position)
         if match is None or match.lastgroup is None:
-            raise _refuse("target has an unknown symbol", position=position)
+            raise _invalid("target has an unknown symbol", position=position)
         tokens.append((match.lastgroup, match[match.lastgroup]))
         position = match.end()
     return tokens
@@ -101,7 +100,7 @@ class _Parser:
     def parse_comparison(self) -> Evaluate:
         self._depth += 1
         if self._depth > MAX_DEPTH:
-            raise _refuse("target nests too deeply", limit=MAX_DEPTH)
+            raise _invalid("target nests too deeply", limit=MAX_DEPTH)
         left = self._parse_sum()
         symbol = self._take(*_COMPARISONS)
         if symbol is not None:
@@ -112,7 +111,7 @@ class _Parser:
 
     def expect_end(self) -> None:
         if self._position != len(self._tokens):
-            raise _refuse("target continues after its end", token=self._tokens[self._position][1])
+            raise _invalid("target continues after its end", token=self._tokens[self._position][1])
 
     def _parse_sum(self) -> Evaluate:
         left = self._parse_product()
@@ -151,7 +150,7 @@ class _Parser:
             inner = self.parse_comparison()
             self._expect(")")
             return inner
-        raise _refuse("target lacks an operand", token=text)
+        raise _invalid("target lacks an operand", token=text)
 
     def _parse_number(self, text: str) -> Evaluate:
         value = np.array([[float(text)]])  # one sample, one column: combines with any columns
@@ -178,7 +177,7 @@ class _Parser:
             return build(self._functions[function], *arguments)
         if function == "sum" and len(arguments) == 1:
             return self._apply(sum_columns, arguments[0])
-        raise _refuse("target calls an unknown function", function=function, arguments=len(arguments))
+        raise _invalid("target calls an unknown function", function=function, arguments=len(arguments))
 
     def _apply(self, function: Callable[[Columns], Columns], operand: Evaluate) -> Evaluate:
         self.operations += 1
@@ -190,7 +189,7 @@ class _Parser:
 
     def _next(self) -> tuple[str, str]:
         if self._position == len(self._tokens):
-            raise _refuse("target ends too early")
+            raise _invalid("target ends too early")
         self._position += 1
         return self._tokens[self._position - 1]
 
@@ -202,29 +201,29 @@ class _Parser:
 
     def _expect(self, symbol: str) -> None:
         if self._take(symbol) is None:
-            raise _refuse("target lacks a symbol", symbol=symbol)
+            raise _invalid("target lacks a symbol", symbol=symbol)
 
     def _take_integer(self, high: int) -> int:
         _, text = self._next()
         if not text.isdigit() or int(text) > high:
-            raise _refuse("target needs a small integer", token=text, high=high)
+            raise _invalid("target needs a small integer", token=text, high=high)
         return int(text)
 
 
 def _fit(left: Columns, right: Columns) -> tuple[Columns, Columns]:
     if left.shape[1] != right.shape[1] and 1 not in (left.shape[1], right.shape[1]):
-        raise _refuse("columns do not fit", left=left.shape[1], right=right.shape[1])
+        raise _invalid("columns do not fit", left=left.shape[1], right=right.shape[1])
     return left, right
 
 
 def _get_column(columns: Columns, index: int) -> Columns:
     if index >= columns.shape[1]:
-        raise _refuse("input has no such feature", index=index, features=columns.shape[1])
+        raise _invalid("input has no such feature", index=index, features=columns.shape[1])
     return columns[:, index : index + 1]
 
 
 def _raise_to(base: Columns, exponent: int) -> Columns:
-    """Multiply repeatedly: libm's pow differs between machines."""
+    """Raise to an integer power by repeated multiplication, because libm's pow differs between machines."""
     result = np.ones_like(base)
     for _ in range(exponent):
         result = result * base
@@ -232,12 +231,12 @@ def _raise_to(base: Columns, exponent: int) -> Columns:
 
 
 def sum_columns(columns: Columns) -> Columns:
-    """Add column by column: the order of numpy's own sum depends on the instruction set."""
+    """Sum each row's columns from left to right. NumPy's summation order depends on the instruction set."""
     total = columns[:, :1].copy()
     for index in range(1, columns.shape[1]):
         total += columns[:, index : index + 1]
     return total
 
 
-def _refuse(message: str, **details: object) -> Invalid:
+def _invalid(message: str, **details: object) -> Invalid:
     return Invalid(Reason.BAD_EVALUATOR, message, **details)

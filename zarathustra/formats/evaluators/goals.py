@@ -1,17 +1,18 @@
-"""What a model's outputs should be, and how far from it they may be: the part of `evaluator/1` that makes a score.
+"""Goals: the target, metric and loss limits that an evaluator defines for each model output.
 
-{"target": "x*x", "metric": "r2", "loss_range": 16}                     for an architecture with one output
+    {"target": "x*x", "metric": "r2", "loss_range": 16}                     for an architecture with one output
 
-{"outputs": {                                                           for one with several, by their ids
-  "digit": {"target": "digit", "metric": "cross_entropy", "loss_range": 8},
-  "angle": {"target": "angle", "metric": "mse", "loss_range": 4, "weight": 0.5}}}
+    {"outputs": {                                                           for several outputs, by id
+      "digit": {"target": "digit", "metric": "cross_entropy", "loss_range": 8},
+      "angle": {"target": "angle", "metric": "mse", "loss_range": 4, "weight": 0.5}}}
 
-With several outputs, a sample loses the weighted sum of what they lose. So each needs a metric that is a mean loss.
+With several outputs, a sample's loss is the weighted sum of their losses, so each metric must be a mean loss.
 
-{"target": "next", "metric": "next_token", "difference_range": 0.5}     for a language model, see `token_stream`
+    {"target": "next", "metric": "next_token", "difference_range": 0.5}     for a language model; see `token_stream`
 
-A sequence loses the mean cross entropy of its positions, in nats, or in bits a byte if the evaluator states
-`bytes_per_token`. Sequences are few, and models differ little on each: `difference_range` says how much at most counts.
+A sequence's loss is its mean cross entropy in nats, or in bits per byte if the evaluator sets `bytes_per_token`. There
+are few sequences and models differ little on each, so `difference_range` caps the per-sample loss difference between
+two models.
 """
 
 from collections.abc import Mapping, Set
@@ -31,10 +32,10 @@ from zarathustra.formats.strict_json import expect_object, validate_keys
 METRIC_NAMES = ("r2", "mse", "mae", "accuracy", "f1", "auroc", "cross_entropy", "next_token")
 RMSE = "rmse"
 HOLDOUT_METRICS = (*METRIC_NAMES, RMSE)  # of `evaluator/2`
-APPROXIMATE_METRICS = ("f1", "auroc")  # of a whole round: they have no loss a sample
-ROUND_METRICS = ("r2", *APPROXIMATE_METRICS)  # compare the samples of a round with each other: a few say nothing
-ADDING_METRICS = ("mse", "mae", "accuracy", "cross_entropy")  # what several outputs lose can be added up
-ERROR_POWERS = {"mae": 1, "mse": 2, "r2": 2, RMSE: 2}  # regression metrics: a sample loses |error| to this power
+APPROXIMATE_METRICS = ("f1", "auroc")  # computed over a whole round, without per-sample losses
+ROUND_METRICS = ("r2", *APPROXIMATE_METRICS)  # compare samples with each other, so they need many per round
+ADDING_METRICS = ("mse", "mae", "accuracy", "cross_entropy")  # their losses can be summed over several outputs
+ERROR_POWERS = {"mae": 1, "mse": 2, "r2": 2, RMSE: 2}  # regression metrics: the loss is |error| to this power
 MAX_LOSS = 1000.0  # no score is beyond ±1000
 NEXT_TOKEN = "next_token"  # noqa: S105  (no password)
 MAX_TOKEN_BYTES = 1000
@@ -42,20 +43,20 @@ MAX_TOKEN_BYTES = 1000
 
 @dataclass(frozen=True)
 class Goal:
-    """What one output should be. `output` is its id, or empty if the architecture has but one."""
+    """The target and metric for one model output. `output` is its id, or empty if the model has only one."""
 
     target: Expression
     metric: str
-    loss_range: float  # a sample's loss beyond it counts as this
+    loss_range: float  # each sample's loss is clipped to this
     weight: float = 1.0
     output: str = ""
-    unit: float = 1.0  # what a loss is multiplied with, before it is cut
-    difference_range: float | None = None  # a difference of two models on a sample beyond it counts as this
+    unit: float = 1.0  # factor applied to each loss before clipping
+    difference_range: float | None = None  # two models' loss difference on a sample is clipped to this
 
 
 @dataclass(frozen=True)
 class Vocabulary:
-    """What a target may name: inputs and labels, and functions."""
+    """The names available in a target expression: input and label columns, and functions."""
 
     columns: Set[str]
     functions: Mapping[str, Function]
@@ -69,19 +70,21 @@ def scale_goal(goal: Goal, scale: float) -> Goal:
 def parse_goals(
     document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...] = METRIC_NAMES
 ) -> tuple[Goal, ...]:
-    """Parse what an evaluator says of the outputs, in the vocabulary of its targets. Raises Invalid."""
+    """Parse an evaluator's target and metric for each output. Raises Invalid."""
     if "outputs" not in document:
-        return (_parse_only(document, vocabulary, metrics),)
+        return (_parse_single_goal(document, vocabulary, metrics),)
     outputs = expect_object(document["outputs"], "outputs")
-    goals = tuple(_parse_part(name, expect_object(value, "an output"), vocabulary) for name, value in outputs.items())
+    goals = tuple(
+        _parse_named_goal(name, expect_object(value, "an output"), vocabulary) for name, value in outputs.items()
+    )
     if not 2 <= len(goals) <= MAX_OUTPUTS:
-        raise Invalid(Reason.BAD_EVALUATOR, "outputs are for an architecture with several", high=MAX_OUTPUTS)
+        raise Invalid(Reason.BAD_EVALUATOR, "outputs must list at least two outputs, up to the limit", high=MAX_OUTPUTS)
     if sum(goal.weight * goal.loss_range for goal in goals) > MAX_LOSS:
-        raise Invalid(Reason.BAD_EVALUATOR, "a sample could lose too much in all outputs together", limit=MAX_LOSS)
+        raise Invalid(Reason.BAD_EVALUATOR, "the weighted sum of the outputs' loss ranges is too large", limit=MAX_LOSS)
     return goals
 
 
-def _parse_only(document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...]) -> Goal:
+def _parse_single_goal(document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...]) -> Goal:
     """Parse the goal of an architecture with one output."""
     metric = _parse_metric(document["metric"], metrics)
     loss_range = _parse_loss_range(document)
@@ -98,7 +101,7 @@ def _parse_only(document: dict[str, object], vocabulary: Vocabulary, metrics: tu
     return Goal(target, metric, loss_range, unit=unit, difference_range=difference_range)
 
 
-def _parse_part(name: str, fields: dict[str, object], vocabulary: Vocabulary) -> Goal:
+def _parse_named_goal(name: str, fields: dict[str, object], vocabulary: Vocabulary) -> Goal:
     validate_keys(fields, "an output", required=("target", "metric", "loss_range"), optional=("weight",))
     return Goal(
         target=_parse_target(fields["target"], vocabulary),
@@ -111,7 +114,7 @@ def _parse_part(name: str, fields: dict[str, object], vocabulary: Vocabulary) ->
 
 def _parse_target(value: object, vocabulary: Vocabulary) -> Expression:
     if not isinstance(value, str):
-        raise Invalid(Reason.BAD_EVALUATOR, "target is not text")
+        raise Invalid(Reason.BAD_EVALUATOR, "target is not a string")
     target = parse_expression(value, vocabulary.functions)
     if unknown := target.names - vocabulary.columns:
         raise Invalid(Reason.BAD_EVALUATOR, "target names an unknown input", name=sorted(unknown)[0])
@@ -120,7 +123,7 @@ def _parse_target(value: object, vocabulary: Vocabulary) -> Expression:
 
 def _parse_metric(value: object, allowed: tuple[str, ...]) -> str:
     if value not in allowed:
-        raise Invalid(Reason.BAD_EVALUATOR, f"metric is none of {', '.join(allowed)}", metric=str(value)[:64])
+        raise Invalid(Reason.BAD_EVALUATOR, f"metric is not one of {', '.join(allowed)}", metric=str(value)[:64])
     return str(value)
 
 

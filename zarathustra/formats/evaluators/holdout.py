@@ -29,7 +29,7 @@ from zarathustra.formats.versions import EVALUATOR_2
 
 FORMAT: Final = EVALUATOR_2
 BLOCKS: Final = 32  # the jackknife leaves out one at a time; the project's `rounds` must equal this
-MIN_ROWS: Final = 500  # with fewer, skewed losses let too many models pass that are no better
+MIN_ROWS: Final = 500  # with fewer, skewed losses cause too many false positives
 MAX_ROWS: Final = MAX_LOSSES
 CODECS: Final[Mapping[str, int]] = {"raw": 0x55, "dag-pb": 0x70}  # from the multicodec table
 

@@ -1,6 +1,6 @@
-"""What draws and targets are computed with if the engine is `cpu` or `cuda`: numpy's own functions.
+"""NumPy's own random generator and math functions, used for samples and targets with the `cpu` and `cuda` engines.
 
-Their last bits depend on processor and version, so operators pin both.
+Their last bits depend on the CPU and the NumPy version, so operators pin both.
 """
 
 from collections.abc import Mapping
@@ -22,5 +22,5 @@ PINNED_FUNCTIONS: Mapping[str, Function] = {
 
 
 def open_generator(key: int) -> np.random.Generator:
-    """Return the random numbers of one key of 128 bits."""
+    """Return a NumPy Philox generator seeded with a 128-bit key."""
     return np.random.Generator(np.random.Philox(key=key))

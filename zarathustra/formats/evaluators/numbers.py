@@ -1,15 +1,15 @@
-"""Numbers in an evaluator's file, within bounds. JSON's `true` is no number, and 1.0 no integer."""
+"""Range-checked parsing of numbers in evaluator files. `true` is not a number, and 1.0 is not an integer."""
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-MAX_BOUND = 1e6  # of what a generator draws and a data set holds
+MAX_BOUND = 1e6  # largest magnitude of generator settings and data set values
 
 
 def parse_number(value: object, name: str) -> float:
     """Return a number within ±MAX_BOUND. Raises Invalid(BAD_EVALUATOR)."""
     if not isinstance(value, int | float) or isinstance(value, bool) or not -MAX_BOUND <= value <= MAX_BOUND:
-        raise Invalid(Reason.BAD_EVALUATOR, f"{name} is not a number within a million")
+        raise Invalid(Reason.BAD_EVALUATOR, f"{name} must be a number within ±1,000,000")
     return float(value)
 
 
@@ -17,7 +17,7 @@ def parse_positive(value: object, name: str, *, high: float = MAX_BOUND) -> floa
     """Return a number above 0 and up to `high`. Raises Invalid(BAD_EVALUATOR)."""
     number = parse_number(value, name)
     if not 0 < number <= high:
-        raise Invalid(Reason.BAD_EVALUATOR, f"{name} is not above 0 and up to its limit", limit=high)
+        raise Invalid(Reason.BAD_EVALUATOR, f"{name} must be above 0 and at most its limit", limit=high)
     return number
 
 

@@ -1,7 +1,7 @@
-"""Random numbers that are the same on every machine and with every version of numpy, which promises only its raw bits.
+"""Random number generation that is identical on every machine and NumPy version.
 
-A stream has the methods of numpy's generator that evaluators use. Behind them are Philox's bits, the exact functions
-and single IEEE operations.
+NumPy guarantees only the raw bits of its generators. `RandomStream` therefore reimplements the methods that evaluators
+use, from raw Philox bits, deterministic math functions and single IEEE operations.
 """
 
 from math import pi, prod
@@ -16,20 +16,20 @@ Size = tuple[int, ...]
 
 
 class Random(Protocol):
-    """What draws: a `RandomStream`, or numpy's generator."""
+    """The random generator interface shared by `RandomStream` and NumPy's `Generator`."""
 
     def random(self, size: Size, /) -> NDArray[np.float64]:
-        """Draw numbers from 0 to below 1."""
+        """Sample uniformly from [0, 1)."""
 
     def integers(self, low: int, high: int, size: Size, /, *, endpoint: bool = False) -> NDArray[np.int64]:
-        """Draw integers from `low` to below `high`, or to `high` with `endpoint`."""
+        """Sample integers from [low, high), or from [low, high] with `endpoint`."""
 
     def standard_normal(self, size: Size, /) -> NDArray[np.float64]:
-        """Draw numbers whose mean is 0 and whose standard deviation is 1."""
+        """Sample from the standard normal distribution."""
 
 
 class RandomStream:
-    """The random numbers that follow from a Philox generator's key, one after the other."""
+    """Reproducible random generator built on the raw bits of a Philox generator."""
 
     def __init__(self, bits: np.random.Philox) -> None:
         self._bits = bits
@@ -43,7 +43,7 @@ class RandomStream:
         return low + (self.random(size) * (high - low + endpoint)).astype(np.int64)
 
     def standard_normal(self, size: Size, /) -> NDArray[np.float64]:
-        """Draw a point in the plane for every two numbers, by the transform of Box and Muller."""
+        """Sample from the standard normal distribution with the Box-Muller transform."""
         distance, angle = self.random((2, -(-prod(size) // 2)))
         distance, angle = np.sqrt(-2 * log(1 - distance)), 2 * pi * angle
         return np.concatenate([distance * cos(angle), distance * sin(angle)])[: prod(size)].reshape(size)

@@ -1,1 +1,1 @@
-"""The ops of `architecture/1`: what each takes, yields, stores and costs, in closed form."""
+"""Specifications of the graph ops: closed-form formulas for their shapes, stored tensors and cost."""

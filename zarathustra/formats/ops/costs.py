@@ -1,12 +1,12 @@
-"""What an op yields and needs, in closed form: the terms that `layers` and `functions` compute for each op.
+"""Types and constants of the op cost model. `layers` and `functions` compute a `Cost` for each op.
 
-Time is counted in *work*: 1 is the time of one FLOP of a large float64 matrix product on the same core. So a price
-holds on any machine, and follows from
+Time is measured in *work*, where 1 is the time of one FLOP of a large float64 matrix product on the same core. This
+makes a cost estimate (a "price") valid on any machine:
 
-    work of a sample   flops + ELEMENT_WORK * elements read, written or held + SAMPLE_CALL_WORK * sample_calls
-    work of a batch    CALL_WORK * calls + STORED_WORK * stored elements, whatever the number of its samples
+    work per sample   flops + ELEMENT_WORK * elements read, written or held + SAMPLE_CALL_WORK * sample_calls
+    work per batch    CALL_WORK * calls + STORED_WORK * stored elements, regardless of the batch size
 
-The constants were fitted with `benchmarks/models/costs.py`, which prints measured time against these forms.
+The constants were fitted with `benchmarks/models/costs.py`, which compares measured times with these formulas.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -21,11 +21,11 @@ Shape = tuple[int, ...]
 ArgumentValue = bool | int | float | Shape
 Arguments = Mapping[str, ArgumentValue]
 
-ELEMENT_WORK = 64  # memory is fetched, and a large result's pages are new to the process
-CALL_WORK = 80_000  # about 5 µs: torch finds the kernel and allocates the result
-SAMPLE_CALL_WORK = 16_000  # the same inside a kernel that treats samples one by one
+ELEMENT_WORK = 64  # memory traffic, plus page faults for large results
+CALL_WORK = 80_000  # about 5 µs for torch to dispatch the kernel and allocate the result
+SAMPLE_CALL_WORK = 16_000  # the same overhead inside a kernel that loops over samples
 STORED_WORK = 24
-MAX_GROWTH = 64  # times that an output's space may exceed its input's: cheap bytes would become costly activations
+MAX_GROWTH = 64  # maximum ratio of output to input positions; otherwise a tiny file could demand huge activations
 
 
 @dataclass(frozen=True)
@@ -40,14 +40,14 @@ class TensorSpec:
 
 @dataclass(frozen=True)
 class Cost:
-    """What one op yields and needs. All but `calls` is for one sample."""
+    """An op's output shape, stored tensors and cost. All counts except `calls` are per sample."""
 
     shape: Shape
-    flops: int  # of arithmetic; what is slower than a matrix product counts as more
+    flops: int  # arithmetic that is slower than a matrix product counts as several FLOPs
     tensors: tuple[TensorSpec, ...] = ()
     workspace: int = 0  # elements held only while the op runs
-    calls: int = 1  # of kernels, for a whole batch
-    sample_calls: int = 0  # of kernels, for each sample again
+    calls: int = 1  # kernel calls per batch
+    sample_calls: int = 0  # additional kernel calls per sample
 
     def compute_work(self, inputs: Sequence[Shape]) -> int:
         """Return the work for each sample, given the shapes of the op's inputs."""
@@ -56,7 +56,7 @@ class Cost:
 
     @property
     def batch_work(self) -> int:
-        """The work for each batch, in addition to that of its samples."""
+        """The fixed work per batch, in addition to the work per sample."""
         return CALL_WORK * self.calls + STORED_WORK * sum(prod(spec.shape) for spec in self.tensors)
 
 
@@ -70,16 +70,16 @@ def require(condition: bool, message: str, shapes: list[Shape]) -> None:
 
 
 def require_growth(before: Shape, after: Shape, shapes: list[Shape]) -> None:
-    """Raise Invalid(TOO_EXPENSIVE) if an op makes far more positions than it gets."""
+    """Raise Invalid(TOO_EXPENSIVE) if an op's output has over MAX_GROWTH times as many positions as its input."""
     if prod(after) > MAX_GROWTH * prod(before):
         raise Invalid(Reason.TOO_EXPENSIVE, "output is far larger than the input", shapes=shapes, limit=MAX_GROWTH)
 
 
 def get_integer(arguments: Arguments, name: str) -> int:
-    """Return an argument that the table of ops declares as an integer: it was checked when it was parsed."""
+    """Return an op's integer argument. Its type was already validated during parsing."""
     return cast(int, arguments[name])
 
 
 def get_shape(arguments: Arguments, name: str) -> Shape:
-    """Return an argument that the table of ops declares as a shape."""
+    """Return an op's shape argument. Its type was already validated during parsing."""
     return cast(Shape, arguments[name])

@@ -1,10 +1,10 @@
-"""What each op costs on the float32 engine, in time and in memory. The unit of work is that of `costs`.
+"""Time and memory estimates ("prices") for each op on the float32 engine, in the work unit defined in `costs`.
 
-The prices must hold for a graph that was built to be slow, so they count what the kernels really do: whole vectors,
-padded copies, short rows, and reading every weight for each batch. They decide which models are accepted, so they
-are frozen by `tests/golden/prices.json`. `benchmarks/models/search.py` compares them with measured time and memory.
+The estimates must hold even for a graph designed to be slow, so they count what the kernels really do: whole vectors,
+padded copies, short rows, and reading every weight for each batch. They decide which models are accepted, so
+`tests/golden/prices.json` freezes them. `benchmarks/models/search.py` compares them with measured time and memory.
 
-A task has at least 16 batches, so the work of a batch includes 1/16 of the work to load the model.
+A task has at least 16 batches, so the work per batch includes 1/16 of the work to load the model.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -19,7 +19,7 @@ from zarathustra.formats.ops.costs import Arguments, Cost, Shape, get_integer
 
 LANES: Final = 16  # floats in a vector: a partial one takes as long as a full one
 TILE_ROWS: Final = 6  # rows of a product that are computed together
-WALKERS: Final = 8  # rows that walk a tree side by side
+WALKERS: Final = 8  # rows that traverse a tree at the same time
 WALKED_ELEMENTS: Final = 2**15  # of the rows and sums in one pass over a forest
 
 # A multiply-add of a large product costs 1.
@@ -52,7 +52,7 @@ class Layout(Enum):
 
 @dataclass(frozen=True)
 class Usage:
-    """The resources of one node. `workspace` and `resident` count elements: per sample, and for the model's life."""
+    """A node's resource use. `workspace` counts temporary elements per sample, `resident` permanently held ones."""
 
     work: int = 0
     batch_work: int = 0
@@ -76,7 +76,7 @@ class _Op:
 def estimate_usage(
     op: str, arguments: Arguments, cost: Cost, *, inputs: Sequence[Shape], layouts: Sequence[Layout]
 ) -> tuple[Usage, Layout]:
-    """Return what a node needs, and the layout of its output. A node holds its own copy even of shared tensors."""
+    """Estimate a node's time and memory, and return its output layout. Tied weights count once per node."""
     wanted = _find_wanted_layout(op, arguments, layouts[0], rank=len(inputs[0]))
     is_reordered = [one is not wanted or one is Layout.UNKNOWN for one in layouts]
     reordered = sum(map(_price_reordering, compress(inputs, is_reordered)))
@@ -129,7 +129,7 @@ def _copy(shape: Shape) -> Usage:
 
 
 def _product(rows: int, terms: int, outputs: int, *, groups: int = 1, runs: int = 1) -> Usage:
-    """Price rows × terms · terms × outputs for each group. A row's terms lie in `runs` separate pieces."""
+    """Estimate a (rows × terms) · (terms × outputs) product per group. Each row lies in `runs` separate pieces."""
     padded, biases = groups * _round_up(outputs), groups * outputs  # without a bias, the engine stores zeros
     work = rows * (padded * (terms + 2 * runs + 8) + ROW * groups)
     return Usage(work, CALL + (WEIGHT + TILE_ROWS) * padded * terms + 16 * ROW * groups, resident=biases)
@@ -141,18 +141,18 @@ def _linear(op: _Op) -> Usage:
 
 
 def _rearrange(weights: int) -> Usage:
-    """Price a temporary copy of weights in another order, which is made when the model is loaded."""
+    """Estimate the cost of a temporary reordered copy of the weights, made when the model is loaded."""
     return Usage(batch_work=WEIGHT // 2 * weights, resident=weights // 2)
 
 
 def _slide(op: _Op) -> Usage:
-    """Price the padded copy of an image, and cutting it into windows."""
+    """Estimate the cost of padding an image and extracting its sliding windows."""
     channels, *space = op.inputs[0]
     return _copy((channels, *(size + 2 * op["padding"] for size in space))) + Usage(batch_work=3 * CALL)
 
 
 def _depthwise(rows: int, terms: int, channels: int, *, dilation: int = 1) -> Usage:
-    """Price windows of one channel. Many places, far apart in memory, can evict each other from the cache."""
+    """Estimate the cost of a depthwise window op. Large kernels read scattered memory and cause cache evictions."""
     lane = 6 if terms <= 9 else 12 if terms <= 49 and channels * dilation <= 2048 else 48
     return Usage(rows * (terms + 2) * (lane * _round_up(channels) + 96), 2 * CALL + WEIGHT * terms * channels)
 
@@ -225,7 +225,7 @@ def _self_attention(op: _Op) -> Usage:
 
 
 def _recurrence(op: _Op) -> Usage:
-    """Price an LSTM; a GRU needs less. Every position is a product of its own, which reads all recurrent weights."""
+    """Estimate the cost of an LSTM (a GRU needs less). Each position's product reads all recurrent weights."""
     length, size = op.output
     step = _product(1, size, 4 * size) + Usage(6 * _price_pass((4, size)), 12 * CALL)
     steps = Usage(length * step.work, length * step.batch_work, workspace=(5 * length + 16) * size)
@@ -233,7 +233,7 @@ def _recurrence(op: _Op) -> Usage:
 
 
 def _rows(shape: Shape, width: int) -> Usage:
-    """Price a softmax or a normalization over rows of `width` elements."""
+    """Estimate the cost of a softmax or normalization over rows of `width` elements."""
     return Usage(prod(shape) // width * (FUNCTION * _round_up(width) + 3 * ROW), CALL, workspace=prod(shape))
 
 
@@ -260,7 +260,7 @@ def _rotary(op: _Op) -> Usage:
 
 
 def _trees(op: _Op) -> Usage:
-    """Price a forest. Rows walk it in groups of WALKERS, so a batch pays for that many more."""
+    """Estimate the cost of a tree ensemble. Rows are processed in groups of WALKERS, so a batch pays for padding."""
     has_sets, features, nodes = op["sets"] > 0, op["in_features"], op["trees"] + 2 * op["splits"]
     walk = (192 if has_sets else 96) * op["steps"] + op["trees"] * (128 + 32 * op["width"])
     row = walk + ELEMENT * ((16 if has_sets else 4) * features + 4 * op["out_features"])
@@ -270,7 +270,7 @@ def _trees(op: _Op) -> Usage:
 
 
 def _count_forest_misses(op: _Op) -> int:
-    """Return the cache lines that a row may have to fetch from memory. The rows of one pass share them."""
+    """Estimate the cache misses per row in a tree ensemble. The rows of one pass share the fetched lines."""
     has_sets, leaves = op["sets"] > 0, op["trees"] + op["splits"]
     size = (leaves + op["splits"]) * (24 if has_sets else 16) + op["member_bytes"] + 4 * leaves * op["width"]
     reads = op["steps"] * (3 if has_sets else 1) + op["trees"] * (2 + op["width"] // LANES)
@@ -279,14 +279,14 @@ def _count_forest_misses(op: _Op) -> int:
 
 
 def _lookup(op: _Op) -> Usage:
-    """Price a binary search. In a large table, each of its last steps waits for memory."""
+    """Estimate the cost of a Lookup's binary search. In a large table, the last steps are cache misses."""
     steps = op["keys"].bit_length()
     search = ROW * (2 + steps) + 4 * MISS * max(0, steps - CACHED_ELEMENTS.bit_length())
     return Usage(prod(op.inputs[0]) * search, 4 * CALL, workspace=6 * prod(op.inputs[0]))
 
 
 def _series(op: _Op) -> Usage:
-    """Price a function that is evaluated in float64, in many passes."""
+    """Estimate the cost of a function (Exp, Log) that is evaluated as a float64 series in many passes."""
     return Usage(48 * ELEMENT * prod(op.output), 12 * CALL, workspace=2 * prod(op.output))
 
 

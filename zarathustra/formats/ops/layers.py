@@ -1,8 +1,9 @@
-"""Closed forms of the ops that store tensors.
+"""Shape and cost formulas for the ops that store tensors.
 
-The docstring of each measure is its closed form, as `docs/ops.md` shows it; a test compares it with the code:
-n elements of one input, m of the output, c inputs, d dimensions of space, gates of a recurrent op; `*kernel` is
-kernel_size d times.
+The docstring of each `measure_*` function ends with its formulas. `docs/ops.md` is generated from these
+docstrings, and a test checks them against the code. In them, n is the number of elements of one input, m that of the
+output, c the number of inputs, d the number of spatial dimensions, and gates the number of gates of a recurrent op.
+`*kernel` is kernel_size repeated d times.
 """
 
 from math import prod
@@ -18,14 +19,16 @@ from zarathustra.formats.ops.costs import (
     require_growth,
 )
 
-READ_POSITIONS = 12  # to read the weights for each sample takes as long as to multiply them at so many positions
+READ_POSITIONS = 12  # reading the weights for a sample takes as long as multiplying them at this many positions
 ROW_FLOPS = 512  # statistics of a row, however short
 EXPONENT_FLOPS = 96  # of a softmax, for each element
 GATE_FLOPS = 1024  # the functions of all gates, for each element of a recurrent op's output
 
 
 def measure_linear(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*rest, in_features)
+    """Validate the input shapes of a Linear layer, and return the output shape and cost.
+
+    takes: (*rest, in_features)
     gives: (*rest, out_features)
     stores: weight (out_features, in_features); bias (out_features) with `bias`
     flops: 2 * n * out_features
@@ -40,7 +43,9 @@ def measure_linear(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 def measure_convolution(spatial_rank: int) -> Measure:
     def measure(shapes: list[Shape], arguments: Arguments) -> Cost:
-        """takes: (in_channels, *space), in_channels and out_channels multiples of groups
+        """Validate the input shapes of Conv1d and Conv2d, and return the output shape and cost.
+
+        takes: (in_channels, *space), in_channels and out_channels multiples of groups
         gives: (out_channels, *[(s + 2 * padding - dilation * (kernel_size - 1) - 1) // stride + 1 for s in space])
         stores: weight (out_channels, in_channels // groups, *kernel); bias (out_channels) with `bias`
         flops: 2 * (m + 12 * out_channels) * in_channels // groups * kernel_size ** d
@@ -77,7 +82,9 @@ def measure_convolution(spatial_rank: int) -> Measure:
 
 def measure_transposed_convolution(spatial_rank: int) -> Measure:
     def measure(shapes: list[Shape], arguments: Arguments) -> Cost:
-        """takes: (in_channels, *space), in_channels and out_channels multiples of groups, output_padding less than
+        """Validate the input shapes of ConvTranspose1d and ConvTranspose2d, and return the output shape and cost.
+
+        takes: (in_channels, *space), in_channels and out_channels multiples of groups, output_padding less than
             stride or dilation
         gives: (out_channels, *[(s - 1) * stride - 2 * padding + dilation * (kernel_size - 1) + output_padding + 1 for
             s in space])
@@ -97,7 +104,7 @@ def measure_transposed_convolution(spatial_rank: int) -> Measure:
 
         reach = dilation * (kernel - 1) + extra + 1 - 2 * get_integer(arguments, "padding")
         space = tuple((size - 1) * stride + reach for size in shape[1:])
-        require(min(space) >= 1, "padding leaves nothing", shapes)
+        require(min(space) >= 1, "padding leaves an empty output", shapes)
         require_growth(shape[1:], space, shapes)
 
         weight = (channels_in, channels_out // groups, *(kernel,) * spatial_rank)
@@ -128,7 +135,9 @@ def _store(weight: Shape, features_out: int, arguments: Arguments) -> tuple[Tens
 
 def measure_batch_norm(ranks: tuple[int, ...]) -> Measure:
     def measure(shapes: list[Shape], arguments: Arguments) -> Cost:
-        """takes: (num_features, *space)
+        """Validate the input shapes of BatchNorm, and return the output shape and cost.
+
+        takes: (num_features, *space)
         gives: (num_features, *space)
         stores: weight (num_features); bias (num_features); running_mean (num_features), not trained; running_var
             (num_features), not trained
@@ -150,7 +159,9 @@ def measure_batch_norm(ranks: tuple[int, ...]) -> Measure:
 
 
 def measure_layer_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*rest, normalized_shape)
+    """Validate the input shapes of LayerNorm, and return the output shape and cost.
+
+    takes: (*rest, normalized_shape)
     gives: (*rest, normalized_shape)
     stores: weight (normalized_shape); bias (normalized_shape)
     flops: 8 * n + 512 * n // normalized_shape
@@ -163,7 +174,9 @@ def measure_layer_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_root_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*rest, normalized_shape)
+    """Validate the input shapes of RMSNorm, and return the output shape and cost.
+
+    takes: (*rest, normalized_shape)
     gives: (*rest, normalized_shape)
     stores: weight (normalized_shape)
     flops: 8 * n + 512 * n // normalized_shape
@@ -175,7 +188,9 @@ def measure_root_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_group_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (num_channels, *space), num_channels a multiple of num_groups, more than one element in a group
+    """Validate the input shapes of GroupNorm, and return the output shape and cost.
+
+    takes: (num_channels, *space), num_channels a multiple of num_groups, more than one element in a group
     gives: (num_channels, *space)
     stores: weight (num_channels); bias (num_channels)
     flops: 8 * n + 512 * num_channels
@@ -184,14 +199,16 @@ def measure_group_norm(shapes: list[Shape], arguments: Arguments) -> Cost:
     groups, channels = get_integer(arguments, "num_groups"), get_integer(arguments, "num_channels")
     require(shape[0] == channels, "first dimension is not num_channels", shapes)
     require(channels % groups == 0, "num_groups does not divide num_channels", shapes)
-    # torch refuses groups of one element, but only in a batch of one sample.
+    # torch rejects groups of one element, but only when the batch has one sample.
     require(prod(shape) > groups, "a group has one element only", shapes)
     flops = 8 * prod(shape) + ROW_FLOPS * channels
     return Cost(shape, flops, (TensorSpec("weight", (channels,)), TensorSpec("bias", (channels,))))
 
 
 def measure_embedding(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (length) of int64
+    """Validate the input shapes of an Embedding, and return the output shape and cost.
+
+    takes: (length) of int64
     gives: (length, embedding_dim)
     stores: weight (num_embeddings, embedding_dim)
     flops: m
@@ -203,7 +220,9 @@ def measure_embedding(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_position_embedding(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (positions, dim), positions ≤ length
+    """Validate the input shapes of PosEmbedding, and return the output shape and cost.
+
+    takes: (positions, dim), positions ≤ length
     gives: (positions, dim)
     stores: weight (length, dim)
     flops: n
@@ -215,7 +234,9 @@ def measure_position_embedding(shapes: list[Shape], arguments: Arguments) -> Cos
 
 
 def measure_self_attention(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (length, embed_dim), embed_dim a multiple of num_heads
+    """Validate the input shapes of SelfAttention, and return the output shape and cost.
+
+    takes: (length, embed_dim), embed_dim a multiple of num_heads
     gives: (length, embed_dim)
     stores: qkv.weight (3 * embed_dim, embed_dim); qkv.bias (3 * embed_dim); projection.weight (embed_dim, embed_dim);
         projection.bias (embed_dim)
@@ -243,7 +264,9 @@ def measure_self_attention(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 def measure_recurrence(gates: int) -> Measure:
     def measure(shapes: list[Shape], arguments: Arguments) -> Cost:
-        """takes: (length, input_size)
+        """Validate the input shapes of an LSTM or GRU, and return the output shape and cost.
+
+        takes: (length, input_size)
         gives: (length, hidden_size)
         stores: weight_ih_l0 (gates * hidden_size, input_size); weight_hh_l0 (gates * hidden_size, hidden_size);
             bias_ih_l0 (gates * hidden_size) with `bias`; bias_hh_l0 (gates * hidden_size) with `bias`

@@ -1,9 +1,9 @@
-"""What a score costs with the engine `cpu` or `cuda`. `costs` has the prices of their ops."""
+"""Scoring cost estimates and limits for the `cpu` and `cuda` engines. The costs of their ops are in `costs`."""
 
 from zarathustra.formats.ops.prices import ScorePrice
 
-# Five minutes on a core that multiplies matrices at 14 GFLOP/s, as it does with pinned kernels. The second run is the
-# guard's, and rows are not dealt.
+# The budget is five minutes on a core that multiplies matrices at 14 GFLOP/s, the speed with pinned kernels. The second
+# run is the stability check. Rows are sampled with replacement, so there is no shuffling cost.
 PINNED_PRICE = ScorePrice(
     runs=2,
     drawn=512,

@@ -1,7 +1,7 @@
-"""The ops that a model of an open-architecture project may use: those of `architecture/1`, and the ones defined here.
+"""The ops available to open-architecture models: those of `architecture/1`, plus the ones defined here.
 
-Only the float32 engine computes them. A project lists its ops by name, so an op never changes or gains an argument.
-The docstrings of the measures are read as those of `layers` are.
+Only the float32 engine implements the extra ops. A project lists its ops by name, so an op must never change or gain an
+argument. `layers` explains the format of the `measure_*` docstrings.
 """
 
 from collections.abc import Mapping
@@ -30,7 +30,9 @@ MAX_MEMBER_BYTES: Final = 2**26
 
 
 def measure_affine(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*sizes), where each size of `shape` is 1 or the input's
+    """Validate the input shapes of Affine, and return the output shape and cost.
+
+    takes: (*sizes), where each size of `shape` is 1 or the input's
     gives: (*sizes)
     stores: scale (*shape) if scale; shift (*shape) if shift
     flops: 2 * n
@@ -42,7 +44,9 @@ def measure_affine(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_expand(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*sizes), where each size is 1 or that of `shape`
+    """Validate the input shapes of Expand, and return the output shape and cost.
+
+    takes: (*sizes), where each size is 1 or that of `shape`
     gives: (*shape)
     flops: 0
     """
@@ -56,7 +60,9 @@ def _broadcasts(small: Shape, large: Shape) -> bool:
 
 
 def measure_gather(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*sizes), dim among its dimensions
+    """Validate the input shapes of Gather, and return the output shape and cost.
+
+    takes: (*sizes), dim among its dimensions
     gives: (*sizes[: dim - 1], count, *sizes[dim:])
     stores: index (count) as I32
     flops: 0
@@ -67,7 +73,9 @@ def measure_gather(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_lookup(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*sizes) of at most four dimensions
+    """Validate the input shapes of Lookup, and return the output shape and cost.
+
+    takes: (*sizes) of at most four dimensions
     gives: (*sizes, width)
     stores: key (keys); value (keys + 1, width)
     flops: 0
@@ -78,7 +86,9 @@ def measure_lookup(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_choice(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (*sizes), the same for all three inputs
+    """Validate the input shapes of Where, and return the output shape and cost.
+
+    takes: (*sizes), the same for all three inputs
     gives: (*sizes)
     flops: n
     """
@@ -87,7 +97,9 @@ def measure_choice(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def measure_trees(shapes: list[Shape], arguments: Arguments) -> Cost:
-    """takes: (in_features), out_features a multiple of width, and trees a multiple of their quotient
+    """Validate the input shapes of a tree ensemble (Trees), and return the output shape and cost.
+
+    takes: (in_features), out_features a multiple of width, and trees a multiple of their quotient
     gives: (out_features)
     stores: tree_splits (trees) as I32; kind (trees + 2 * splits) as U8; feature (splits) as U16;
         threshold (splits - sets); set_bytes (sets) as U16; members (member_bytes) as U8; value (trees + splits, width)
@@ -112,7 +124,7 @@ def measure_trees(shapes: list[Shape], arguments: Arguments) -> Cost:
 
 
 def _define(meaning: str, measure: Measure = functions.measure_elementwise, **arguments: ArgumentKind) -> Operation:
-    return Operation(meaning, measure, prices.MOVE, arguments, is_exact=True)  # no legacy engine charges that price
+    return Operation(meaning, measure, prices.MOVE, arguments, is_exact=True)  # unused: no legacy engine has these ops
 
 
 NEW_OPERATIONS: Final[Mapping[str, Operation]] = {
@@ -134,7 +146,7 @@ NEW_OPERATIONS: Final[Mapping[str, Operation]] = {
     ),
     "Expand": _define("x, repeated along its dimensions of size 1", measure_expand, shape=Dimensions()),
     "Gather": _define(
-        "the parts of dim that index lists, counting from 0",
+        "the slices along dim at the 0-based positions in index",
         measure_gather,
         dim=Integer(high=MAX_RANK - 1, default=1),
         count=Integer(),
@@ -159,7 +171,7 @@ NEW_OPERATIONS: Final[Mapping[str, Operation]] = {
     "Log": _define("the natural logarithm of x"),
     "Sqrt": _define("√x"),
     "Reciprocal": _define("1 / x"),
-    "Round": _define("the nearest integer, and the even one of two"),
+    "Round": _define("the nearest integer, with ties to even"),
     "Erf": _define("the error function of x"),
 }
 OPEN_OPERATIONS: Final[Mapping[str, Operation]] = {**OPERATIONS, **NEW_OPERATIONS}

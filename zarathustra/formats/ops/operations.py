@@ -1,9 +1,8 @@
-"""The table of ops of `architecture/1`: what each one takes, yields, stores and costs, in closed form.
+"""The table of `architecture/1` ops, with each op's meaning, arguments, and shape and cost formulas.
 
-Shapes are those of one sample: the batch dimension is not written, and dimension 1 is the first one of a sample.
-No op mixes samples, so a score cannot depend on what else is in its batch.
-
-`costs` says what a closed form consists of; those of the ops are in `layers` and `functions`.
+Shapes describe one sample, so the batch dimension is omitted and dimension 1 is a sample's first. No op mixes samples,
+so a score cannot depend on the rest of the batch. `costs` defines the cost model, and `layers` and `functions` hold the
+formulas.
 """
 
 from collections.abc import Mapping
@@ -38,7 +37,7 @@ class Number:
 
 @dataclass(frozen=True)
 class Dimensions:
-    """A whole sample shape."""
+    """The type of an op argument that is the full shape of a sample."""
 
     default: None = None
 
@@ -48,15 +47,15 @@ ArgumentKind = Integer | Flag | Number | Dimensions
 
 @dataclass(frozen=True)
 class Operation:
-    """`meaning` is what the op computes, for `docs/ops.md`; `scoring/model.py` builds the layer that does."""
+    """The specification of one op. `meaning` describes what it computes, for `docs/ops.md`."""
 
     meaning: str
     measure: Measure
-    price: prices.OpPrice  # with the engine `exact`
+    price: prices.OpPrice  # cost on the `exact` engine
     arguments: Mapping[str, ArgumentKind] = field(default_factory=dict)
-    max_inputs: int = 1  # more than one: at least two
+    max_inputs: int = 1  # an op that allows several inputs needs at least two
     is_indexed: bool = False  # its input holds integers
-    is_exact: bool = False  # the engines `cpu` and `cuda` do not have it
+    is_exact: bool = False  # not available on the `cpu` and `cuda` engines
 
 
 _CONVOLUTION: Mapping[str, ArgumentKind] = {
@@ -83,7 +82,8 @@ _RECURRENCE: Mapping[str, ArgumentKind] = {
 _FEATURES = {"num_features": Integer()}
 _SOFTMAX = {"dim": Integer(low=-1, high=MAX_RANK - 1, default=-1)}
 
-# Append-only: an architecture on IPFS keeps its meaning. `make generate` writes `docs/ops.md` from this table.
+# Append-only, so that published architectures keep their meaning. `make generate` writes `docs/ops.md` from
+# this table.
 OPERATIONS: Mapping[str, Operation] = {
     "Linear": Operation(
         "x · weightᵀ + bias, over the last dimension",
@@ -92,18 +92,18 @@ OPERATIONS: Mapping[str, Operation] = {
         {"in_features": Integer(), "out_features": Integer(), "bias": Flag(default=True)},
     ),
     "Conv1d": Operation(
-        "cross-correlation with zero padding, space of one dimension",
+        "cross-correlation with zero padding, over one spatial dimension",
         layers.measure_convolution(1),
         prices.CONVOLUTION,
         _CONVOLUTION,
     ),
     "Conv2d": Operation(
-        "as Conv1d, space of two dimensions",
+        "like Conv1d, over two spatial dimensions",
         layers.measure_convolution(2),
         prices.CONVOLUTION,
         {**_CONVOLUTION, "kernel_size": Integer(high=32)},
     ),
-    "MaxPool2d": Operation("maximum of each window; padding never is one", functions.measure_pool, prices.POOL, _POOL),
+    "MaxPool2d": Operation("maximum of each window, ignoring padding", functions.measure_pool, prices.POOL, _POOL),
     "AvgPool2d": Operation("mean of each window; padding counts as zero", functions.measure_pool, prices.POOL, _POOL),
     "AdaptiveAvgPool2d": Operation(
         "mean of window i, from ⌊i · size / output_size⌋ to ⌈(i + 1) · size / output_size⌉ in height and width",
@@ -112,13 +112,13 @@ OPERATIONS: Mapping[str, Operation] = {
         {"output_size": Integer(high=256)},
     ),
     "BatchNorm1d": Operation(
-        "(x − running_mean) / √(running_var + 10⁻⁵) · weight + bias, space of no or one dimension",
+        "(x − running_mean) / √(running_var + 10⁻⁵) · weight + bias, with zero or one spatial dimension",
         layers.measure_batch_norm((1, 2)),
         prices.MOVE,
         _FEATURES,
     ),
     "BatchNorm2d": Operation(
-        "as BatchNorm1d, space of two dimensions",
+        "like BatchNorm1d, with two spatial dimensions",
         layers.measure_batch_norm((3,)),
         prices.MOVE,
         _FEATURES,
@@ -130,7 +130,7 @@ OPERATIONS: Mapping[str, Operation] = {
         {"normalized_shape": Integer()},
     ),
     "Embedding": Operation(
-        "the row of weight that each integer names",
+        "the row of weight at each integer index",
         layers.measure_embedding,
         prices.MOVE,
         {"num_embeddings": Integer(high=MAX_EMBEDDINGS), "embedding_dim": Integer()},
@@ -163,12 +163,12 @@ OPERATIONS: Mapping[str, Operation] = {
     ),
     "Softmax": Operation("exp(x) / Σ exp(x), over dim", functions.measure_softmax, prices.ROW_FUNCTION, _SOFTMAX),
     "LogSoftmax": Operation("x − log Σ exp(x), over dim", functions.measure_softmax, prices.ROW_FUNCTION, _SOFTMAX),
-    "Flatten": Operation("all dimensions as one", functions.measure_flatten, prices.MOVE),
+    "Flatten": Operation("x flattened to one dimension", functions.measure_flatten, prices.MOVE),
     "Reshape": Operation(
         "the same elements in another shape", functions.measure_reshape, prices.MOVE, {"shape": Dimensions()}
     ),
     "Transpose": Operation(
-        "two dimensions exchanged",
+        "x with dimensions a and b swapped",
         functions.measure_transpose,
         prices.MOVE,
         {"a": Integer(high=MAX_RANK - 1, default=1), "b": Integer(high=MAX_RANK - 1, default=2)},
@@ -183,20 +183,20 @@ OPERATIONS: Mapping[str, Operation] = {
         "the product of the inputs, from left to right", functions.measure_combination, prices.MOVE, max_inputs=8
     ),
     "Concat": Operation(
-        "the inputs side by side along dim",
+        "the inputs concatenated along dim",
         functions.measure_concatenation,
         prices.MOVE,
         {"dim": Integer(high=MAX_RANK - 1, default=1)},
         max_inputs=16,
     ),
     "LSTM": Operation(
-        "the hidden state after each position of one layer; it starts as zero; gates in the order i, f, g, o",
+        "the hidden state at each position of a single-layer LSTM with zero initial state; gate order i, f, g, o",
         layers.measure_recurrence(4),
         prices.RECURRENCE,
         _RECURRENCE,
     ),
     "GRU": Operation(
-        "as LSTM; gates in the order r, z, n",
+        "the hidden state at each position of a single-layer GRU with zero initial state; gate order r, z, n",
         layers.measure_recurrence(3),
         prices.RECURRENCE,
         _RECURRENCE,
@@ -208,7 +208,7 @@ OPERATIONS: Mapping[str, Operation] = {
         _TRANSPOSED,
     ),
     "ConvTranspose2d": Operation(
-        "the same of Conv2d",
+        "the gradient of Conv2d with respect to its input",
         layers.measure_transposed_convolution(2),
         prices.TRANSPOSED,
         {**_TRANSPOSED, "kernel_size": Integer(high=32)},
@@ -219,10 +219,10 @@ OPERATIONS: Mapping[str, Operation] = {
         prices.SUM,
         {"num_groups": Integer(), "num_channels": Integer()},
     ),
-    "Sub": Operation("the first input less the second", functions.measure_combination, prices.MOVE, max_inputs=2),
+    "Sub": Operation("the first input minus the second", functions.measure_combination, prices.MOVE, max_inputs=2),
     "MatMul": Operation("the matrix product of two inputs", functions.measure_matrix_product, prices.SUM, max_inputs=2),
     "Slice": Operation(
-        "every step-th part of dim from start, which counts from 0, to before stop",
+        "x[start:stop:step] along dim, with 0-based indices",
         functions.measure_slice,
         prices.MOVE,
         {
@@ -249,14 +249,14 @@ OPERATIONS: Mapping[str, Operation] = {
         is_exact=True,
     ),
     "Rotary": Operation(
-        "each head of `size` features turned by its position: feature i and i + size / 2 by p / base^(2 · i / size)",
+        "RoPE: at position p, features i and i + size / 2 of each head are rotated by p / base^(2 · i / size)",
         functions.measure_rotation,
         prices.MOVE,
         {"size": Integer(low=2, high=1024), "base": Number(1.0, 1e9, default=10_000.0)},
         is_exact=True,
     ),
     "FastGELU": Operation(
-        "x / (1 + exp(−√(8 / π) · (x + 0.044715 · x³))), which is near to GELU",
+        "x / (1 + exp(−√(8 / π) · (x + 0.044715 · x³))), the tanh approximation of GELU",
         functions.measure_elementwise,
         prices.FUNCTION,
         is_exact=True,

@@ -1,12 +1,12 @@
-"""The limits of the bit-exact engines, and the prices of ops on the legacy engine `exact`.
+"""Limits of the bit-exact engines, and cost estimates ("prices") for the ops on the legacy `exact` engine.
 
-Work is counted as in `costs`, whose closed forms of FLOPs, elements and tensors hold here, too. An op's price adds
+Work is measured as in `costs`, with the same formulas for FLOPs, elements and tensors. An op's price adds:
 
-    work of a sample   element * elements read, written or held
-    work of a batch    run + step * steps + STORED_WORK * stored elements
+    work per sample   element * elements read, written or held
+    work per batch    run + step * steps + STORED_WORK * stored elements
 
-Steps follow one another: the places of a kernel, or the positions of a sequence.
-The prices were fitted with `benchmarks/models/costs.py`.
+Steps are sequential iterations: the offsets of a kernel, or the positions of a sequence. The prices were fitted with
+`benchmarks/models/costs.py`.
 """
 
 from collections.abc import Sequence
@@ -22,7 +22,7 @@ STORED_WORK = 40  # memory is slow, and each batch reads all weights
 
 @dataclass(frozen=True)
 class OpPrice:
-    """The work of an op beside its FLOPs."""
+    """An op's overhead on the `exact` engine, on top of its FLOPs: work per element, per batch and per step."""
 
     element: int
     run: int
@@ -33,7 +33,7 @@ class OpPrice:
         return cost.flops + self.element * (sum(map(prod, inputs)) + prod(cost.shape) + cost.workspace)
 
     def compute_batch_work(self, cost: Cost, arguments: Arguments) -> int:
-        """Return the work for each batch, in addition to that of its samples."""
+        """Return the fixed work per batch, in addition to the work per sample."""
         kernel = arguments.get("kernel_size")
         steps = kernel ** (len(cost.shape) - 1) if isinstance(kernel, int) else cost.shape[0]
         return self.run + self.step * steps + STORED_WORK * sum(prod(spec.shape) for spec in cost.tensors)
@@ -53,21 +53,24 @@ RECURRENCE = OpPrice(element=128, run=3_000_000, step=6_000_000)
 
 @dataclass(frozen=True)
 class ScorePrice:
-    """The work of what surrounds a model, and what a stranger's file may cost before an operator earns a fee."""
+    """An engine's cost estimates for the work around a model (sampling, metrics, data), and its resource limits.
 
-    runs: int  # of the model in each round
-    drawn: int  # to draw an element, and for each operation of the target on it
-    scored: int  # for the metric, each element of the output
-    loaded: int  # to check a number of the data set
-    dealt: int  # to shuffle a row, if a task uses none twice
-    sent: int  # to hand a byte of the data set to the owner's code
+    The limits bound what an untrusted file can cost an operator before it earns a fee.
+    """
+
+    runs: int  # model runs per round
+    drawn: int  # work to generate an element, and for each target operation on it
+    scored: int  # work for the metric, per output element
+    loaded: int  # work to validate one value of the data set
+    dealt: int  # work to shuffle one row, when sampling without replacement
+    sent: int  # work to send one byte of the data set to a Python evaluator
     max_work: int
     max_sample_flops: int
     max_sample_activations: int  # elements, sum of all nodes
-    read: int = 512  # as `scored`, for the logits of a late output
+    read: int = 512  # like `scored`, for lazily computed logits
     max_parameters: int = 50_000_000
     max_base_bytes: int = MAX_DATA_BYTES
-    max_live_elements: int = 2**22  # of a sample, held at one time
+    max_live_elements: int = 2**22  # per sample, in memory at once
     max_nodes: int = 512
     max_resident_elements: int = 0  # only the float32 engine counts them
 
@@ -85,18 +88,18 @@ EXACT_PRICE = ScorePrice(
     max_sample_activations=64_000_000,
 )
 
-# Twenty minutes on such a core: for models that operators take only if they say so.
+# Twenty minutes on such a core, for large models that operators must opt in to.
 LARGE_PRICE = replace(
     EXACT_PRICE,
     max_work=48_000_000_000_000,
     max_sample_flops=1_000_000_000_000,
     max_sample_activations=2_000_000_000,
-    max_parameters=5 * 2**24,  # at 14 bytes each, and with all else, they fit into a worker's memory
+    max_parameters=5 * 2**24,  # at 14 bytes each, these fit in a worker's memory with everything else
     max_base_bytes=STANDARD_MODEL_BYTES,
     max_live_elements=2**25,
 )
 
-# The same minutes for the float32 engine, whose ops are priced in `float32_prices`.
+# The same time budgets for the float32 engine, whose op costs are in `float32_prices`.
 FLOAT32_PRICE = replace(
     EXACT_PRICE,
     read=32,

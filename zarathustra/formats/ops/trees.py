@@ -85,7 +85,7 @@ def _link(is_split: NDArray[np.bool_], tree_splits: Indices, max_depth: int) -> 
     roots = ends - sizes.astype(np.int32)
     earlier = np.zeros(len(is_split) + 1, np.int32)  # the splits before each node
     np.cumsum(is_split, out=earlier[1:])
-    _require((earlier[ends] - earlier[roots] == tree_splits).all(), "a tree has another number of splits")
+    _require((earlier[ends] - earlier[roots] == tree_splits).all(), "a tree's splits do not match tree_splits")
 
     # Each earlier split has two children, and each tree so far has a root.
     children = 2 * earlier[:-1] + np.repeat(np.arange(1, len(roots) + 1, dtype=np.int32), sizes)

@@ -1,4 +1,4 @@
-"""Applies a preprocessing: raw columns to model inputs, and model outputs to predictions."""
+"""Applies a project's preprocessing: turns raw columns into model inputs, and model outputs into predictions."""
 
 from collections import Counter
 from collections.abc import Sequence
@@ -102,7 +102,7 @@ def is_present(values: Array) -> NDArray[np.bool_]:
 
 
 def fold_text(text: str) -> str:
-    """Return the key by which categories are compared: case, Unicode form and a final full stop do not matter."""
+    """Normalize a category name for comparison, ignoring case, Unicode form and trailing full stops."""
     return normalize("NFC", clean_text(text)).casefold().rstrip(".")
 
 
@@ -137,7 +137,7 @@ def _encode_column(column: Column, values: Array) -> NDArray[np.float32]:
     if index is not None and values.ndim == 2 and index < values.shape[1]:
         values = values[:, index]
     elif index is not None or values.ndim != 1:
-        raise Invalid(Reason.BAD_DATA, f"{column.name!r} has another shape than in training", shape=values.shape)
+        raise Invalid(Reason.BAD_DATA, f"{column.name!r} has a different shape than in training", shape=values.shape)
     if isinstance(column, CategoryColumn):
         is_category = match_categories(column.categories, values)[:, None] == np.arange(len(column.categories))
         return np.asarray(is_category, np.float32)
@@ -176,7 +176,7 @@ def _scale_images(images: ImagePreprocessing, values: Array) -> NDArray[np.float
     elif values.ndim == 4 and images.channels_last:
         values = values.transpose(0, 3, 1, 2)
     if values.shape[1:] != images.shape:
-        message = "the images have another shape (channels, height, width) than in training"
+        message = "the images have a different shape (channels, height, width) than in training"
         raise Invalid(Reason.BAD_DATA, message, found=values.shape[1:], expected=images.shape)
     if values.dtype.kind not in "fiub" or not np.isfinite(values).all():
         raise Invalid(Reason.BAD_DATA, "the images contain values that are not finite numbers")

@@ -65,7 +65,7 @@ DATE_ORDERS: Final = ("", "ymd", "dmy", "mdy")  # empty: the training file store
 
 
 def encode_preprocessing(preprocessing: Preprocessing) -> bytes:
-    """Return the file. Floats keep all their digits, so parsing it gives the same values back."""
+    """Serialize a preprocessing file. Floats keep all their digits, so parsing it gives the same values back."""
     fields, is_raw = asdict(preprocessing), isinstance(preprocessing, RawPreprocessing)
     if isinstance(preprocessing, TextPreprocessing):
         document = {"kind": "text", "tokenizer": fields.pop("has_tokenizer"), **fields}
@@ -100,7 +100,7 @@ def _drop_none(fields: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def parse_preprocessing(raw: bytes) -> Preprocessing:
-    """Parse and check a preprocessing file. Raises Invalid with the reason why it is refused."""
+    """Parse and validate a preprocessing file. Raises Invalid with the reason if it is rejected."""
     document = parse_object(raw, max_bytes=MAX_BYTES)
     if (name := document.pop("format", None)) not in (FORMAT, RAW_FORMAT):
         raise Invalid(Reason.BAD_FORMAT, f"format is neither {FORMAT} nor {RAW_FORMAT}")

@@ -1,4 +1,4 @@
-"""What a preprocessing file describes: the columns of a table, images or a text, and the target."""
+"""Data classes for a preprocessing file: table columns, images or text, and the prediction target."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -84,7 +84,7 @@ class Target:
 
 @dataclass(frozen=True)
 class TablePreprocessing:
-    """The input columns in the order of their features. `decimal` is the training file's decimal mark."""
+    """Preprocessing for a table: its input columns in feature order, and the training file's `decimal` mark."""
 
     columns: tuple[NumberColumn | CategoryColumn, ...]
     target: Target
@@ -102,10 +102,10 @@ class RawPreprocessing:
 
 @dataclass(frozen=True)
 class ImagePreprocessing:
-    """Images of `shape` (channels, height, width).
+    """Preprocessing for images of `shape` (channels, height, width).
 
-    A pixel becomes `(value − low) / (high − low)`, clipped to 0…1 and rounded to float16.
-    Raw images are height × width, or have a channel axis, which comes last if `channels_last`.
+    A pixel becomes `(value − low) / (high − low)`, clipped to 0…1 and rounded to float16. Raw images are height ×
+    width, or have a channel axis, which comes last if `channels_last`.
     """
 
     name: str
@@ -118,7 +118,7 @@ class ImagePreprocessing:
 
 @dataclass(frozen=True)
 class TextPreprocessing:
-    """Sequences of `length` tokens. Tokens are UTF-8 bytes, unless the training file holds a `tokenizer` tensor."""
+    """Preprocessing for text: sequences of `length` tokens, which are UTF-8 bytes unless there is a tokenizer."""
 
     length: int
     vocabulary: int

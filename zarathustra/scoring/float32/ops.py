@@ -1,4 +1,4 @@
-"""Float32 implementations of the `architecture/1` ops, built from kernels. See `docs/reference/ops.md`.
+"""Float32 implementations of the `architecture/1` ops, built from kernels. See `docs/ops.md`.
 
 NumPy is used here only to move values or apply single IEEE operations. Every op flushes tiny results to zero, leaves
 its inputs unchanged, and treats samples independently. The first axis is the batch. Convolution and pooling return

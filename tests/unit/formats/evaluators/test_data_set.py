@@ -266,7 +266,7 @@ def test_open_task__no_rows_to_share__draws_each_round_from_its_sub_seed(raw_arc
     [
         (63, {}, "too few rows"),
         (127, {"augment": [{"change": "mix", "share": 0.5}]}, "too few rows"),
-        (640, {"samples": 41}, "too few rows: a task uses none twice (rows=640 needed=656 rounds=16 samples=41)"),
+        (640, {"samples": 41}, "too few rows: a task uses each row at most once (rows=640 needed=656 rounds=16 samples=41)"),
         (640, {"samples": 3}, "samples is not an integer in its range"),
         (4_095, {"metric": "r2"}, "too few rows"),
         (8_000, {"metric": "f1", "samples": 255}, "samples is not an integer in its range"),

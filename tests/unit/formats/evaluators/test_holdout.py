@@ -45,7 +45,7 @@ def test_prepare_evaluator__any_other_file__is_refused(file: bytes) -> None:
         ({"holdout": {"rows": 501, "codec": ["raw"]}}, "holdout.codec"),
         ({"holdout": {"rows": 501}}, "holdout has wrong keys"),
         ({"data": {"cid": "bafk", "rows": 31, "labels": {"y": 1}}}, "too few rows"),
-        ({"metric": "median"}, "metric is none of"),
+        ({"metric": "median"}, "metric is not one of"),
     ],
 )
 def test_prepare_evaluator__malformed_or_random__is_refused(changes: dict[str, Any], message: str) -> None:
@@ -61,7 +61,7 @@ def test_prepare_evaluator__inexact_engine_or_other_rounds__is_refused() -> None
 
 
 def test_parse_evaluator__rmse_in_the_first_format__is_refused_as_by_earlier_releases() -> None:
-    with pytest.raises(Invalid, match="metric is none of"):
+    with pytest.raises(Invalid, match="metric is not one of"):
         parse_evaluator(evaluator(metric="rmse"))
 
 

@@ -1,6 +1,6 @@
-"""How a contributor trains: any torch loop on the published architecture, then `save_parameters`.
+"""Trains the example with torch. Any training loop works, as long as it ends with `save_parameters`.
 
-python examples/square/train.py ARCHITECTURE_FILE PARAMETERS_FILE --seconds 3
+python train.py ARCHITECTURE_FILE PARAMETERS_FILE --seconds 3
 """
 
 import argparse
@@ -11,7 +11,7 @@ import torch
 
 from zarathustra.scoring.model import build_module, save_parameters
 
-INTERVAL = (-2.0, 2.0)  # `evaluator.json` draws x from it
+INTERVAL = (-2.0, 2.0)  # the range from which `evaluator.json` samples x
 BATCH = 512
 LEARNING_RATE = 5e-3
 BETA_MEAN, BETA_SQUARE, EPSILON = 0.9, 0.999, 1e-8
@@ -33,7 +33,7 @@ def main() -> None:
 
 
 def train(architecture: bytes, *, seconds: float) -> tuple[bytes, float]:
-    """Train for `seconds`. Return the parameters and the last loss (mean squared error)."""
+    """Train for `seconds`, and return the weights and the last mean squared error."""
     module = build_module(architecture)
     adam = Adam(list(module.parameters()))
     low, high = INTERVAL
@@ -47,7 +47,7 @@ def train(architecture: bytes, *, seconds: float) -> tuple[bytes, float]:
 
 
 class Adam:
-    """Adam in a few lines: `torch.optim.Adam` first imports torch's compiler, which takes longer than the training."""
+    """A minimal Adam optimizer. `torch.optim.Adam` imports torch's compiler, which takes longer than the training."""
 
     def __init__(self, parameters: list[torch.Tensor]) -> None:
         self._parameters = parameters
@@ -56,7 +56,7 @@ class Adam:
         self._steps = 0
 
     def step(self, loss: torch.Tensor) -> None:
-        """Make one step against the gradient of `loss`."""
+        """Take one gradient descent step on `loss`."""
         self._steps += 1
         gradients = torch.autograd.grad(loss, self._parameters)
         with torch.no_grad():

@@ -7,9 +7,10 @@ from tools.promises import Promises, load_promises, read_promises
 from zarathustra.chain.deployments.releases import NEWEST, RELEASES
 
 
+@pytest.mark.filterwarnings("ignore:zarathustra.* is deprecated:DeprecationWarning")  # it imports every old path
 @pytest.mark.parametrize("version", [release.name for release in RELEASES if release is not NEWEST])
 def test_promises__of_an_earlier_release__are_kept(version: str) -> None:
-    """What this names is gone or needs more: offer it as before, beside what replaces it."""
+    """Each listed name was removed or has a new required argument. Restore it, alongside its replacement."""
     assert load_promises(GOLDEN / "promises" / f"{version}.json").find_broken(read_promises()) == []
 
 

@@ -58,4 +58,4 @@ async def test_simnet__project_of_each_kind__promotes_the_better_model_and_anyon
     assert problems == dict.fromkeys(["receipt", *CHECKS], "")
     forged = receipt.replace(b'"outcome": "IMPROVED"', b'"outcome": "WORSE"')
     found = await verify_receipt(reader, forged, evaluate=evaluate)
-    assert found == problems | {"receipt": "the chain says something else: outcome"}
+    assert found == problems | {"receipt": "these fields differ from the chain: outcome"}

@@ -131,7 +131,7 @@ def _build_table_script(table: RawPreprocessing, metric: str, *, rows: int) -> S
         objective = 'objective="binary"' if classes == 2 else f'objective="multiclass",\n    num_class={classes}'
     rounds = min(MAX_ROUNDS, MAX_TREES // max(1, classes))
     settings = TABLE_SETTINGS.format(objective=objective, rounds=rounds, threads=int(rows * len(names) < LARGE_TABLE))
-    is_ambiguous = len({name.replace(" ", "_") for name in names}) < len(names)  # as LightGBM stores them
+    is_ambiguous = len({name.replace(" ", "_") for name in names}) < len(names)  # LightGBM replaces spaces
     renaming = RENAMING if is_ambiguous or any(map(UNUSABLE_NAME.search, names)) else ""
     loading = TABLE_LOADING.format(codes=".cat.codes" if classes else "", renaming=renaming)
     steps = (

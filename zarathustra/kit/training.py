@@ -217,7 +217,7 @@ if FROM_BASELINE and best <= baseline:
 def write_training(
     project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
 ) -> dict[str, bytes]:
-    """Return the script and the notebook by their names, if the project has any. Raises Invalid for a bad file."""
+    """Return a project's training script and notebook by file name, if it has any. Raises Invalid for a bad file."""
     if (script := _choose_script(architecture, evaluator, preprocessing, "champion.safetensors")) is None:
         return {}
     tries, submits = ("would it win? This is free", "pays the bond and submits it")

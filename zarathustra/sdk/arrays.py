@@ -67,7 +67,7 @@ def normalise_data_set(content: bytes) -> bytes:
     Raises Invalid(BAD_DATA) if the file is not safetensors, and like `encode_data_set`.
     """
     if not is_safetensors(content):
-        raise Invalid(Reason.BAD_DATA, f"found {describe_content(content)}, wanted a safetensors file; {ADVICE}")
+        raise Invalid(Reason.BAD_DATA, f"found {describe_content(content)}, expected a safetensors file; {ADVICE}")
     arrays = decode_arrays(content)
     return content if all(values.dtype in DATA for values in arrays.values()) else encode_data_set(arrays)
 
@@ -91,7 +91,7 @@ def to_array(values: Any) -> NDArray[Any]:
 def _cast(name: str, values: NDArray[Any], dtypes: tuple[np.dtype[Any], ...]) -> NDArray[Any]:
     """Return a C-contiguous array in its own dtype if that is allowed, or else in the first that loses no value."""
     if values.dtype.kind not in "fiub":
-        raise Invalid(Reason.BAD_SHAPE, "tensor holds no numbers", name=name, dtype=values.dtype)
+        raise Invalid(Reason.BAD_SHAPE, "the tensor is not numeric", name=name, dtype=values.dtype)
     if values.dtype in dtypes:
         return np.asarray(values, values.dtype.newbyteorder("="), order="C")
     for dtype in dtypes if values.dtype.kind == "f" else dtypes[::-1]:

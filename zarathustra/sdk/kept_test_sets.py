@@ -35,7 +35,7 @@ class KeptTestSets:
             self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
             replace_file(path, test_set, mode=PRIVATE)
         except OSError as error:
-            raise Invalid(Reason.UNREADABLE, "save a copy of the test set", path=path, cause=error.strerror) from error
+            raise Invalid(Reason.UNREADABLE, "cannot save the test set", path=path, cause=error.strerror) from error
         return path
 
     def find(self, seal: bytes) -> bytes | None:

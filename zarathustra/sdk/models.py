@@ -37,7 +37,7 @@ MAX_INDEX_BYTES: Final = 1024 * 1024  # the index file of a sharded model
 COUNTER: Final = "num_batches_tracked"  # BatchNorm's counter; NumPy may have given it a dimension
 PARTS_OF_ATTENTION: Final = ("qkv", "projection")  # the only tensors whose names have two parts
 COMPILED: Final = "_orig_mod"  # torch.compile can insert it anywhere in a name
-ADVICE: Final = "save the parameters alone: torch.save(model.state_dict(), 'model.pt')"
+ADVICE: Final = "save only the weights: torch.save(model.state_dict(), 'model.pt')"
 NOT_TENSORS: Final = f"the file holds more than tensors, such as a whole module, or is damaged; {ADVICE}"
 MAPPINGS: Final = (".defaultdict", ".AttributeDict")  # mapping classes of Python and Lightning
 LAYER_TENSOR: Final = re.compile(r"(^|[._])(weight|bias|running_mean|running_var)(_[a-z0-9_]+)?$")
@@ -69,7 +69,7 @@ def encode_model(model: Model) -> bytes:
         return _encode(model if isinstance(model, Mapping) else _take_state(model))
     except (AttributeError, TypeError, ValueError, RuntimeError) as error:
         found, wanted = type(model).__name__, "a module, arrays by name or a path"
-        raise Invalid(Reason.BAD_SHAPE, f"found a {found}, wanted {wanted}", cause=error) from error
+        raise Invalid(Reason.BAD_SHAPE, f"found a {found}, expected {wanted}", cause=error) from error
 
 
 def _read_path(path: Path) -> bytes:
@@ -163,7 +163,7 @@ def _read_tensors(content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
         return _load_torch(content)
     if b'"weight_map"' in content[:MAX_INDEX_BYTES]:
         return _read_parts(content, read_part)
-    raise Invalid(Reason.BAD_HEADER, f"found {describe_content(content)}, wanted a model; {ADVICE}")
+    raise Invalid(Reason.BAD_HEADER, f"found {describe_content(content)}, expected a model; {ADVICE}")
 
 
 def _list_archive(content: bytes) -> list[str]:
@@ -243,7 +243,7 @@ def _find_model(found: Mapping[str, Any]) -> Mapping[str, Any]:
     layered = {place: one for place, one in models.items() if any(map(_is_in_layer, one))}
     models = layered or models
     if not models:
-        raise Invalid(Reason.BAD_SHAPE, f"found no tensors by name; {ADVICE}")
+        raise Invalid(Reason.BAD_SHAPE, f"found no named tensors; {ADVICE}")
     if len(models) > 1:
         names = ", ".join(map(repr, models))
         raise Invalid(Reason.BAD_SHAPE, f"found several models, {names}: save the one that you mean")

@@ -51,13 +51,18 @@ async def prepare_payment(
         if await held.fetch_allowance(payee) >= amount:
             return NO_COINS
         await asyncio.sleep(pause_s)
-    raise Invalid(Reason.NOT_APPROVED, "read allowance", token=format_data(token), needed=amount)
+    raise Invalid(Reason.NOT_APPROVED, "the token did not grant the allowance", token=format_data(token), needed=amount)
 
 
 async def validate_token(client: Client, token: Address) -> None:
     """Raise Invalid(REVERTED), as the market would, when new projects may not use the token."""
     if await client.reader.market.fetch_min_fee(token) == 0:
-        raise Invalid(Reason.REVERTED, "check token", error="TokenNotAllowed", arguments=f"({format_data(token)})")
+        raise Invalid(
+            Reason.REVERTED,
+            "the market does not accept the token",
+            error="TokenNotAllowed",
+            arguments=f"({format_data(token)})",
+        )
 
 
 async def _validate_balance(client: Client, held: Token, token: Address, amount: Wei) -> None:
@@ -65,7 +70,7 @@ async def _validate_balance(client: Client, held: Token, token: Address, amount:
     if balance < amount:
         raise Invalid(
             Reason.LOW_BALANCE,
-            "check balance",
+            "the token balance is too low",
             account=format_data(client.address),
             token=format_data(token),
             balance=balance,

@@ -68,7 +68,9 @@ class PinningService:
             details = {"url": self.url, "status": error.status, "cause": error.message}
             raise Retry(Reason.PINNING_FAILED, "the service refused to pin the model", **details) from error
         except (aiohttp.ClientError, TimeoutError, LookupError, TypeError, ValueError, Invalid) as error:
-            raise Retry(Reason.PINNING_FAILED, "pin the model", url=self.url, cause=type(error).__name__) from error
+            raise Retry(
+                Reason.PINNING_FAILED, "cannot pin the model", url=self.url, cause=type(error).__name__
+            ) from error
         if state["status"] != "pinned":
             details = {"url": self.url, "cid": cid, "cause": self._quote(state.get("info") or state["status"])}
             raise Retry(Reason.PINNING_FAILED, "the service could not copy the model", **details)

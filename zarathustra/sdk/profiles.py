@@ -206,7 +206,7 @@ def _parse_profile(profile: str, value: Mapping[str, object]) -> Profile:
             raise ValueError(f"profile {profile!r} has the unknown name {name!r}: write {meant!r}")
     texts = {name: value[name] for name in known if name in value}
     if not all(isinstance(text, str) and text for text in texts.values()):
-        raise ValueError(f"profile {profile!r} may have the texts {', '.join(known)}")
+        raise ValueError(f"profile {profile!r} must have non-empty strings for {', '.join(known)}")
     return Profile(**{name: Path(str(text)).expanduser() for name, text in texts.items()})
 
 

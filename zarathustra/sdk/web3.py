@@ -53,7 +53,7 @@ class Web3Door:
     def _build_sender(self, reader: Reader) -> Sender:
         chain_id = reader.deployment.chain_id
         if self.signer is None:
-            raise Invalid(Reason.BAD_SETTING, "name the account: from_web3(w3, signer)")
+            raise Invalid(Reason.BAD_SETTING, "this call needs an account: use from_web3(w3, signer)")
         if isinstance(self.signer, str):
             address = parse_address(self.signer)
             return WalletSender(reader.rpc, address, chain_id=chain_id, poll_s=self.poll_seconds)

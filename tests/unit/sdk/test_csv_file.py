@@ -121,14 +121,14 @@ def test_load_table__cells_that_resemble_something_else__stay_text(tmp_path: Pat
     "cells, why",
     [
         (["24-03-15", "23-11-30"], "line 2: '24-03-15' has two meanings"),
-        (["13/01/2024", "01/13/2024"], "line 3: '01/13/2024' is no date in the order"),
-        (["2023-02-28"] * 9 + ["2023-02-30"], "line 11: '2023-02-30' is no date"),
-        (["2023-02-28"] * 9 + ["2023-02-28 10:00 EST"], "line 11: .* is no date"),
+        (["13/01/2024", "01/13/2024"], "line 3: '01/13/2024' is not a date in the order"),
+        (["2023-02-28"] * 9 + ["2023-02-30"], "line 11: '2023-02-30' is not a date"),
+        (["2023-02-28"] * 9 + ["2023-02-28 10:00 EST"], "line 11: .* is not a date"),
         (["$5", "€5"], "mixes units, line 2: '\\$5' and line 3"),
         (["15%", "0.15"], "mixes units"),
         (["59:30", "1:02:03"], "mixes units"),
-        (["1", "2"] * 20 + ["2O"] * 4, "line 42: '2O' is no number"),
-        (["1"] * 5_000 + ["", "1 kg"], "line 5003: '1 kg' is no number"),
+        (["1", "2"] * 20 + ["2O"] * 4, "line 42: '2O' is not a number"),
+        (["1"] * 5_000 + ["", "1 kg"], "line 5003: '1 kg' is not a number"),
     ],
 )
 def test_load_table__ambiguous_cells__are_refused_unless_dropped(tmp_path: Path, cells: list[str], why: str) -> None:

@@ -82,7 +82,7 @@ def test_from_torch__published_model_is_too_large__is_refused_by_its_largest_par
     from transformers import AutoConfig, AutoModelForCausalLM
 
     model = AutoModelForCausalLM.from_config(AutoConfig.from_pretrained("distilbert/distilgpt2"))
-    with pytest.raises(Invalid, match="too many parameters: take a smaller model") as caught:
+    with pytest.raises(Invalid, match="too many parameters: use a smaller model") as caught:
         from_torch(model, torch.zeros(1, 8, dtype=torch.int64))
     assert caught.value.reason is Reason.TOO_EXPENSIVE
     assert caught.value.details["module"] in {"transformer.wte", "lm_head"}  # they share their weights

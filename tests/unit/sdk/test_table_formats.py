@@ -133,7 +133,7 @@ def test_load_rows__mixed_python_values__take_the_given_kind(values: list, kind,
     [
         ({"z": [1]}, r"lacks columns that the model needs: 'x' \(it has 'z'\)"),
         ({"x": 1}, "single value"),
-        ({"x": ["1", "big"]}, "line 2: 'big' is no number"),
+        ({"x": ["1", "big"]}, "line 2: 'big' is not a number"),
         ({"x": [date(2000, 1, 1)]}, "must hold numbers"),
         ([1], "expected a path"),
     ],
@@ -271,7 +271,7 @@ def write_parts(path: Path) -> None:
     "write, why",
     [
         (lambda path: write_zip(path, **{"train.csv": "", "test.csv": ""}), r"\(train.csv, test.csv\): unpack it"),
-        (lambda path: write_zip(path, **{"[Content_Types].xml": "", "word/document.xml": ""}), "no readable Excel"),
+        (lambda path: write_zip(path, **{"[Content_Types].xml": "", "word/document.xml": ""}), "not a readable Excel"),
         (write_tar, "tar archive: unpack it"),
         (write_parts, "different columns"),
         (lambda path: path.write_bytes(gzip.compress(b"x,y\n1,2\n")[:-9]), "damaged or incomplete"),
@@ -281,7 +281,7 @@ def write_parts(path: Path) -> None:
         (lambda path: path.write_bytes(b"\x93NUMPY{'shape': (3, 3)}" + b" " * 200), "a single numpy array"),
         (FRAME.to_pickle, "a pickle"),
         (lambda path: path.touch(), "empty"),
-        (lambda path: parquet.write_table(pa.table([[1], [2]], names=["y", "y"]), path), "'y' comes twice"),
+        (lambda path: parquet.write_table(pa.table([[1], [2]], names=["y", "y"]), path), "'y' appears twice"),
     ],
 )
 def test_load_table__not_one_table__is_refused_with_the_cause(tmp_path: Path, write, why: str) -> None:

@@ -311,15 +311,15 @@ def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
     ("do", "cause"),
     [
         (lambda self, x: self.read(x)[1][0].relu(), "those of all layers cannot be used together"),
-        (lambda self, x: self.read(x)[1][1][0], "the state of its cells cannot be said"),
-        (lambda self, x: self.read(x, (torch.ones(1, 3, 4),) * 2)[0], "the first state must be left out"),
+        (lambda self, x: self.read(x)[1][1][0], "its cell state is not available"),
+        (lambda self, x: self.read(x, (torch.ones(1, 3, 4),) * 2)[0], "an initial state is not supported"),
         (lambda self, x: self.attend(x, x + 1, x)[0], "query, key and value must be the same"),
         (lambda self, x: self.attend(x, x, x + 1)[0], "query, key and value must be the same"),
         (lambda self, x: self.attend(x, x, x, key_padding_mask=torch.zeros(3, 5) > 0)[0], "no key_padding_mask"),
         (lambda self, x: functional.dropout(x + 1), "computes something else"),
-        (lambda self, x: self.attend(x, x, x)[1], "its weights cannot be said"),
-        (lambda self, x: x.unflatten(2, (2, 2)) * x[:, :, :2, None], "what is combined must have one shape"),
-        (lambda self, x: x[..., None] * x[:, :, :1, None], "what is combined must have one shape"),
+        (lambda self, x: self.attend(x, x, x)[1], "its attention weights are not available"),
+        (lambda self, x: x.unflatten(2, (2, 2)) * x[:, :, :2, None], "the operands must have the same shape"),
+        (lambda self, x: x[..., None] * x[:, :, :1, None], "the operands must have the same shape"),
         (
             lambda self, x: attend(*[self.up(x)] * 3, attn_mask=torch.eye(5) > 0),
             "may hide all later positions, or nothing",
@@ -327,16 +327,19 @@ def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
         (lambda self, x: attend(*[self.up(x)] * 3, attn_mask=torch.eye(5)), "its mask may not add numbers"),
         (
             lambda self, x: attend(*[self.up(x)] * 3, attn_mask=(x @ x.mT)[:, None]),
-            "its mask may not follow from an input",
+            "its mask must not depend on an input",
         ),
-        (lambda self, x: x + x[:, :1], "what is combined must have one shape"),
+        (lambda self, x: x + x[:, :1], "the operands must have the same shape"),
         (lambda self, x: x + torch.arange(3).reshape(3, 1, 1), "the same for all samples"),
         (lambda self, x: torch.cat([x, torch.ones(3, 6, 4)], 1), "may not be larger"),
         (lambda self, x: x.reshape(-1, 4), "the first dimension is the batch"),
-        (lambda self, x: functional.linear(torch.ones(2, 4), x[:, 0]), "only its first argument may follow"),
+        (
+            lambda self, x: functional.linear(torch.ones(2, 4), x[:, 0]),
+            "only its first, positional argument may depend",
+        ),
         (lambda self, x: torch.ones(4)[x.long()], "convert long: it has no counterpart"),
-        (lambda self, x: torch.flatten(input=x, start_dim=1), "only its first argument may follow"),
-        (lambda self, x: torch.add(x, x, alpha=2), "alpha cannot be said"),
+        (lambda self, x: torch.flatten(input=x, start_dim=1), "only its first, positional argument may depend"),
+        (lambda self, x: torch.add(x, x, alpha=2), "alpha is not supported"),
         (lambda self, x: x.mean(), "dim must be given"),
         (lambda self, x: torch.cat([x, x]), "the first dimension is the batch"),
         (lambda self, x: x[0], "the first dimension is the batch"),
@@ -344,11 +347,11 @@ def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
         (lambda self, x: x.permute(1, 0, 2), "the first dimension is the batch"),
         (lambda self, x: x[:, [0, 2]], "an index must be a number or a slice"),
         (lambda self, x: torch.matmul(x, torch.ones(3, 4, 2)), "a stored matrix must have two dimensions"),
-        (lambda self, x: torch.matmul(x, torch.eye(4), out=torch.empty(3, 5, 4)), "arguments that cannot be said"),
-        (lambda self, x: torch.tanh(x, out=torch.empty(3, 5, 4)), "only the arguments inplace can be said"),
+        (lambda self, x: torch.matmul(x, torch.eye(4), out=torch.empty(3, 5, 4)), "unsupported arguments"),
+        (lambda self, x: torch.tanh(x, out=torch.empty(3, 5, 4)), "only the arguments inplace are supported"),
         (lambda self, x: 1 / x, "__rdiv__: it has no counterpart"),
-        (lambda self, x: x / x, "what divides may not follow from an input"),
-        (lambda self, x: torch.ones(4) - x, "only a number can be what something is subtracted from"),
+        (lambda self, x: x / x, "the divisor must not depend on an input"),
+        (lambda self, x: torch.ones(4) - x, "can be subtracted only from a scalar"),
         (lambda self, x: functional.hardtanh(x), "only limits of 0 and 6"),
     ],
 )
@@ -360,18 +363,18 @@ def test_from_torch__call_that_no_op_can_say__is_refused_with_the_cause(do: Call
     ("layer", "cause"),
     [
         (nn.Conv1d(5, 5, (1,), padding="same"), "padding must be one number"),
-        (nn.MaxPool2d(2, ceil_mode=True), "only kernel_size, stride and padding can be said"),
-        (nn.AvgPool2d(2, divisor_override=3), "only kernel_size, stride and padding can be said"),
-        (nn.MaxPool2d(2, dilation=2), "only kernel_size, stride and padding can be said"),
-        (nn.AvgPool2d(2, count_include_pad=False), "only kernel_size, stride and padding can be said"),
+        (nn.MaxPool2d(2, ceil_mode=True), "only kernel_size, stride and padding are supported"),
+        (nn.AvgPool2d(2, divisor_override=3), "only kernel_size, stride and padding are supported"),
+        (nn.MaxPool2d(2, dilation=2), "only kernel_size, stride and padding are supported"),
+        (nn.AvgPool2d(2, count_include_pad=False), "only kernel_size, stride and padding are supported"),
         pytest.param(
             nn.LSTM(4, 4, proj_size=2, batch_first=True),
-            "only batch_first, one direction and no projection",
+            "must be batch_first and unidirectional",
             marks=pytest.mark.filterwarnings("ignore:LSTM with projections"),
         ),
-        (nn.GRU(4, 4), "only batch_first, one direction and no projection"),
+        (nn.GRU(4, 4), "must be batch_first and unidirectional"),
         (nn.BatchNorm1d(5, track_running_stats=False), "a score would depend on the batch"),
-        (nn.LayerNorm([5, 4]), "only the last dimension can be normed"),
+        (nn.LayerNorm([5, 4]), "only the last dimension can be normalized"),
         pytest.param(nn.Softmax(), "dim must be given", marks=pytest.mark.filterwarnings("ignore:Implicit dimension")),
         (nn.Unflatten(0, (1, 3)), "the first dimension is the batch"),
     ],
@@ -415,9 +418,9 @@ def test_from_torch__too_many_layers__says_so() -> None:
 
 def test_from_torch__attention_of_another_layout__is_refused() -> None:
     for layer, cause in (
-        (nn.MultiheadAttention(4, 1, bias=False, batch_first=True), "only one size, with bias"),
-        (nn.MultiheadAttention(4, 1, kdim=4, vdim=4, add_bias_kv=True, batch_first=True), "without added keys"),
-        (nn.MultiheadAttention(4, 1, add_zero_attn=True, batch_first=True), "without added keys"),
+        (nn.MultiheadAttention(4, 1, bias=False, batch_first=True), "it needs one size and a bias"),
+        (nn.MultiheadAttention(4, 1, kdim=4, vdim=4, add_bias_kv=True, batch_first=True), "no added keys"),
+        (nn.MultiheadAttention(4, 1, add_zero_attn=True, batch_first=True), "no added keys"),
         (nn.MultiheadAttention(4, 1), "only batch_first"),
     ):
         assert (
@@ -434,7 +437,7 @@ def test_from_torch__too_many_parameters__names_the_part_with_most() -> None:
     rows = nn.Embedding.from_pretrained(torch.zeros(1, 1).expand(50_001, 1_000))
     error = refuse(nn.Sequential(rows, nn.Linear(1_000, 1)), torch.ones(1, 1, dtype=torch.int64))
     assert (error.reason, error.details["module"]) == (Reason.TOO_EXPENSIVE, "0")
-    assert "too many parameters: take a smaller model" in error.message
+    assert "too many parameters: use a smaller model" in error.message
 
 
 def test_from_torch__input_is_too_large__says_what_to_do() -> None:

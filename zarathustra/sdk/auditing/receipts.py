@@ -53,7 +53,7 @@ def parse_receipt(raw: bytes) -> Mapping[str, object]:
     except Invalid as error:
         raise Invalid(Reason.BAD_RECEIPT, error.message, **error.details) from error
     if document.get("format") != FORMAT or encode_document(document) != raw:
-        raise Invalid(Reason.BAD_RECEIPT, "the file is not as it was written")
+        raise Invalid(Reason.BAD_RECEIPT, "the file is not a receipt, or was edited")
     return dict(_flatten(document))
 
 
@@ -77,7 +77,7 @@ async def verify_receipt(reader: Reader, raw: bytes, *, evaluate: Evaluate = eva
     )
     changes = map(escape, find_changes(claimed, evidence))  # a key could fake a line of the output
     named = ", ".join(changes)
-    return {"receipt": f"the chain says something else: {named}" if named else ""} | dict(check_evidence(evidence))
+    return {"receipt": f"these fields differ from the chain: {named}" if named else ""} | dict(check_evidence(evidence))
 
 
 def find_report(claimed: Mapping[str, object]) -> Mapping[Cid, bytes]:

@@ -207,7 +207,7 @@ def _check_report(evidence: Evidence) -> None:
 def _check_scores(evidence: Evidence) -> None:
     theirs = Scores.of(evidence.posted.evaluation)
     if not scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
-        raise _refuse("this machine finds other scores", ours=evidence.ours, theirs=theirs)
+        raise _refuse("this machine computes different scores", ours=evidence.ours, theirs=theirs)
 
 
 def _check_outcome(evidence: Evidence) -> None:
@@ -215,7 +215,11 @@ def _check_outcome(evidence: Evidence) -> None:
     required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
     expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance)
     if evidence.outcome is not expected:
-        raise _refuse("the contract concluded something else", expected=expected.name, found=evidence.outcome.name)
+        raise _refuse(
+            "the contract's outcome does not follow from the scores",
+            expected=expected.name,
+            found=evidence.outcome.name,
+        )
 
 
 def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:

@@ -346,7 +346,7 @@ def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
     """Read the model that was saved with a ticket. Raises Invalid(BAD_TICKET) if it is not the committed one."""
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     if compute_cid(content) != ticket.parameters_cid:
-        raise Invalid(Reason.BAD_TICKET, "the parameters that are kept with the ticket have changed")
+        raise Invalid(Reason.BAD_TICKET, "the model that was saved with the ticket has changed")
     return content
 
 

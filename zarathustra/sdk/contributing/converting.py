@@ -61,7 +61,7 @@ def _refuse_whole_model(model: Any, content: bytes) -> None:
     elif found not in WHOLE_MODELS.values():
         return
     why = "this project has a fixed architecture, so it takes only weights for the network in its architecture.json"
-    raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: `project pull` brings a script that trains them")
+    raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: `project pull` downloads a script that trains them")
 
 
 async def _import(reader: Reader, project_id: ProjectId, architecture: OpenArchitecture, model: Any) -> bytes:

@@ -169,7 +169,7 @@ async def go_on(
     tell(path, standing)
     try:
         if standing.index is None and client.writer is None and tickets.find_parameters(ticket) is None:
-            raise Invalid(Reason.BAD_TICKET, "the model is not kept with the ticket: submit its file again")
+            raise Invalid(Reason.BAD_TICKET, "the ticket's model is missing: submit its file again")
         index = await _commit(client, tickets, path, ticket, notify)
         standing = await retry(lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_never)
         tell(path, standing)

@@ -303,7 +303,7 @@ def take_number(document: dict[str, Any], name: str) -> int:
 def _take_text(document: dict[str, Any], name: str) -> str:
     value = document.get(name)
     if not isinstance(value, str):
-        raise Invalid(Reason.BAD_TICKET, f"{name} is not a text")
+        raise Invalid(Reason.BAD_TICKET, f"{name} is not a string")
     return value
 
 
@@ -314,5 +314,5 @@ def take_bytes(document: dict[str, Any], name: str, length: int | None = None) -
         raise Invalid(Reason.BAD_TICKET, f"{name} is not 0x and hex digits")
     value = bytes.fromhex(digits)
     if length is not None and len(value) != length:
-        raise Invalid(Reason.BAD_TICKET, f"{name} has {len(value)} bytes in place of {length}")
+        raise Invalid(Reason.BAD_TICKET, f"{name} has {len(value)} bytes instead of {length}")
     return value

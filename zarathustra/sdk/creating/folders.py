@@ -154,7 +154,7 @@ def _write_test_set(path: Path, content: bytes) -> None:
             why = "a different test set has this name, and a published project may need it: move it, or rename FOLDER"
             raise Invalid(Reason.FILE_EXISTS, why, path=path)
     except OSError as error:
-        raise Invalid(Reason.UNREADABLE, "write the test set", path=path, error=error.strerror) from error
+        raise Invalid(Reason.UNREADABLE, "cannot write the test set", path=path, error=error.strerror) from error
 
 
 def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:

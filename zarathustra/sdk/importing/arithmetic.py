@@ -35,14 +35,14 @@ def elementwise(op: str, x: Value, **arguments: float) -> Value:
 
 
 def combine(op: str, *operands: Operand) -> Value:
-    """Apply an elementwise op of several inputs, in the shape that the first one already has."""
+    """Apply an elementwise op to several operands, with broadcasting."""
     like, shape = find_value(*operands), np.broadcast_shapes(*map(get_shape, operands))
     values = [broadcast(to_value(operand, like), shape) for operand in operands]
     return apply(op, *(value.reshape(values[0].node.shape) for value in values)).reshape(shape)
 
 
 def to_value(operand: Operand, like: Value) -> Value:
-    """Return a constant as a value. Every node needs a source, so it is computed from `like`, whatever that holds."""
+    """Turn a constant into a graph value. Every node needs an input, so it is derived from `like`, which it ignores."""
     if isinstance(operand, Value):
         return operand
     constant = np.asarray(operand, np.float64)
@@ -106,7 +106,7 @@ def find_value(*operands: Operand | None) -> Value:
 
 
 def _split_constant(a: Operand, b: Operand) -> tuple[Value, Array | None]:
-    """Return an operand that is a value, and the other if it is a finite constant."""
+    """Return the operand that is a `Value`, and the other one if it is a finite constant, or else None."""
     x = find_value(a, b)
     other = b if x is a else a
     if isinstance(other, Value) or not np.isfinite(constant := np.asarray(other, np.float64)).all():
@@ -183,6 +183,6 @@ def total(x: Value, axes: Sequence[int] = (-1,)) -> Value:
 
 
 def sum_trees(x: Value, groups: Sequence[Sequence[Tree]]) -> Value:
-    """Return the outputs of a forest for one row of features. `encode_forest` describes the groups."""
+    """Add a `Trees` node that evaluates a forest on one row of features. See `encode_forest` for `groups`."""
     arguments, tensors = encode_forest(groups, x.size)
     return apply("Trees", x.reshape((x.size,)), tensors=tensors, **arguments)

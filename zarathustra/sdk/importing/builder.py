@@ -37,7 +37,7 @@ class Node:
     arguments: Arguments = field(default_factory=dict)
     tensors: Mapping[str, Array] = field(default_factory=dict, repr=False)
     input_id: str = ""
-    is_integer_input: bool = False  # it is the Embedding through which `declare_input` reads one
+    is_integer_input: bool = False  # marks the Embedding that `declare_input` adds for an integer input
 
 
 @dataclass(frozen=True, eq=False)
@@ -72,7 +72,7 @@ def require(condition: object, problem: str) -> None:
 
 
 def declare_input(item: Input) -> Value:
-    """Return one sample of a project's input."""
+    """Return the symbolic value for one sample of a project's input."""
     value, count = Value(Node(INPUT, item.shape, input_id=item.id), item.shape), item.num_values
     if not item.is_integer:
         return value
@@ -83,10 +83,10 @@ def declare_input(item: Input) -> Value:
 
 
 def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | None = None, **given: Any) -> Value:
-    """Return the output of an op from the table of ops. The op sees each source in the shape of its `Value`.
+    """Add a node for an op, and return its output. Each source is reshaped to the shape of its `Value` first.
 
-    Tensors are converted to the op's dtypes, and those that are None are left out. Raises Invalid if the shapes,
-    arguments or tensors do not fit the op.
+    Tensors are cast to the op's dtypes, and those that are None are left out. Raises Invalid if the shapes, arguments
+    or tensors do not fit the op.
     """
     operation = OPEN_OPERATIONS[op]
     nodes = tuple(_materialize(source) for source in sources)
@@ -103,7 +103,7 @@ def apply(op: str, *sources: Value, tensors: Mapping[str, ArrayLike | None] | No
 
 
 def _materialize(value: Value) -> Node:
-    """Return a node that has the value's shape."""
+    """Return the value's node, with a Reshape or Flatten on top if its shape differs."""
     node, shape = value.node, value.shape or (1,)
     if node.op in ("Reshape", "Flatten") and node.shape != shape:
         node = node.sources[0]
@@ -128,7 +128,7 @@ def _complete_arguments(op: str, given: Mapping[str, Any]) -> Arguments:
 
 
 def write_model(outputs: Mapping[str, Value]) -> bytes:
-    """Return the model file for these outputs, by the project's ids. `model_file.read_model` checks it."""
+    """Serialize the graph behind these outputs as a model file. The keys are the project's output ids."""
     ends = [_materialize(output) for output in outputs.values()]
     nodes, ids, tensors = _list_nodes(ends)
     if len(ends) == 1 and ends[0].op != INPUT:
@@ -163,7 +163,7 @@ def _list_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str
 
 
 def sort_nodes(ends: Sequence[Node]) -> Iterator[Node]:
-    """Yield each node after its sources. It uses no recursion, because graphs can be deep."""
+    """Yield the nodes in topological order. This is iterative, because graphs can be deep."""
     done: set[Node] = set()
     stack = list(reversed(ends))
     while stack:

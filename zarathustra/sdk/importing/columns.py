@@ -16,17 +16,17 @@ from zarathustra.sdk.importing.builder import Array, Value, require
 from zarathustra.sdk.importing.features import FILL, WIDEN, Feature, Frame
 from zarathustra.sdk.importing.precision import Evidence, Reading, read_as_float32
 
-# What people put in place of a missing category before they fit a model.
+# Placeholders that users commonly substitute for a missing category before fitting a model.
 MISSING_LABELS: Final = ("nan", "NaN", "<NA>", "None", "NA", "N/A", "", "-1", "-999", "?", "__missing__")
 MISSING_WORDS: Final = tuple(form for word in ("missing", "unknown") for form in (word, word.title(), word.upper()))
 IGNORED: Final = -1  # the index of a column that the model ignores, and whose name is therefore ""
 
 
 class Columns:
-    """The model's input columns, and what converters learn about them for the self-check.
+    """Maps a model's input columns to the project's, and collects test values for verifying the conversion.
 
-    `names` are those of the DataFrame that the model was fitted on. Without them, columns are taken by position.
-    `described` is empty if the project has no raw table.
+    `names` are the columns of the DataFrame that the model was fitted on. Without them, columns are matched by
+    position. `described` lists the project's columns, and is empty if the project has no raw table.
     """
 
     def __init__(
@@ -39,11 +39,11 @@ class Columns:
         read: Reading = read_as_float32,
     ) -> None:
         self.x, self.described, self.names = x, described, names
-        self.read, self.evidence = read, Evidence()  # the assumed precision of the training data, and what trees tell
+        self.read, self.evidence = read, Evidence()  # the assumed training precision, and clues to it
         self.rows = np.empty((0, x.size), np.float32) if rows is None else rows
         self.indices = _match_names(names, described) if names and described else list(range(x.size))
         self.probes: dict[int, list[Array]] = {index: [] for index in range(x.size)}  # values worth checking
-        self.accepted: dict[int, Array] = {}  # the only values of a column that the original does not reject
+        self.accepted: dict[int, Array] = {}  # for each column, the only values that the original model accepts
         self.is_exact = True  # see `Original`
         self._spelled: dict[int, Feature] = {}
         self._categories: dict[int, Sequence[Any]] = {}
@@ -71,9 +71,9 @@ class Columns:
         return f"column {self.described[feature.index].label!r}" if self.described else f"column {feature.index}"
 
     def discretize(self, feature: Feature, known: Iterable[Any], *, is_dtype: bool = False) -> Feature:
-        """Return a feature as a discrete one, whose values are spelled like the `known` categories of the model.
+        """Treat a feature as categorical, with its values in the same form as the model's `known` categories.
 
-        `is_dtype` says that the model needs a pandas Categorical with these categories.
+        `is_dtype` means that the model needs a pandas Categorical with these categories.
         """
         if feature.is_encoded:
             return feature
@@ -180,7 +180,7 @@ def _decode(feature: Feature, x: Array, read: Reading) -> Array:
 
 
 def _match_names(names: Sequence[str], described: Sequence[RawColumn]) -> list[int]:
-    """Return each name's column. Case and punctuation count only if they must: LightGBM changes or rejects some."""
+    """Match the model's column names to the project's. Case and punctuation may differ, as LightGBM changes some."""
     labels = [column.label for column in described]
     exact, folded = {label: index for index, label in enumerate(labels)}, [_fold_name(label) for label in labels]
     counts, taken = Counter(folded), set(names)
@@ -199,7 +199,7 @@ def _fold_name(name: str) -> str:
 
 
 def _to_numbers(labels: Sequence[Any]) -> Array:
-    """Return the number that each label spells, or NaN."""
+    """Parse each label as a number, or NaN if it is not one."""
     numbers = np.full(len(labels), np.nan)
     for position, label in enumerate(labels):
         with suppress(TypeError, ValueError):

@@ -49,14 +49,14 @@ def import_model(
     preprocessing: Preprocessing | None = None,
     outputs: Wanted = None,
 ) -> bytes:
-    """Return the model file for a fitted model, or for the path or content of its file.
+    """Convert a fitted model, or its file given as a path or bytes, to a project's model file, and verify the result.
 
-    The model is from ONNX, torch, scikit-learn, LightGBM, XGBoost or CatBoost. One of our model files is returned as
-    it is. `rows` are real inputs for the self-check, as the data set stores them: an array, or arrays by input id.
+    The model is from ONNX, torch, scikit-learn, LightGBM, XGBoost or CatBoost. An already converted file is returned as
+    it is. `rows` are real inputs for the verification, as the data set stores them: an array, or arrays by input id.
     `preprocessing` maps column names, categories and class labels. `outputs` says whether the project's metric takes
     "logits" or "values"; by default the preprocessing or the model decides.
 
-    Raises Invalid if the model is unsupported, does not fit the project, or would compute something else.
+    Raises Invalid if the model is unsupported, does not fit the project, or predicts differently after the conversion.
     """
     loaded = load_model(model)
     if isinstance(loaded, bytes):
@@ -109,7 +109,7 @@ def _quietly() -> Iterator[None]:
 
 @contextmanager
 def _reading(model: Any) -> Iterator[None]:
-    """Refuse a model whose attributes are not those that its converter knows."""
+    """Turn an unexpected or missing attribute of a library's model into an Invalid error."""
     try:
         yield
     except (AttributeError, LookupError, TypeError, ValueError) as error:
@@ -179,7 +179,7 @@ def _convert_tabular(
     def run(read: Reading, batches: Sequence[Array]) -> list[Array]:
         return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size), read))]
 
-    # Thresholds on computed numbers do not tell the training precision, so the original may have had any.
+    # Splits on computed features do not reveal the training precision, so try each precision.
     runs = [partial(run, one) for one in ([read] if columns.is_exact else READINGS)]
     return [prediction], Original(runs, columns, columns.is_exact)
 
@@ -189,7 +189,7 @@ def _get_columns(preprocessing: Preprocessing | None) -> Sequence[RawColumn]:
 
 
 def _list_inputs(model: Any, described: Sequence[RawColumn]) -> tuple[int, Sequence[str] | None]:
-    """Return the number of a tabular model's columns, and their names unless its library made them up."""
+    """Return a tabular model's number of columns, and their names unless they are the library's defaults."""
     count, names = find_converter(model).list_inputs(model)
     matches = [DEFAULT_NAME.fullmatch(name) for name in names or ()]
     is_default = all(match and int(match[2]) == index for index, match in enumerate(matches))

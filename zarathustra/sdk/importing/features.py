@@ -1,7 +1,7 @@
-"""Features: the columns that a tabular model computes on, as functions of one element of the graph.
+"""Symbolic input features of a tabular model: each is a graph element plus the preprocessing steps applied to it.
 
-Imputers, scalers and encoders add no nodes at first. A tree model folds them into its splits (`splits`), which is
-exact, and `project` turns them into nodes for all other models.
+Imputers, scalers and encoders add no graph nodes at first. For a tree model, `splits.py` folds them into the split
+thresholds, which is exact. For all other models, `project` turns them into nodes.
 """
 
 from collections import defaultdict
@@ -20,16 +20,19 @@ from zarathustra.sdk.importing.arithmetic import affine, clip, elementwise, fill
 from zarathustra.sdk.importing.builder import Array, Value
 from zarathustra.sdk.importing.shaping import concatenate, lookup, take
 
-MISSING_KEY: Final = -3e38  # stands for NaN, which a Lookup cannot tell from other numbers without a key
+MISSING_KEY: Final = -3e38  # sentinel for NaN, so that a Lookup can tell it from unknown numbers
 
 
 @dataclass(frozen=True)
 class Function:
-    """A non-decreasing elementwise function with one parameter, in numpy and as nodes for several columns at once."""
+    """A monotonic preprocessing step with one parameter.
+
+    `compute` runs it in NumPy, and `convert` adds it to the graph.
+    """
 
     name: str
     compute: Callable[[Array, Any], Array]
-    convert: Callable[[Value, Any], Value] | None = None  # without it, only tree models can follow
+    convert: Callable[[Value, Any], Value] | None = None  # if None, the step works only before a tree model
 
 
 FILL: Final = Function("fill", lambda x, value: np.where(x != x, value, x), fill_nan)  # noqa: PLR0124 (also objects)
@@ -45,10 +48,11 @@ WIDEN: Final = Function("widen", lambda x, _: x, lambda x, _: x)  # the cast to 
 
 @dataclass(frozen=True, eq=False)
 class Feature:
-    """Element `index` of `source`, passed through `steps`.
+    """One input column of an estimator: element `index` of `source`, passed through the preprocessing `steps`.
 
-    A discrete feature starts from a table: `values` has one entry for each of `keys`, then one for any other number,
-    and one for NaN. `is_encoded` says that the values are an encoder's output, not the column's own categories.
+    A discrete feature starts with a lookup table: `values` has one entry for each of `keys`, then one for any other
+    number, and one for NaN. `is_encoded` means that the values are an encoder's output, not the column's own
+    categories.
     """
 
     source: Value
@@ -83,13 +87,13 @@ class Feature:
 
     @property
     def value(self) -> Value:
-        """The element itself, before the table and the steps."""
+        """The feature's raw graph value, before any lookup or preprocessing step."""
         return take(self.source, [self.index])
 
 
 @dataclass(frozen=True)
 class Frame:
-    """The input of an estimator. XGBoost takes the zeros of a sparse one for missing values."""
+    """The input columns of an estimator. `is_sparse` matters to XGBoost, which treats sparse zeros as missing."""
 
     features: tuple[Feature, ...]
     is_sparse: bool = False
@@ -116,7 +120,7 @@ def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
 
 
 def map_values(feature: Feature, rows: Array) -> Value:
-    """Return the row that belongs to a discrete feature's value. `rows` is ordered like `Feature.values`."""
+    """Look up a row for each value of a discrete feature. `rows` is ordered like `Feature.values`."""
     if np.array_equal(rows[-2], rows[-1]):
         return lookup(feature.value, feature.keys, rows[:-2], default=rows[-2]).reshape((rows[0].size,))
     keys, x = [*feature.keys, MISSING_KEY], fill_nan(feature.value, MISSING_KEY)

@@ -1,4 +1,4 @@
-"""Encoder from decision trees, as libraries store them, to the arguments and tensors of the op `Trees`."""
+"""Encodes decision trees, in the array layout that libraries use, as the arguments and tensors of the op `Trees`."""
 
 from collections.abc import Collection, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -42,9 +42,9 @@ def below(threshold: ArrayLike) -> NDArray[np.float64]:
 
 
 def encode_forest(groups: Sequence[Sequence[Tree]], features: int) -> tuple[dict[str, int], Tensors]:
-    """Return the arguments and tensors of a `Trees` node. The trees of each group add up to `width` of its outputs.
+    """Return the arguments and tensors of a `Trees` node. Each group's trees are summed into their own outputs.
 
-    Raises Invalid if there is no tree, or a tree is too large or has a category that no code can be.
+    Raises Invalid if there are no trees, a tree is too large, or a category code is out of range.
     """
     first = next((tree for group in groups for tree in group), None)
     if first is None:

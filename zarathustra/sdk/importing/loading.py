@@ -34,9 +34,9 @@ class OnnxFile:
 
 
 def load_model(model: Any) -> Any:
-    """Return a library's object, an OnnxFile, or the bytes of one of our model files.
+    """Load a model as its library's object, as an OnnxFile, or as the bytes of an already converted model file.
 
-    Raises Invalid: BAD_HEADER for a file that is no such model, BAD_SETTING if its library is not installed.
+    Raises Invalid(BAD_HEADER) if the file is not a supported model, and Invalid(BAD_SETTING) if its library is missing.
     """
     if type(model).__name__ == "ModelProto":
         return OnnxFile(model)
@@ -84,4 +84,4 @@ def _explain_refusal(content: bytes) -> str:
         return f"the file holds weights without a graph, and this project fixes no architecture. {TORCH_ADVICE}"
     if re.match(PICKLES, content):
         return f"the file is a pickle, which is never loaded because it can run any code. {EXPORT_ADVICE}"
-    return f"found {describe_content(content)}, wanted a model. {EXPORT_ADVICE}"
+    return f"found {describe_content(content)}, expected a model. {EXPORT_ADVICE}"

@@ -23,12 +23,12 @@ Wanted = Literal["logits", "values"] | None
 
 
 class Kind(Enum):
-    """What a converted model computes."""
+    """The meaning of a converted model's raw output."""
 
     VALUES = auto()
     LOGITS = auto()  # the original reports their softmax
     PROBABILITIES = auto()
-    SCORES = auto()  # the original reports them as they are: they are logits or values, whichever the project needs
+    SCORES = auto()  # raw scores, used as logits or values as the project requires
 
 
 @dataclass(frozen=True)
@@ -55,9 +55,9 @@ class Prediction:
 
 @dataclass(frozen=True)
 class Adapted:
-    """An output of the project. `expect` turns the original's output into what the self-check compares it with.
+    """A model output adapted to the project. `expect` maps the original model's output to the expected result.
 
-    That is the output itself, or its softmax if `has_classes`.
+    Verification compares that with `value`, or with its softmax if `has_classes` is set.
     """
 
     value: Value
@@ -66,7 +66,7 @@ class Adapted:
 
 
 def label_prediction(model: Any, value: Value, kind: Kind) -> Prediction:
-    """Return the prediction of a boosting library. Its scikit-learn wrapper knows the classes, or that it has none."""
+    """Wrap a booster's output as a `Prediction`, with the class labels from its scikit-learn wrapper, if any."""
     if kind is Kind.LOGITS and value.size == 1 and type(model).__name__.endswith("Regressor"):
         return Prediction(elementwise("Sigmoid", value), Kind.VALUES)
     classes = getattr(model, "classes_", None)
@@ -100,9 +100,9 @@ def adapt(prediction: Prediction, shape: Shape, wanted: Wanted, labels: Sequence
 
 
 def _match_classes(prediction: Prediction, count: int, labels: Sequence[str], *, has_names: bool) -> Array:
-    """Return the project's code for each class of the model.
+    """Return the project's class code for each of the model's classes.
 
-    Labels such as 1 and 2 may be class names or codes. They are names first if the model was fitted on a DataFrame.
+    Labels such as 1 and 2 may be class names or codes. Names are tried first if the model was fitted on a DataFrame.
     """
     found, own = list(prediction.classes), max(prediction.value.size, 2)
     if not found and own != count:

@@ -1,7 +1,8 @@
-"""The ways in which a model may have seen a project's float32 numbers in training.
+"""Infers the floating-point precision in which a tree model saw the project's float32 data during training.
 
 A row often lies exactly on a split's threshold: XGBoost splits at data values, and other libraries at midpoints, which
-later rows hit. The side that such a row takes depends on the last bit, so the import must read numbers as training did.
+later rows can hit. The branch that such a row takes depends on the last bit, so the conversion must read numbers as
+training did.
 """
 
 from collections.abc import Callable
@@ -50,10 +51,10 @@ READINGS: Final[tuple[Reading, ...]] = (read_as_float32, read_as_float64, read_a
 
 @dataclass
 class Evidence:
-    """Counts of thresholds, for each of READINGS, that tell the precision of the training data.
+    """Counts of split thresholds that are consistent with each precision in READINGS.
 
-    `short` counts those that a short decimal number maps to. Of the `at_values` thresholds that must be data values,
-    `attained` counts those that any float32 maps to.
+    `short` counts the thresholds that a short decimal number maps to. Of the `at_values` thresholds that must be data
+    values, `attained` counts those that some float32 maps to.
     """
 
     total: int = 0
@@ -82,5 +83,5 @@ def find_last(is_beyond: Callable[[Array], Array], count: int) -> Array:
 
 
 def _from_ordinal(ordinals: Array) -> Array:
-    """Return the float32 numbers at these positions in their ascending order, in which 0 has position 0."""
+    """Map integers to float32 numbers in ascending order, with 0 mapping to 0.0, for bisecting over all floats."""
     return np.asarray(np.copysign(np.abs(ordinals).astype(np.int32).view(np.float32), ordinals), np.float32)

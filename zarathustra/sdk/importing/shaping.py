@@ -1,4 +1,4 @@
-"""Numpy-like functions that move the elements of a `Value`. Axes count from 0, or from the end if negative."""
+"""NumPy-like shape operations on symbolic `Value`s: broadcast, transpose, take, concatenate and lookup."""
 
 from collections.abc import Sequence
 from math import prod
@@ -19,7 +19,7 @@ def get_shape(operand: Operand) -> Shape:
 
 
 def squeeze_shape(shape: Shape, keep: int | None = None) -> Shape:
-    """Return a shape without its sizes of 1, except on the axis `keep`. Ops need it, as their rank is limited."""
+    """Remove a shape's axes of size 1, except the axis `keep`. This keeps tensors within the ops' rank limit."""
     return tuple(size for axis, size in enumerate(shape) if size != 1 or axis == keep) or (1,)
 
 
@@ -30,7 +30,7 @@ def align_shape(shape: Shape, target: Shape) -> Shape:
 
 
 def apply_along(op: str, parts: Sequence[Value], axis: int, *, index: Array | None = None, **arguments: int) -> Value:
-    """Apply an op that has the argument `dim`, and may change the size of that dimension."""
+    """Apply an op along one axis, such as Softmax, Slice or Concat. The op may change that axis's size."""
     shape = parts[0].shape
     axis = normalize_axis_index(axis, len(shape))
     position = sum(size != 1 for size in shape[:axis])

@@ -21,14 +21,14 @@ from zarathustra.sdk.importing.shaping import concatenate
 
 FAR: Final = 1e38  # moves a number past every threshold
 MIN_LEAF: Final = 1e-4
-MAX_SET_KEYS: Final = 64  # an encoded column with more categories is ranked, because a threshold is smaller than a set
+MAX_SET_KEYS: Final = 64  # above this, categories are sorted so that a threshold can replace a large set
 MAX_SAMPLE: Final = 256  # thresholds of each feature that help to detect the training precision
 TIE_MARGIN: Final = 2e-6  # of a computed feature's range: covers float32 rounding, so that XGBoost's ties go right
 
 
 @dataclass(frozen=True)
 class Forest:
-    """Trees whose feature numbers refer to a `Frame`, and the way in which their library compares."""
+    """A tree ensemble whose feature indices refer to a `Frame`, and how its library compares values with thresholds."""
 
     groups: Sequence[Sequence[Tree]]
     dtype: type[np.floating[Any]] = np.float32  # the library casts its input to this
@@ -37,7 +37,7 @@ class Forest:
 
 
 def convert_forest(forest: Forest, frame: Frame, columns: Columns) -> Value:
-    """Return the sums of a forest's groups."""
+    """Convert a tree ensemble to a `Trees` node, and return its output: the sum of each group of trees."""
     splits = _Splits(forest, columns)
     nodes = {index: np.flatnonzero(splits.feature == index) for index in np.unique(splits.feature) if index >= 0}
     for index, at in nodes.items():
@@ -125,7 +125,7 @@ class _Splits:
         return affine(sum_trees(feature.value, [signed]), FAR)
 
     def _redirect(self, feature: Feature, at: Array, goes_right: Array, flag: Value) -> None:
-        """Let the splits read a copy of the feature in which flagged numbers are far off on the missing side."""
+        """Make splits treat flagged values as missing, using a copy of the feature that pushes them to that side."""
         for nodes, sign in ((at[goes_right], 1), (at[~goes_right], -1)):
             if len(nodes):
                 self.feature[nodes] = self._locate(add(feature.value, affine(flag, sign)))
@@ -149,7 +149,7 @@ class _Splits:
                 self.categories[node] = right.tolist()
 
     def _locate_positions(self, feature: Feature, order: Array) -> tuple[int, Array]:
-        """Return the input that holds a discrete feature's position in `order`, and the positions that can occur."""
+        """Return the input column that holds a discrete feature's rank in `order`, and the ranks that can occur."""
         is_sorted = np.array_equal(order, np.arange(len(order)))
         if is_sorted and self._columns.get_labels(replace(feature, is_encoded=False)):
             return self._locate(feature.source) + feature.index, order[:-1]  # the project's codes are the positions

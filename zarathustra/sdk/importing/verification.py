@@ -1,4 +1,4 @@
-"""The self-check of an import: the operators' engine must give the original's outputs, on real and on varied rows."""
+"""Verifies a converted model: the operators' engine must match the original's outputs on real and generated rows."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import dataclass
@@ -33,10 +33,10 @@ Run = Callable[[Sequence[Array]], list[Array]]
 
 @dataclass(frozen=True)
 class Original:
-    """A model before its import. Each of `runs` computes its outputs, and a row may agree with any of them.
+    """The unconverted model, as the reference for verification. A row may match the output of any of `runs`.
 
-    `precision` is its relative rounding error. `is_exact` is false if a tree splits on a computed number, whose last
-    bits differ from the original's.
+    `precision` is its relative rounding error. `is_exact` is false if a tree splits on a computed feature, whose last
+    bits may differ after the conversion.
     """
 
     runs: Sequence[Run]
@@ -90,7 +90,7 @@ def _run_engine(engine: Graph, graph: Architecture, batch: Batch, outputs: Seque
 
 
 def _compare(found: Array, expected: Array, output: Adapted, *, precision: float) -> Array:
-    """Return each row's difference in units of the tolerance. A row for which the original has no number counts 0."""
+    """Return each row's error in units of the tolerance. Rows where the original is not finite count as 0."""
     is_finite = np.isfinite(expected).all(axis=1)
     spread = 1 if output.has_classes else expected[is_finite].std(axis=0).max()
     size = np.abs(expected).max(axis=1, keepdims=True)
@@ -101,7 +101,7 @@ def _compare(found: Array, expected: Array, output: Adapted, *, precision: float
 def _list_batches(
     inputs: Sequence[Input], columns: Columns | None, real: Batch, count: int
 ) -> Iterator[tuple[str, Batch]]:
-    """Yield batches with a description for messages."""
+    """Yield the test batches, each with a description for error messages."""
     random = np.random.default_rng(0)
     if real:
         chosen = random.permutation(len(real[0]))[: 100 * count]

@@ -147,7 +147,7 @@ def _describe_scoring(
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
         test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
-        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows, which is public"}
+        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows (the public score)"}
     else:
         rows = _describe_preflight(tried)
     blocks = (

@@ -118,7 +118,7 @@ def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> Non
     """Raise Invalid unless the network's operators have the project's engine and format, and the tolerance fits."""
     engine = parse_any_architecture(artefacts.architecture).engine
     if engine not in network.engines:
-        why = f"no operator of this network has the architecture's engine: it lists {', '.join(network.engines)}"
+        why = f"no operator of this network runs the architecture's engine; available: {', '.join(network.engines)}"
         raise Invalid(Reason.BAD_TERMS, why, engine=engine)
     if is_open_architecture(artefacts.architecture) and OPEN_FORMAT not in network.formats:
         why = f"this network's operators have not enabled open architectures ({OPEN_FORMAT})"

@@ -1,1 +1,1 @@
-"""From a table, an array or a folder of images to a project's data set."""
+"""Reads tables, images and texts in many file formats, and prepares them as a project's training and test data."""

@@ -28,7 +28,10 @@ def list_parquet_parts(folder: Path) -> list[Path]:
 
 
 def read_parquet(source: Path | bytes, request: Request) -> RawTable:
-    """Read a file or a folder of parts. A large table is sampled batch by batch, so it need not fit in memory."""
+    """Read a Parquet file or a folder of them.
+
+    A large table is sampled batch by batch, so it need not fit in memory.
+    """
     parts = _list_parts(source)
     footers = (_open(part).metadata for part, _ in parts)
     total = sum(footer.row_group(group).num_rows for footer in footers for group in range(footer.num_row_groups))
@@ -51,7 +54,7 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
 
 
 def _list_parts(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]]]:
-    """Return each file with the columns that folders named `column=value` give it."""
+    """Return each Parquet file with its Hive partition columns, taken from folders named `column=value`."""
     if isinstance(source, bytes) or not source.is_dir():
         return [(source, {})]
     folders = {path: path.parent.relative_to(source).as_posix() for path in list_parquet_parts(source)}

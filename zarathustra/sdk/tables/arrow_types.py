@@ -20,7 +20,7 @@ _UNIX_DAYS: Final = (EPOCH - date(1970, 1, 1)).days
 
 
 def build_column(name: str, values: Any) -> pa.Array:
-    """Convert a list, a numpy array or a pandas Series. Values of mixed types become text for the cell rules."""
+    """Convert a list, a NumPy array or a pandas Series to Arrow. Mixed types become text, which `cells.py` parses."""
     if isinstance(values, np.ndarray) and values.dtype != object:
         return _build_from_numpy(name, values)
     values = values.to_pylist() if isinstance(values, pa.Array | pa.ChunkedArray) else values
@@ -48,7 +48,7 @@ def _build_from_numpy(name: str, values: NDArray[Any]) -> pa.Array:
 
 
 def _unify(value: Any) -> Any:
-    """Return a value in a form that Arrow can join with its neighbours without loss."""
+    """Normalize a Python or NumPy value, so that Arrow infers one type for its column without loss."""
     if isinstance(value, np.generic | np.ndarray):
         value = (value.astype("M8[us]") if value.dtype.kind == "M" else value).tolist()
     if isinstance(value, datetime):
@@ -65,7 +65,7 @@ def _unify(value: Any) -> Any:
 
 
 def format_value(value: Any) -> str:
-    """Return a typed value as text that the cell rules read as the same value."""
+    """Format a typed value as text that `cells.py` parses back to the same value."""
     if isinstance(value, timedelta):
         value = value.total_seconds()
     if isinstance(value, float):

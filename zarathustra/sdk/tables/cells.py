@@ -1,4 +1,4 @@
-"""Rules for cells that people typed: missing values, and numbers in the notations of different countries."""
+"""Parses handwritten table cells: missing-value markers, and numbers in the notations of different countries."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -17,7 +17,7 @@ MISSING: Final = frozenset(
     | {"unknown", "0000-00-00", "0000-00-00 00:00:00"}
 )
 POINT, COMMA = ".", ","
-MOST: Final = 0.8  # if more than this share of a column's values are numbers or dates, the others are mistakes
+MOST: Final = 0.8  # above this fraction of numbers or dates, a column's other values count as typos
 _UNIT: Final = r"(?:US|[ACR])?\$|[€£¥₹₩₽￥]|USD|EUR|GBP|CHF|JPY|CNY|INR|CAD|AUD"
 _FRAME: Final = re.compile(rf"([-+]?)(?:({_UNIT}) ?)?(.*?)(?: ?({_UNIT}|%))?", re.DOTALL)
 _BRACKETS: Final = re.compile(rf"((?:{_UNIT})? ?)\((.+)\)")  # accountants' minus sign
@@ -33,7 +33,7 @@ _NUMBERS: Final = {
 
 
 def is_missing(text: str) -> bool:
-    """Return whether a cell among numbers or dates says that there is no value."""
+    """Return whether a cell in a numeric or date column is a missing-value marker, such as "N/A"."""
     return text.lower() in MISSING
 
 
@@ -66,13 +66,13 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
 
 
 def parse_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.float64] | None:
-    """Return a column as `require_numbers` does, or None unless most of its values are numbers."""
+    """Parse a column like `require_numbers`, or return None unless most of its values are numbers."""
     known = [is_number(text) for _, text in cells if not is_missing(text)]
     return None if known and np.mean(known) <= MOST else require_numbers(name, cells, mark)
 
 
 def parse_dates(name: str, cells: Sequence[Cell]) -> NDArray[np.float64] | None:
-    """Return a column as `dates.require_dates` does, or None unless all of its values are dates."""
+    """Parse a column like `dates.require_dates`, or return None unless all of its values are dates."""
     cells = [(line, "" if is_missing(text) else text) for line, text in cells]
     known = [text for _, text in cells if text]
     return require_dates(name, cells)[0] if known and all(map(is_date, known)) else None
@@ -81,7 +81,7 @@ def parse_dates(name: str, cells: Sequence[Cell]) -> NDArray[np.float64] | None:
 def require_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.float64]:
     """Parse a column of numbers, with NaN for missing values. "12%" is 12, and a time of day is in seconds.
 
-    Raises Invalid(BAD_DATA) with the line of a cell that is no number, or that has another unit than the others.
+    Raises Invalid(BAD_DATA) with the line of a cell that is not a number, or whose unit differs from the rest.
     """
     values = np.full(len(cells), np.nan)
     units: dict[str, Cell] = {}
@@ -89,7 +89,7 @@ def require_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.f
         if is_missing(text):
             continue
         if (found := _parse_number(text, mark)) is None:
-            why = f"line {line}: {text[:40]!r} is no number, but the column {name!r} holds numbers"
+            why = f"line {line}: {text[:40]!r} is not a number, but the column {name!r} holds numbers"
             raise refuse(f"{why}: correct or empty the cell, or leave the column out")
         values[position], unit = found
         if found[0]:  # zero is the same in every unit
@@ -110,7 +110,7 @@ def _parse_number(text: str, mark: str) -> tuple[float, str] | None:
 
 
 def _list_marks(text: str) -> list[str]:
-    """Return the decimal marks with which a cell is a number."""
+    """Return the decimal marks under which a cell parses as a number."""
     plain, _ = _split_unit(text)
     return [mark for mark, pattern in _NUMBERS.items() if pattern.fullmatch(plain)]
 

@@ -1,6 +1,6 @@
-"""Converts a file's raw columns to numbers, dates and texts. Every table format goes through here.
+"""Infers the type of a file's raw columns, and parses them as numbers, dates or text. All table formats use this.
 
-Arrow casts columns in plain notation. For all others, the cell rules run once for each distinct value.
+Arrow casts columns in plain notation. Other columns are parsed by `cells.py`, once for each distinct value.
 """
 
 import re
@@ -41,7 +41,7 @@ from zarathustra.sdk.tables.table import (
 )
 
 SAMPLE: Final = 1_000  # cells from which a column's type is inferred
-# Numbers with few levels and several words among them, such as 0, 1, 2 and "3+", are categories and not mistakes.
+# A numeric column with few distinct values and several non-numbers, such as 0, 1, 2 and "3+", is categorical.
 MAX_LEVELS, MIN_WORDS = 64, 5
 _MARKERS: Final = sorted(
     {spell(one) for one in MISSING for spell in (str.lower, str.upper, str.title)} | {"NaN", "NaT"}
@@ -91,10 +91,10 @@ def parse_columns(
     default: str | None = None,
     orders: Mapping[str, str] | None = None,
 ) -> Table:
-    """Parse every row. Columns that `kinds` does not name get an inferred type, or are left out if none fits.
+    """Parse every row. Columns that are not in `kinds` get an inferred type, or are left out if none fits.
 
-    `decimal` overrides the file's decimal mark. `default` and `orders` apply where the file leaves the mark or the
-    order of a date's fields open. The result has no target.
+    `decimal` overrides the file's decimal mark. `default` and `orders` are the decimal mark and the date field orders
+    to assume if the file is ambiguous. The result has no target.
     """
     notes: Notes = {}
     pending = {name: _prepare(raw, name, kinds.get(name), notes) for name in raw.cells.column_names}
@@ -255,7 +255,7 @@ def _encode(strings: pa.ChunkedArray) -> tuple[pa.Array, NDArray[np.int32]]:
 
 
 def _cast(strings: pa.ChunkedArray, kind: pa.DataType) -> NDArray[np.float64] | None:
-    """Parse a column with Arrow, or return None if a cell needs the cell rules."""
+    """Parse a column with Arrow's fast cast, or return None if some cell needs the parsers in `cells.py`."""
     chunks = []
     for chunk in strings.chunks:  # one by one, because a failing cast is slow and does not stop early
         try:

@@ -105,7 +105,7 @@ def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:
 
 
 def _rate(rows: Sequence[Row], needed: Sequence[str], *, is_last_resort: bool) -> tuple[int, bool, float, int]:
-    """Rate a delimiter by the needed names in the header, then by the share of rows that are as long as the header."""
+    """Score a delimiter by the needed names in the header, then by how many rows match the header's length."""
     if not rows:
         return 0, False, 0, 0
     start = find_header(rows, needed)

@@ -1,4 +1,4 @@
-"""Dates and times in text cells. A cell is read as a whole or not at all."""
+"""Parses dates and times in text cells. A cell must match completely."""
 
 import re
 from collections.abc import Sequence
@@ -59,10 +59,10 @@ def parse_clock(text: str) -> float | None:
 
 
 def require_dates(name: str, cells: Sequence[Cell], default: str | None = None) -> tuple[NDArray[np.float64], str]:
-    """Parse a column of dates as days since `EPOCH` in UTC, NaN for empty cells. Also return the order of the fields.
+    """Parse a column of dates as days since `EPOCH` in UTC, with NaN for empty cells. Also return the field order.
 
-    Only one order may fit all cells; otherwise `default` decides. Raises Invalid(BAD_DATA) with the line of a cell that
-    is no date or has two meanings.
+    The order, such as day-month-year, is the one that fits all cells. If several fit, `default` decides. Raises
+    Invalid(BAD_DATA) with the line of a cell that is not a date or is ambiguous.
     """
     moments = [_parse_moment(text) for _, text in cells]
     days: dict[_Day, Cell] = {}
@@ -70,7 +70,7 @@ def require_dates(name: str, cells: Sequence[Cell], default: str | None = None) 
         if moment is not None:
             days.setdefault(moment[0], cell)
         elif cell[1]:
-            raise _refuse_cell(name, cell, "is no date")
+            raise _refuse_cell(name, cell, "is not a date")
     order = _find_order(name, days, default)
     counts = {day: _count_days(day, order) or 0 for day in days}
     return np.array([np.nan if one is None else counts[one[0]] + one[1] / DAY for one in moments], np.float64), order
@@ -81,7 +81,7 @@ def _find_order(name: str, days: dict[_Day, Cell], default: str | None) -> str:
     for day, cell in days.items():
         orders = [order for order in orders if _count_days(day, order) is not None]
         if not orders:
-            raise _refuse_cell(name, cell, "is no date in the order of the other cells")
+            raise _refuse_cell(name, cell, "is not a date in the order of the other cells")
     if default in orders:
         return default
     # Most dates like 15/03/24 also fit year/month/day. A first field that takes nearly all values up to 31 is the day.
@@ -123,7 +123,7 @@ def _parse_day(text: str) -> _Day | None:
 
 
 def _list_orders(first: str, middle: str, last: str, *, is_dotted: bool) -> tuple[str, ...]:
-    """Return the orders that the lengths of the fields allow. With dots the day is first, and "1.2.30" is a version."""
+    """Return the field orders that the fields' lengths allow. A version number such as "1.2.30" allows none."""
     if len(first) > 2:
         return (YMD,) if len(first) == 4 and len(last) <= 2 else ()
     if len(last) == 4:

@@ -1,8 +1,9 @@
-"""Fits the preprocessing of a table or of images on training rows, and encodes those rows.
+"""Fits the preprocessing of a table or of images on the training rows, and encodes those rows.
 
 For a fixed architecture, numeric columns are standardized, with the median for missing values, and categorical columns
-are one-hot encoded. A raw table keeps its numbers and gaps, and has codes for categories. Columns that cannot
-generalize are left out: constants, row numbers, and text with too many distinct values.
+are one-hot encoded. An open architecture gets a raw table: numbers and missing values are kept, and categories become
+integer codes. Columns that cannot generalize are left out: constants, row numbers, and text with too many distinct
+values.
 """
 
 from collections import Counter, defaultdict
@@ -41,17 +42,17 @@ from zarathustra.formats.preprocessing import (
 from zarathustra.sdk.tables.sources import Table
 from zarathustra.sdk.tables.table import find_column
 
-MAX_VALUES: Final = 32  # categories of a column
+MAX_VALUES: Final = 32  # maximum categories in a one-hot column
 MAX_FREQUENT: Final = 100  # categories that are kept of a column with more than MAX_VALUES
-MIN_FREQUENCY: Final = 5  # rows of each
+MIN_FREQUENCY: Final = 5  # minimum rows for a category to be kept
 MAX_CLASSES: Final = 1_000
-MAX_SHOWN: Final = 12  # classes in a line
+MAX_SHOWN: Final = 12  # classes listed in a description
 MIN_LIMIT: Final = 5  # standard deviations at which values are clipped, unless training rows go further
 UNCLIPPED: Final = 0.999  # the share of a competition's training values that the limit must cover
 PROBE_ROWS: Final = 10_000  # enough to estimate how many features a large table will have
 ROW_NUMBERS: Final = frozenset({"id", "index", "row", "nr", "no", "number", "column 1", "unnamed: 0"})
 HEADER_BYTES: Final = 4_096  # upper bound for a data set's header
-CHANNELS: Final = (1, 3, 4)  # of an image
+CHANNELS: Final = (1, 3, 4)  # supported numbers of image channels
 SMALL_RANGE: Final = 16  # bytes up to this are counts or masks, not 8-bit pixels
 
 Rows = NDArray[np.int64]  # row numbers
@@ -209,7 +210,7 @@ def _validate_names(names: Sequence[str]) -> None:
 
 
 def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
-    """Return a raw table's column, or the reason for leaving it out. One value and gaps are not a constant."""
+    """Return a raw table's column, or the reason for leaving it out. A single value plus missing ones is kept."""
     if values.ndim > 1:
         return [RawColumn(name, index=index) for index in range(values.shape[1])]
     known = values[is_present(values)]
@@ -242,7 +243,7 @@ def _fit_column(name: str, values: Array, rules: _Rules) -> Sequence[NumberColum
 
 
 def list_categories(values: Array) -> tuple[str, ...]:
-    """Return the sorted distinct values of a column without gaps. The most frequent spelling of each is used."""
+    """Return the sorted categories of a column that has no missing values, each in its most frequent spelling."""
     if values.dtype != object:
         return tuple(str(one + 0).removesuffix(".0") for one in np.unique(values).tolist())  # + 0 turns -0.0 into 0.0
     spellings: dict[str, list[tuple[int, str]]] = defaultdict(list)

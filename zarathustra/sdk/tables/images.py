@@ -33,7 +33,7 @@ Pixels = NDArray[np.uint8]
 def load_image_table(folder: Path) -> Table:
     """Read a folder with a subfolder for each class, as the columns "image" and "class".
 
-    All images decide the common size and whether there is colour. The notes name every kind of file that is left out.
+    The common size and the colour mode are chosen from all images. The table's notes list the files that were left out.
     """
     files = _list_files(folder)
     classes, notes = _find_classes(folder, [path for path in files if path.suffix.lower() in IMAGE_ENDINGS])
@@ -87,7 +87,7 @@ def _list_files(folder: Path) -> list[Path]:
 
 
 def _find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str], dict[str, str]]:
-    """Return each image's class: its first folder below any that only wrap the data set or split it."""
+    """Return each image's class: its first folder name, after skipping wrapper and split folders such as `train`."""
     folders = {path: path.parent.relative_to(folder).parts for path in paths}
     notes = {}
     while True:
@@ -115,7 +115,7 @@ def _find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str],
 
 
 def _require_common_classes(folder: Path, folders: Sequence[tuple[str, ...]]) -> None:
-    """Refuse splits whose subfolders are no classes, such as `test/unknown` beside `train/cat`."""
+    """Reject train and test folders that have no class in common, such as `test/unknown` and `train/cat`."""
     splits = {split: {parts[1] for parts in folders if parts[0] == split} for split in {parts[0] for parts in folders}}
     if not set.intersection(*splits.values()):
         raise refuse(f"the folders {', '.join(sorted(splits))} have no class in common: name one of them", path=folder)
@@ -126,7 +126,7 @@ def _name_class(name: str) -> str:
 
 
 def _list_imageless(others: Sequence[Path], classes: Mapping[Path, str]) -> set[str]:
-    """Return the folders beside those of the classes that hold only other files."""
+    """Return the names of class folders that contain files, but no images."""
     used = {path.parent for path in classes}
     parents = {folder.parent for folder in used}
     return {_name_class(path.parent.name) for path in others if path.parent.parent in parents} - set(classes.values())
@@ -201,7 +201,7 @@ def _read_image(path: Path, size: tuple[int, int], mode: str, changes: Counter[s
 
 
 def _scale_to_bytes(path: Path, values: NDArray[Any], file_format: str, changes: Counter[str]) -> Pixels:
-    """Scale 16-bit pixels by their full range. Floats and 32-bit integers have none: the first that fits is used."""
+    """Scale pixels to 8 bits. For floats and 32-bit integers, the smallest usual range that fits is assumed."""
     is_16_bit = values.itemsize == 2 or file_format in ("PNG", "PPM")  # Pillow may widen these to 32 bits
     ranges = (1, 255, 65_535) if values.dtype.kind == "f" else (65_535,) if is_16_bit else (255, 65_535)
     white = next((one for one in ranges if 0 <= values.min() <= values.max() <= one), None)

@@ -10,7 +10,7 @@ import pyarrow.compute as pc
 from zarathustra.sdk.tables.cells import is_number
 from zarathustra.sdk.tables.table import RawTable, Request, clean_names, clean_text, fold_name, refuse
 
-HEAD_ROWS: Final = 200  # in which the header and the delimiter are looked for
+HEAD_ROWS: Final = 200  # rows that are searched for the header and the delimiter
 MAX_FOOTER_ROWS: Final = 10
 TOTALS: Final = frozenset({"total", "totals", "grand total", "sum", "average", "summe", "gesamt", "somme", "suma"})
 
@@ -46,7 +46,7 @@ def parse_header(row: Row, needed: Sequence[str]) -> list[str]:
 
 
 def select_data(raw: RawTable, request: Request) -> RawTable:
-    """Return the requested columns; for training, without rows that are no data and without unnamed empty columns."""
+    """Return the requested columns. For training, also drop repeated headers, footers and unnamed empty columns."""
     raw = _remove_non_data(raw) if request.is_training else raw
     names, columns = raw.cells.column_names, raw.cells.columns
     unused = [one for one, name in enumerate(names) if name == f"column {one + 1}" and not columns[one].drop_null()]
@@ -69,7 +69,7 @@ def _remove_non_data(raw: RawTable) -> RawTable:
 
 
 def _is_footer(raw: RawTable, row: int) -> bool:
-    """Return whether a row starts with "Total" or is a lone remark, in a column where that is no ordinary value."""
+    """Return whether a row is a footer: it starts with "Total" or is a lone remark, and that text is unique."""
     filled = [column for column in raw.cells.columns if column[row].is_valid]
     if not filled or filled[0].type != "string":
         return False

@@ -1,4 +1,4 @@
-"""scikit-learn models for a raw table's array: boosted trees, and a linear model with its own preprocessing."""
+"""scikit-learn baselines for a table with unscaled columns: boosted trees, and a linear model with preprocessing."""
 
 import warnings
 from typing import Any, Final
@@ -23,7 +23,7 @@ SMALL_TREES: Final = {
     "max_leaf_nodes": 16,
     "min_samples_leaf": 10,
     "max_features": 0.5,
-}  # overfit less than its default
+}  # these overfit less than scikit-learn's defaults
 
 
 def fit_boosted_trees(table: RawPreprocessing, inputs: Array, targets: Array, *, metric: str, **tuning: float) -> Any:

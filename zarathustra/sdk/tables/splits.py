@@ -12,7 +12,7 @@ from zarathustra.formats.evaluators.holdout import BLOCKS, MIN_ROWS
 from zarathustra.formats.preprocessing import Array
 from zarathustra.sdk.tables.features import Rows
 
-MAX_HIDDEN_ROWS: Final = 15_000  # more rows hardly tighten the bound, and are better used for training
+MAX_HIDDEN_ROWS: Final = 15_000  # more rows hardly tighten the confidence bound, and are better used for training
 MIN_TRAINING_ROWS: Final = 200
 FOLDS: Final = 5
 TIME_FOLDS: Final = 2  # earlier folds would be trained on too little history to be representative
@@ -21,7 +21,7 @@ ENOUGH_VALIDATION_ROWS: Final = 4_000
 
 @dataclass(frozen=True)
 class Split:
-    """The rows of both files, in their order. The public rows end with those best suited for validation."""
+    """Row indices of the training set (`public`) and the test set (`hidden`). The last public rows suit validation."""
 
     public: Rows
     hidden: Rows
@@ -61,10 +61,11 @@ def split_at_random(rows: Rows, classes: Array | None, count: int) -> Split:
 
 
 def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
-    """Hide whole groups with at most `count` rows together, or just enough. A group's rows stay adjacent.
+    """Hide whole groups, up to `count` rows or the minimum for a test set. A group's rows stay adjacent.
 
-    The bound treats BLOCKS consecutive blocks of the test set as independent. So it needs as many groups, and a group
-    that would fill more than two blocks stays public. Raises Invalid(BAD_DATA) if too few groups remain.
+    The confidence bound treats BLOCKS consecutive blocks of the test set as independent. It therefore needs that many
+    groups, and a group that would fill more than two blocks stays public. Raises Invalid(BAD_DATA) if too few groups
+    remain.
     """
     _, numbers, sizes = np.unique(groups, return_inverse=True, return_counts=True)
     order = np.random.default_rng(0).permutation(len(sizes))
@@ -104,9 +105,10 @@ def split_by_time(rows: Rows, times: Array, count: int, *, most: int) -> Split:
 
 
 def list_folds(rows: int, keys: Array | None = None, *, is_by_time: bool = False) -> list[tuple[Rows, Rows]]:
-    """Return (training, validation) positions among the public rows, from the end, until enough rows are validated.
+    """Return cross-validation folds as (training, validation) indices, last fold first, until enough rows are covered.
 
-    `keys` are the rows' groups or times, which no fold divides. By time, a fold is trained on earlier rows only.
+    `keys` are the rows' groups or times; rows with the same key stay in one fold. With `is_by_time`, each fold is
+    trained on earlier rows only.
     """
     cuts = np.arange(1, FOLDS) * rows // FOLDS
     if keys is not None and len(boundaries := _find_boundaries(keys)):

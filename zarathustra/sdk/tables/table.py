@@ -42,7 +42,10 @@ class Table:
 
 @dataclass(frozen=True)
 class Request:
-    """The columns to read: all but `dropped` for training; for prediction only `needed`, and no row is left out."""
+    """Selects the columns to read: all except `dropped` for training, and only `needed` for prediction.
+
+    For prediction, no row is left out.
+    """
 
     needed: Sequence[str]
     dropped: Sequence[str] = ()
@@ -60,7 +63,7 @@ class Request:
             raise refuse(f"the column {min(both)!r} is needed, so it cannot be dropped")
         chosen = set(unique) - dropped if self.is_training else needed
         if repeated := [name for name, count in Counter(names).items() if count > 1 and name in chosen]:
-            raise refuse(f"the column {repeated[0]!r} comes twice: rename one, or leave both out with --drop")
+            raise refuse(f"the column {repeated[0]!r} appears twice: rename one, or leave both out with --drop")
         return [position for position, name in enumerate(names) if name in chosen]
 
 
@@ -105,7 +108,7 @@ def _find_with_fields(name: str, names: Sequence[str]) -> list[str]:
 
 
 def fold_name(name: str) -> str:
-    """Return the form in which column names are compared."""
+    """Normalize a column name for case-insensitive comparison."""
     return clean_text(name).casefold()
 
 

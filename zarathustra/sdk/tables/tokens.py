@@ -86,12 +86,12 @@ def load_tokenizer(rules: bytes) -> Any:
     try:
         return library.Tokenizer.from_str(rules.decode())
     except Exception as error:  # the library has no exception class of its own
-        message = "the tokenizer is no tokenizer.json: save it with the library `tokenizers`, or with save_pretrained"
+        message = "the file is not a tokenizer.json: save it with the library `tokenizers`, or with save_pretrained"
         raise refuse(message, cause=str(error)[:100]) from error
 
 
 def _disable_settings(encoder: Any) -> list[str]:
-    """Turn off the settings for training batches, and return those that were on."""
+    """Turn off a tokenizer's padding, truncation and dropout, and return the names of those that were on."""
     dropout = getattr(encoder.model, "dropout", None)
     settings = {"padding": encoder.padding, "truncation": encoder.truncation, "dropout": dropout}
     encoder.no_padding()

@@ -142,7 +142,7 @@ def _blend(average: Layers, layers: Layers) -> Layers:
 
 
 def _spread_logits(weight: Array, bias: Array, classes: Array, outputs: int) -> tuple[Array, Array]:
-    """Return a layer with one logit for every class. scikit-learn has one for two classes, and none for absent ones."""
+    """Expand a scikit-learn output layer to one logit per class. It has one for two classes, and omits absent ones."""
     if len(bias) == outputs:
         return weight, bias
     weights, biases = np.zeros((outputs, weight.shape[1]), weight.dtype), np.full(outputs, ABSENT_LOGIT, bias.dtype)

@@ -49,7 +49,7 @@ def _read_sheets(content: bytes) -> dict[str, Rows]:
                 rows = enumerate(sheet.to_python(), start=(sheet.start or (0, 0))[0] + 1)
                 sheets[about.name] = [(line, values) for line, values in rows if any(one != "" for one in values)]
     except calamine.CalamineError as error:
-        why = "the file is no readable Excel or OpenDocument workbook: remove its password, or save it as CSV"
+        why = "the file is not a readable Excel or OpenDocument workbook: remove its password, or save it as CSV"
         raise refuse(why, cause=str(error)[:100]) from error
     return {name: rows for name, rows in sheets.items() if rows}
 

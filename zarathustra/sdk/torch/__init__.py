@@ -1,9 +1,9 @@
-"""Ordinary torch modules to and from artefacts. Needs the extra `evaluation`.
+"""Converts torch modules to a project's architecture and weights, and back. Needs the extra `evaluation`.
 
-architecture, parameters = from_torch(model, torch.zeros(1, 1, 28, 28))  # a batch with one image
-module = to_torch(architecture, parameters)
+    architecture, parameters = from_torch(model, torch.zeros(1, 1, 28, 28))  # a batch with one image
+    module = to_torch(architecture, parameters)
 
-Where contributors train an adapter (LoRA) only, `from_adapted` gives the frozen part as a third file, the base.
+If contributors train only an adapter (LoRA), `from_adapted` returns the frozen weights as a third file, the base.
 """
 
 from zarathustra.sdk.torch.convert import from_adapted, from_torch, to_torch

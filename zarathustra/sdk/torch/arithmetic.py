@@ -1,6 +1,6 @@
-"""Sums, products and their like, as nodes of an architecture, by the name under which torch calls them.
+"""Converts torch's element-wise arithmetic and concatenation to architecture nodes.
 
-Each takes the draft, what the call gives for the example, and the call's own arguments. It returns the output's id.
+Each converter takes the draft, the call's result on the example, and the call's arguments. It returns the output's id.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -20,7 +20,7 @@ MAX_PARTS = OPERATIONS["Concat"].max_inputs
 
 
 def add_affine(draft: Draft, value: Value, factor: float, shift: float) -> str:
-    """Append x · factor + shift: a linear layer of one feature, through which each element goes."""
+    """Append x · factor + shift, implemented as a 1 × 1 linear layer that is applied to every element."""
     column = (*value.shape, 1)
     arguments = {"in_features": 1, "out_features": 1}
     tensors = {"weight": torch.tensor([[factor]]), "bias": torch.tensor([shift])}
@@ -44,9 +44,10 @@ def _add(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: float 
 
 
 def _find_rotation(draft: Draft, result: Tensor, first: Value, second: Value) -> str | None:
-    """Convert x · cos + cat(−b, a) · sin, where a and b are the halves of x. Return None for any other sum.
+    """Detect and convert a rotary embedding: x · cos + cat(−b, a) · sin, where a and b are the halves of x.
 
-    The pattern is recognized by where the elements come from. Their values prove nothing: they may all be zero.
+    Returns None for any other sum. The pattern is matched by where the elements come from, because their values may all
+    be zero.
     """
     if first.id not in draft.scaled or second.id not in draft.scaled:
         return None
@@ -65,7 +66,7 @@ def _subtract(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: f
     if isinstance(first, Value):
         return _add(draft, result, first, -second, alpha=alpha)
     if isinstance(first, Tensor) and first.numel() > 1:
-        draft.refuse("sub", "only a number can be what something is subtracted from")
+        draft.refuse("sub", "an input-dependent tensor can be subtracted only from a scalar")
     return add_affine(draft, second, -float(alpha), float(first))
 
 
@@ -91,24 +92,24 @@ def _multiply(draft: Draft, result: Tensor, first: Any, second: Any) -> str:
 
 def _divide(draft: Draft, result: Tensor, first: Any, second: Any) -> str:
     if isinstance(second, Value):
-        draft.refuse("div", "what divides may not follow from an input")
+        draft.refuse("div", "the divisor must not depend on an input")
     return _multiply(draft, result, first, 1 / second)
 
 
 def _combine(draft: Draft, op: str, result: Tensor, first: Value, second: Value, alpha: float = 1) -> str:
     if alpha != 1:
-        draft.refuse(op, "alpha cannot be said")
+        draft.refuse(op, "alpha is not supported")
     return draft.add(op, [_expand(draft, one, result) for one in (first, second)], {}, {})
 
 
 def _expand(draft: Draft, value: Value, result: Tensor) -> str:
-    """Return the id of a value in the result's shape. One element for each channel can become square images."""
+    """Broadcast a value to the result's shape, and return its id. Only per-channel values to square images work."""
     source, size = value.id, 1
     if value.example.shape == result.shape:
         return source
     if result.dim() != 4 or value.shape != (result.shape[1], 1, 1) or result.shape[2] != result.shape[3]:
-        draft.refuse("a combination", "what is combined must have one shape")
-    while size < result.shape[2]:  # the mean of one element, for each place
+        draft.refuse("a combination", "the operands must have the same shape")
+    while size < result.shape[2]:  # pooling one element to a larger size copies it
         size = min(result.shape[2], size * isqrt(MAX_GROWTH))
         source = draft.add("AdaptiveAvgPool2d", [source], {"output_size": size}, {})
     return source
@@ -130,7 +131,7 @@ def _concatenate(draft: Draft, result: Tensor, values: Sequence[Any], dim: int =
 
 
 def _add_stored(draft: Draft, source: str, stored: Tensor) -> str:
-    """Append a PosEmbedding that adds a tensor to each sample, which it takes for a sequence."""
+    """Add a constant tensor to each sample, using a PosEmbedding node."""
     length, size = prod(stored.shape[:-1]), stored.shape[-1]
     sequence = draft.reshape(source, stored.shape, (length, size))
     total = draft.add("PosEmbedding", [sequence], {"length": length, "dim": size}, {"weight": stored.reshape(-1, size)})
@@ -138,23 +139,23 @@ def _add_stored(draft: Draft, source: str, stored: Tensor) -> str:
 
 
 def _store(draft: Draft, value: Value, constant: Tensor) -> str:
-    """Append a tensor that is the same for all samples: a part of `value`, less itself, plus the tensor."""
+    """Append nodes that produce a constant tensor, as (x − x) + constant for a slice x of `value`."""
     stored = _get_sample(draft, constant)
     part = value.example[(slice(None), *(slice(size) for size in stored.shape))]
     if part.shape[1:] != stored.shape:
-        draft.refuse("a stored tensor", "it may not be larger than what it is combined with")
+        draft.refuse("a stored tensor", "it must not be larger than the other operand")
     source = add_slices(draft, part, value, (slice(None), *(slice(size) for size in stored.shape)))
     return _add_stored(draft, draft.add("Sub", [source, source], {}, {}), stored)
 
 
 def _get_sample(draft: Draft, constant: Tensor) -> Tensor:
-    """Return what a stored tensor holds for each sample of a batch."""
+    """Return one sample of a constant batch. Raises Invalid if its samples differ."""
     if not torch.equal(constant, constant[:1].expand_as(constant)):
         draft.refuse("a stored tensor", "it must be the same for all samples of a batch")
     return constant[0]
 
 
-COMBINING: Mapping[str, Callable[..., str]] = {  # several of their arguments may follow from an input
+COMBINING: Mapping[str, Callable[..., str]] = {  # several arguments may depend on an input
     **dict.fromkeys(("add", "add_"), _add),
     **dict.fromkeys(("sub", "sub_"), _subtract),
     "__rsub__": _subtract_from,

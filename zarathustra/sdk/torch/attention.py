@@ -1,8 +1,8 @@
-"""Attention as the op SelfAttention, which holds its four linear layers; or as Attention, which holds none.
+"""Converts torch attention to the op SelfAttention, which includes its four linear layers, or the bare op Attention.
 
-Models call `scaled_dot_product_attention` between linear layers of their own, and move heads about before and after it.
-The origin of a tensor's elements tells which rows of which layer make query, key and value, however a library arranges
-them, and which columns of the next layer read which head.
+Models call `scaled_dot_product_attention` between their own linear layers, and rearrange the heads before and after it.
+Tracking the origin of each element shows which rows of which layer produce the query, key and value, and which columns
+of the next layer read each head, however a library arranges them.
 """
 
 from contextlib import suppress
@@ -16,9 +16,9 @@ from zarathustra.sdk.torch.arithmetic import add_affine
 from zarathustra.sdk.torch.draft import Draft, Value
 from zarathustra.sdk.torch.heads import find_sequence
 
-LONGEST = 256  # of the sequences for SelfAttention: its price counts all weights at one time
+LONGEST = 256  # maximum sequence length for SelfAttention, whose cost assumes the full attention matrix
 ROUNDING = 1e-6
-HIDDEN = -1e30  # a mask of numbers adds this or less where it hides: some libraries avoid infinity
+HIDDEN = -1e30  # an additive mask at or below this hides a position; some libraries avoid infinity
 
 
 def add_attention(
@@ -31,13 +31,13 @@ def add_attention(
     is_causal: bool = False,
     **options: float,
 ) -> str:
-    """Append the attention of tensors (heads, length, size), which linear layers made of one sequence.
+    """Append scaled dot-product attention over tensors of shape (heads, length, size).
 
-    Return the id of the sequence (length, heads · size). No layer has projected it yet: `add_projection` does.
+    Returns the id of the output sequence (length, heads · size). `add_projection` adds the output projection later.
     """
     causal = is_causal or _is_causal(draft, attn_mask)
     size = query.shape[2]
-    scale = (options.get("scale") or 1 / sqrt(size)) * sqrt(size)  # beside that of the ops
+    scale = (options.get("scale") or 1 / sqrt(size)) * sqrt(size)  # relative to the ops' built-in scale
     if query.shape[1] <= LONGEST:
         with suppress(Invalid):
             return _add_self_attention(draft, query, key, value, causal, scale)
@@ -49,7 +49,7 @@ def add_attention(
 
 
 def _add_self_attention(draft: Draft, query: Value, key: Value, value: Value, causal: bool, scale: float) -> str:
-    """Append one op for the attention and the layers before it."""
+    """Append one SelfAttention node that fuses the attention with its query, key and value layers."""
     sources, weights, biases = zip(*(_find_projection(draft, one) for one in (query, key, value)), strict=True)
     heads, _, size = query.shape
     factors = (scale, 1.0, 1.0)
@@ -68,7 +68,7 @@ def _add_self_attention(draft: Draft, query: Value, key: Value, value: Value, ca
 
 
 def add_projection(draft: Draft, value: Value, weight: Tensor, bias: Tensor | None) -> str | None:
-    """Append the attention that made `value` once more, with this linear layer inside. Return None if none did."""
+    """Fuse a linear layer into the SelfAttention node that produced `value`. Return None if there is no such node."""
     attention, places = draft.trace(value, "SelfAttention")
     columns = _find_columns(places, len(weight))
     if attention is None or columns is None:
@@ -93,11 +93,11 @@ def add_multihead_attention(
     key_padding_mask: Tensor | None = None,
     **options: bool,
 ) -> str:
-    """Append a layer of torch's own, whose masks hide where they are true."""
+    """Append a `torch.nn.MultiheadAttention` layer. In its boolean masks, True means hidden."""
     if layer.in_proj_weight is None or layer.in_proj_bias is None or layer.bias_k is not None or layer.add_zero_attn:
-        draft.refuse("MultiheadAttention", "only one size, with bias and without added keys, can be said")
+        draft.refuse("MultiheadAttention", "it needs one size and a bias, and no added keys")
     if not layer.batch_first or key_padding_mask is not None:
-        draft.refuse("MultiheadAttention", "only batch_first, and no key_padding_mask, can be said")
+        draft.refuse("MultiheadAttention", "it needs batch_first, and no key_padding_mask")
     if key is not query or value is not query:
         draft.refuse("MultiheadAttention", "query, key and value must be the same")
     seen = ~attn_mask if isinstance(attn_mask, Tensor) and attn_mask.dtype == torch.bool else attn_mask
@@ -112,11 +112,11 @@ def add_multihead_attention(
 
 
 def _is_causal(draft: Draft, mask: object) -> bool:
-    """Return whether a mask hides all later positions, or none. It hides where it is false, or adds minus infinity."""
+    """Return whether an attention mask is causal. Raises Invalid unless it is causal or hides nothing."""
     if mask is None:
         return False
     if not isinstance(mask, Tensor):
-        draft.refuse("attention", "its mask may not follow from an input")
+        draft.refuse("attention", "its mask must not depend on an input")
     seen = mask if mask.dtype == torch.bool else mask > HIDDEN
     if mask.dtype != torch.bool and mask[seen].any():
         draft.refuse("attention", "its mask may not add numbers")
@@ -127,18 +127,18 @@ def _is_causal(draft: Draft, mask: object) -> bool:
 
 
 def _find_projection(draft: Draft, value: Value) -> tuple[str, Tensor, Tensor]:
-    """Return the id of what a linear layer turned into `value`, and its weight and bias in the order of the heads."""
+    """Find the linear layer that produced `value`. Return its input's id, and its weight and bias in head order."""
     linear, places = draft.trace(value, "Linear")
     if linear is not None and places.dim() == 4:
         weight = linear.tensors["weight"]
         rows = _find_columns(places.transpose(1, 2).flatten(2), len(weight))
         if rows is not None:
             return linear.sources[0], weight[rows], linear.tensors.get("bias", torch.zeros(len(weight)))[rows]
-    return draft.refuse("attention", "query, key and value must be what linear layers make")
+    return draft.refuse("attention", "query, key and value must be outputs of linear layers")
 
 
 def _find_columns(places: Tensor, width: int) -> Tensor | None:
-    """Return the columns of an output (length, width) from which a tensor of the same length was put together."""
+    """Return the source columns that a tensor's elements were taken from, or None if it is not a column selection."""
     if places.dim() != 3:
         return None
     positions = torch.arange(places.shape[0] * places.shape[1]).reshape(*places.shape[:2], 1)

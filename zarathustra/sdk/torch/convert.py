@@ -1,7 +1,7 @@
-"""From a torch module to an architecture with parameters, and back.
+"""Converts a torch module to an architecture and weights by tracing it, and back.
 
 The module is traced on an example. Each torch call that depends on an input becomes nodes; everything else is computed
-during the trace and stored. The result is then verified against the module on other inputs.
+during the trace and stored as constants. The result is then verified against the module on other inputs.
 """
 
 import copy
@@ -28,41 +28,42 @@ from zarathustra.sdk.torch.recorder import Recorder
 from zarathustra.sdk.torch.verification import SAMPLES, flatten_outputs, verify
 from zarathustra.store.unixfs import compute_cid
 
-ADVICE = "take a smaller model, or smaller inputs: fewer pixels, fewer tokens; or the engine float32-large"
+ADVICE = "use a smaller model, smaller inputs (fewer pixels or tokens), or the engine float32-large"
 
 Document = dict[str, Any]  # an architecture as JSON
 
 
 def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engine: str = EXACT) -> tuple[bytes, bytes]:
-    """Return the architecture and the parameters that compute what `module` does in evaluation mode.
+    """Convert a torch module, in evaluation mode, to an architecture file and a weights file.
 
     `example` is a batch of its input, or a tuple with one batch for each input. Only the first sample is traced. The
-    module stays as it is. Pass `engine="float32"` for a new project, or "float32-large" for a larger model, which fewer
-    operators serve. The default is the legacy engine, and gives a warning if it would lose columns of the example.
+    module is not changed. Pass `engine="float32"` for a new project, or "float32-large" for a larger model, which fewer
+    operators support. The default is the legacy engine, which warns if it would round columns of the example to zero.
 
-    Raises Invalid(UNKNOWN_OP), with the place in the module and the name of the op, for what
-    the table of ops cannot say; Invalid(TOO_EXPENSIVE) past a limit; Invalid(BAD_SHAPE) if the engine does
-    not reproduce the module's outputs on varied inputs; and as `parse_architecture` does for all else.
+    Raises Invalid(UNKNOWN_OP) for an unsupported op, naming it and its submodule, and Invalid(TOO_EXPENSIVE) if a limit
+    is exceeded. Raises Invalid(BAD_SHAPE) if the engine does not reproduce the module's outputs, and otherwise like
+    `parse_architecture`.
     """
     converted, architecture, _ = _convert(module, example, engine)
     parameters = save_parameters(converted)
-    parse_trained(converted.architecture, parameters)  # an operator's limits
+    parse_trained(converted.architecture, parameters)  # applies the operators' limits
     return architecture, parameters
 
 
 def from_adapted(
     module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engine: str = EXACT
 ) -> tuple[bytes, bytes, bytes]:
-    """Return the architecture, the parameters and the base of a module of which only a part is trained, as with LoRA.
+    """Convert a partly frozen module, such as one with LoRA. Return the architecture, trainable weights and base.
 
-    That part is what has `requires_grad`; contributors submit it alone. The base is in 16 bits if it is too large
-    otherwise. The rest is as in `from_torch`. Raises Invalid(BAD_DATA) if all is trained, or nothing.
+    The trainable weights are those with `requires_grad`; contributors submit only these. The frozen base is stored in
+    16 bits if it would be too large otherwise. Raises Invalid(BAD_DATA) if all weights or none are trainable.
+    Everything else is as in `from_torch`.
     """
     converted, architecture, trained = _convert(module, example, engine)
     nodes = [node.id for node in converted.architecture.nodes if node.owner == node.id and node.cost.tensors]
     frozen = [name for name in nodes if name not in trained]
     if not 0 < len(frozen) < len(nodes):
-        raise Invalid(Reason.BAD_DATA, "a part of the module must have `requires_grad`, and another part not")
+        raise Invalid(Reason.BAD_DATA, "some parameters must have `requires_grad`, and others must be frozen")
     document = json.loads(architecture) | {"base": {"cid": "", "nodes": frozen}}
     converted.architecture = parse_architecture(json.dumps(document).encode())
     base = save_base(converted)
@@ -75,7 +76,7 @@ def from_adapted(
 def _convert(
     module: nn.Module, example: Tensor | tuple[Tensor, ...], engine: str
 ) -> tuple[GraphModule, bytes, frozenset[str]]:
-    """Return the module that the architecture describes, the architecture, and the nodes that are trained."""
+    """Convert a module. Return the equivalent `GraphModule`, its architecture file, and the ids of trainable nodes."""
     if engine not in PRICES:
         raise Invalid(Reason.BAD_ARGUMENT, f"unknown engine: choose one of {', '.join(PRICES)}", engine=engine)
     batches = example if isinstance(example, tuple) else (example,)
@@ -86,11 +87,11 @@ def _convert(
     original = copy.deepcopy(module).to("cpu", torch.float32).eval()
     with torch.no_grad():
         document, tensors = _trace(original, examples, engine)
-        # A second pass with other weights shows what zeros hide, and which nodes depend on trainable parameters.
+        # A second trace with perturbed weights exposes errors that zeros would hide, and finds the trainable nodes.
         _perturb(original)
         other_document, other_tensors = _trace(original, examples, engine)
     if other_document != document:
-        raise Invalid(Reason.UNKNOWN_OP, "what the module does may not depend on the values of trainable parameters")
+        raise Invalid(Reason.UNKNOWN_OP, "the control flow must not depend on the values of trainable parameters")
 
     ids = choose_ids(_parse(document), other_tensors, original)
     architecture = json.dumps(_rename(document, ids)).encode()
@@ -101,9 +102,9 @@ def _convert(
 
 
 def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> GraphModule:
-    """Return the module that `architecture` describes, with these parameters, to use or to train further.
+    """Build a torch module from an architecture file and its weights, for inference or further training.
 
-    `base` is the file that the architecture names, if it does. Raises Invalid with the reason why a file is refused.
+    `base` is the file of frozen weights, if the architecture has one. Raises Invalid if a file is invalid.
     """
     module = build_module(architecture, base)
     load_tensors(module, parse_trained(module.architecture, parameters))
@@ -117,7 +118,7 @@ def _repeat(example: Tensor) -> Tensor:
 
 
 def _trace(module: nn.Module, examples: Sequence[Tensor], engine: str) -> tuple[Document, Tensors]:
-    """Record a copy of the module. Return the architecture and its tensors, verified against the module itself."""
+    """Trace a copy of the module. Return the architecture and its tensors, verified against the original."""
     traced, recorder = copy.deepcopy(module), Recorder()
     simplify(traced)
     outputs = flatten_outputs(recorder.run(traced, [one.clone() for one in examples]))
@@ -140,7 +141,10 @@ def _perturb(module: nn.Module) -> None:
 
 
 def _validate_count(parts: Mapping[str, nn.Module], engine: str) -> None:
-    """Raise Invalid(TOO_EXPENSIVE) if what ran has too many parameters: before what else would be wrong with it."""
+    """Raise Invalid(TOO_EXPENSIVE) if the traced layers have too many parameters.
+
+    This is reported before other errors.
+    """
     sizes = {one: (one.numel(), place) for place, part in parts.items() for one in part.parameters(recurse=False)}
     count = sum(size for size, _ in sizes.values())
     limit = PRICES[engine].max_parameters
@@ -152,7 +156,7 @@ def _validate_count(parts: Mapping[str, nn.Module], engine: str) -> None:
 def _parse(document: Document) -> Architecture:
     count, limit = len(document["nodes"]), PRICES[document["engine"]].max_nodes
     if count > limit:
-        raise Invalid(Reason.TOO_EXPENSIVE, "too many ops: take a model with fewer layers", count=count, limit=limit)
+        raise Invalid(Reason.TOO_EXPENSIVE, "too many ops: use a model with fewer layers", count=count, limit=limit)
     try:
         return parse_architecture(json.dumps(document).encode())
     except Invalid as error:
@@ -163,11 +167,11 @@ def _parse(document: Document) -> Architecture:
 
 def _build_document(recorder: Recorder, outputs: list[str], engine: str) -> Document:
     used = set(outputs)
-    for name, node in reversed(recorder.draft.nodes.items()):  # what no output needs is left out
+    for name, node in reversed(recorder.draft.nodes.items()):  # drop nodes that no output depends on
         if name in used:
             used.update(node.sources)
     nodes: list[dict[str, object]] = []
-    owners: dict[object, str] = {}  # by where the tensors lie in memory: layers may share them
+    owners: dict[object, str] = {}  # keyed by memory address, to detect tied weights
     for name, node in recorder.draft.nodes.items():
         if name in used:
             places = frozenset((key, one.data_ptr(), one.shape, one.stride()) for key, one in node.tensors.items())

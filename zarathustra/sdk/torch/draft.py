@@ -1,4 +1,4 @@
-"""An architecture while it is put together: its nodes, and what each recorded tensor means in it."""
+"""The architecture under construction during a torch trace: its nodes, and the node behind each traced tensor."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -12,10 +12,10 @@ from torch.fx.node import map_aggregate
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
-MAX_NAME = 56  # of 64 characters, so that a number fits behind it
+MAX_NAME = 56  # ids have up to 64 characters; the rest is for a number
 
-# An id; or why there is none, which counts only if something needs the tensor; or the ids of its parts, if it holds the
-# last states of all layers of a recurrence.
+# What a traced tensor corresponds to: a node id; a conversion error, which is raised only if the tensor is used; or one
+# id per layer, for the final hidden states of a recurrent network.
 Meaning = str | Invalid | tuple[str, ...]
 
 
@@ -29,7 +29,7 @@ class Node:
 
 @dataclass(frozen=True)
 class Origin:
-    """Says where each element of a tensor is in the output of `node`, counted flat."""
+    """The provenance of a rearranged tensor: for each element, its flat index in the output of `node`."""
 
     node: str
     places: Tensor
@@ -37,7 +37,7 @@ class Origin:
 
 @dataclass(frozen=True, eq=False)
 class Value:
-    """A tensor that follows from an input, with what it holds for the example."""
+    """A traced tensor that depends on an input, with its concrete value for the example."""
 
     meaning: Meaning
     example: Tensor
@@ -45,18 +45,18 @@ class Value:
 
     @property
     def origin(self) -> Origin:
-        """Where its elements come from: a node from which they were only moved about, or the one that made it."""
+        """The node that computed this tensor's elements, before any reshaping or slicing, and their indices there."""
         return self.moved or Origin(self.id, torch.arange(self.example.numel()).reshape(self.example.shape))
 
     @property
     def id(self) -> str:
-        """Its id. Raises Invalid if it has none."""
+        """The id of the node that computes this tensor. Raises Invalid if it could not be converted."""
         match self.meaning:
             case str():
                 return self.meaning
             case Invalid():
                 raise self.meaning
-        why = "convert a state: those of all layers cannot be used together"
+        why = "convert a state: the states of all layers cannot be used together"
         raise Invalid(Reason.UNKNOWN_OP, why, module=self.meaning[0], op="state")
 
     @property
@@ -67,14 +67,15 @@ class Value:
 
 @dataclass
 class Draft:
-    """Collects nodes in the order in which they run."""
+    """Builder that collects an architecture's nodes in execution order."""
 
     nodes: dict[str, Node] = field(default_factory=dict)  # by id
     ids: set[str] = field(default_factory=set)
-    shapes: dict[str, tuple[int, ...]] = field(default_factory=dict)  # of what the nodes give for the example, by id
-    sequences: dict[str, str] = field(default_factory=dict)  # by the id of the heads into which each was parted
-    scaled: dict[str, tuple[Value, Tensor]] = field(default_factory=dict)  # products with a stored tensor, by their id
-    place: str = ""  # in the module that is converted: `layers.0.conv`
+    shapes: dict[str, tuple[int, ...]] = field(default_factory=dict)  # each node's output shape for the example
+    sequences: dict[str, str] = field(default_factory=dict)  # head-split tensor id -> id of its flat sequence
+    # Operands of each product with a constant, by id.
+    scaled: dict[str, tuple[Value, Tensor]] = field(default_factory=dict)
+    place: str = ""  # the submodule being traced, such as `layers.0.conv`
     negated: dict[str, Value] = field(default_factory=dict)  # x, by the id of −x
     swapped: dict[str, tuple[Value, Value]] = field(default_factory=dict)  # a and b, by the id of cat(−b, a)
     rotations: dict[object, str] = field(default_factory=dict)  # ids of rotation matrices, which all layers share
@@ -83,7 +84,7 @@ class Draft:
     def add(
         self, op: str, sources: list[str], arguments: Mapping[str, object], tensors: Mapping[str, Tensor | None]
     ) -> str:
-        """Append a node and return its id. A tensor that is None is one that the layer has not."""
+        """Append a node and return its id. Tensors that are None, such as an absent bias, are left out."""
         identifier = self.claim_id(self.place or op)
         stored = {name: one.detach().to("cpu", torch.float32) for name, one in tensors.items() if one is not None}
         self.nodes[identifier] = Node(op, sources, arguments, stored)
@@ -94,7 +95,7 @@ class Draft:
         return source if list(before) == list(after) else self.add("Reshape", [source], {"shape": list(after)}, {})
 
     def trace(self, value: Value, op: str) -> tuple[Node | None, Tensor]:
-        """Return the node from which the elements of `value` come, if it has that op, and their places there."""
+        """Return the node that computed the elements of `value`, if it has this op, and their flat indices there."""
         node = self.nodes.get(value.origin.node)
         return node if node and node.op == op else None, value.origin.places
 
@@ -108,16 +109,16 @@ class Draft:
         return identifier
 
     def refuse(self, op: str, why: str = "it has no counterpart in the table of ops") -> NoReturn:
-        """Raise Invalid(UNKNOWN_OP) with the place in the module and the name of what cannot be said."""
+        """Raise Invalid(UNKNOWN_OP), naming the unsupported op and the submodule that uses it."""
         raise self.explain(op, why)
 
     def explain(self, op: str, why: str) -> Invalid:
-        """Return what `refuse` raises."""
+        """Build the error that `refuse` raises."""
         return Invalid(Reason.UNKNOWN_OP, f"convert {op}: {why}", module=self.place or "the outermost module", op=op)
 
 
 def build_id(name: str, limit: int) -> str:
-    """Return a valid id for a place in a module. A long name keeps its end, by which checkpoints are matched."""
+    """Turn a submodule's path into a valid node id. A long path keeps its end, which checkpoints are matched by."""
     text = re.sub(r"[^A-Za-z0-9_]", "_", name)
     if len(text) > limit:
         text = text[-limit:].partition("_")[2] or text[-limit + 1 :]
@@ -125,7 +126,7 @@ def build_id(name: str, limit: int) -> str:
 
 
 def find_values(given: Any) -> list[Value]:
-    """Return the values among the arguments of a call."""
+    """Return the input-dependent tensors among the arguments of a call."""
     found: list[Value] = []
     map_aggregate(given, lambda one: found.append(one) if isinstance(one, Value) else None)
     return found

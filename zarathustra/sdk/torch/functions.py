@@ -1,4 +1,4 @@
-"""Calls of torch as nodes of an architecture, by the name under which torch makes them."""
+"""Dispatches each traced torch call, by function name, to the converter that turns it into architecture nodes."""
 
 import inspect
 from collections.abc import Callable, Mapping, Sequence
@@ -17,21 +17,21 @@ FUNCTIONS: Mapping[str, Callable[..., Any]] = {
     **COMBINING,
     **dict.fromkeys(("dropout", "dropout1d", "dropout2d", "float", "to", "type_as"), keep),
 }
-SEVERAL = frozenset((*COMBINING, "matmul", "bmm"))  # several of their arguments may follow from an input
+SEVERAL = frozenset((*COMBINING, "matmul", "bmm"))  # several arguments may depend on an input
 
 
 def add_call(
     draft: Draft, name: str, results: Sequence[Tensor], arguments: Sequence[Any], options: Mapping[str, Any]
 ) -> Sequence[Meaning]:
-    """Append the nodes of one call, and return what each result means. Raises Invalid(UNKNOWN_OP)."""
+    """Append the nodes for one torch call, and return the node id of each result. Raises Invalid(UNKNOWN_OP)."""
     values = find_values((arguments, options))
     for value in values:
         if not isinstance(value.meaning, tuple):
-            value.id  # noqa: B018  # raises why the value has no node: that is why the results have none
+            value.id  # noqa: B018  # re-raises the conversion error of an argument
     if name not in FUNCTIONS:
         draft.refuse(name)
     if name not in SEVERAL and values != list(arguments[:1]):
-        draft.refuse(name, "only its first argument may follow from an input, and has no name")
+        draft.refuse(name, "only its first, positional argument may depend on an input")
     if name in PARTING:
         parts: list[str] = call(draft, PARTING[name], (results, *arguments), options)
         return parts
@@ -39,9 +39,9 @@ def add_call(
 
 
 def call(draft: Draft, convert: Callable[..., Any], arguments: Sequence[Any], options: Mapping[str, Any]) -> Any:
-    """Convert a call. Arguments that `convert` does not know are refused."""
+    """Call a converter. Raises Invalid(UNKNOWN_OP) if it does not accept these arguments."""
     try:
         inspect.signature(convert).bind(draft, *arguments, **options)
     except TypeError as error:
-        draft.refuse("a call", f"arguments that cannot be said: {error}")
+        draft.refuse("a call", f"unsupported arguments: {error}")
     return convert(draft, *arguments, **options)

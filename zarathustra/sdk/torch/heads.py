@@ -1,4 +1,4 @@
-"""Attention heads as the sequences that the ops take, and rotary position embeddings (RoPE)."""
+"""Converts per-head attention tensors to the flat sequences that the ops take, and rotary embeddings (RoPE)."""
 
 from math import prod
 from typing import Final
@@ -9,16 +9,16 @@ from torch import Tensor
 from zarathustra.formats.ops.operations import OPERATIONS
 from zarathustra.sdk.torch.draft import Draft, Value
 
-MAX_BASE: Final = 1e9  # of the op Rotary
+MAX_BASE: Final = 1e9  # the largest base that the op Rotary allows
 MAX_PARTS: Final = OPERATIONS["Concat"].max_inputs
-ANGLE_ERROR: Final = 4e-7  # for each position: libraries compute their angles in float32
-PAIRS: Final = 16  # of the Rotary that generates one frequency; with MAX_BASE its slowest pair turns by 4e-9
+ANGLE_ERROR: Final = 4e-7  # tolerance per position, because libraries compute angles in float32
+PAIRS: Final = 16  # pairs in the Rotary that generates one frequency; with MAX_BASE, the slowest is 4e-9
 
 
 def find_sequence(draft: Draft, value: Value) -> str:
-    """Return the id of the sequence (length, heads · size) from which heads (heads, length, size) were made.
+    """Return the id of the flat sequence (length, heads · size) behind a tensor of shape (heads, length, size).
 
-    If neighbouring heads are copies, as keys and values are that several heads share, the sequence has one of each.
+    If neighbouring heads are copies, as in grouped-query attention, the sequence contains each only once.
     """
     node, places = value.origin.node, value.origin.places
     copies = int((places[0, :, 0, 0] == places[0, 0, 0, 0]).sum())
@@ -40,7 +40,7 @@ def _join_heads(draft: Draft, source: str, shape: tuple[int, ...]) -> str:
 
 
 def _find_columns(draft: Draft, node: str, everything: Tensor, wanted: Tensor) -> str | None:
-    """Return the id of a range of columns in a node's output, as of a fused projection, if `wanted` is such a range."""
+    """If `wanted` is a contiguous range of a node's output columns, as in a fused projection, return the slice's id."""
     samples, length, width = wanted.shape
     if everything.numel() % (samples * length):
         return None
@@ -54,9 +54,9 @@ def _find_columns(draft: Draft, node: str, everything: Tensor, wanted: Tensor) -
 
 
 def add_rotation(draft: Draft, result: Tensor, value: Value, cosines: Tensor, sines: Tensor) -> str | None:
-    """Append the rotation of the heads in `value` by these tables. Return None unless they are those of a RoPE.
+    """Append a rotary embedding with these cosine and sine tables. Return None if the tables are not a RoPE.
 
-    Geometric frequencies become one Rotary. Rescaled ones, as in Llama 3 and YaRN, become products with matrices.
+    Geometric frequencies become one Rotary node. Rescaled ones, as in Llama 3 and YaRN, become matrix products.
     """
     if result.dim() != 4 or result.shape[3] < 4 or result.shape[2] < 2 or result.shape != value.example.shape:
         return None

@@ -1,6 +1,6 @@
-"""Functions that have an op of their own, as nodes of an architecture, by the name under which torch calls them.
+"""Converts torch's layer functions, such as `conv2d` and `layer_norm`, to architecture nodes.
 
-A layer such as `nn.Conv2d` makes one of these calls, and so do the layers of other libraries.
+Modules such as `nn.Conv2d` call these functions, and so do the layers of other libraries.
 """
 
 from collections.abc import Callable, Mapping
@@ -16,20 +16,20 @@ from zarathustra.sdk.torch.attention import add_projection
 from zarathustra.sdk.torch.draft import Draft, Value
 from zarathustra.sdk.torch.shapes import get_shape
 
-EPSILON = 1e-5  # of every normalisation in the table of ops
+EPSILON = 1e-5  # fixed in the normalization ops
 
-# The draft, what the call gives for the example, and its arguments as torch takes them. Returns the output's id.
+# A converter takes the draft, the call's result on the example, and torch's arguments. It returns the output's id.
 Convert = Callable[..., str]
-Given = Mapping[str, Any]  # arguments behind the first, by name
+Given = Mapping[str, Any]  # the arguments after the first, by name
 
 
 def add_recurrence(draft: Draft, layer: nn.LSTM | nn.GRU, value: Value, state: object = None) -> list[str]:
-    """Append one node for each layer of an LSTM or a GRU. Return the ids of all their sequences."""
+    """Append one node for each layer of an LSTM or a GRU. Return the ids of their output sequences."""
     name = type(layer).__name__
     if layer.bidirectional or layer.proj_size or not layer.batch_first:
-        draft.refuse(name, "only batch_first, one direction and no projection can be said")
+        draft.refuse(name, "it must be batch_first and unidirectional, without a projection")
     if state is not None:
-        draft.refuse(name, "the first state must be left out: it is zero")
+        draft.refuse(name, "an initial state is not supported; it is always zero")
     sequences: list[str] = []
     for index in range(layer.num_layers):
         names = [f"{kind}_{side}_l" for kind in ("weight", "bias") for side in ("ih", "hh")]
@@ -41,12 +41,12 @@ def add_recurrence(draft: Draft, layer: nn.LSTM | nn.GRU, value: Value, state: o
 
 
 def _named(names: str, add: Callable[[Draft, Tensor, Value, Given], str]) -> Convert:
-    """Give arguments behind the first the names that they have in torch. Others are refused."""
+    """Wrap a converter so that it receives torch's arguments by name. Unknown arguments are rejected."""
 
     def convert(draft: Draft, result: Tensor, value: Value, *arguments: Any, **options: Any) -> str:
         given = dict(zip(names.split(), arguments, strict=False)) | options
         if len(given) < len(arguments) + len(options) or not given.keys() <= set(names.split()):
-            draft.refuse("a call", f"only the arguments {names} can be said")
+            draft.refuse("a call", f"only the arguments {names} are supported")
         return add(draft, result, value, given)
 
     return convert
@@ -80,11 +80,11 @@ def _convolution(op: str) -> Convert:
 
 
 def _get_size(draft: Draft, op: str, argument: str, value: int | str | tuple[int, ...]) -> int:
-    """Return the size that holds for all dimensions of space."""
+    """Return a size argument as one integer. Raises Invalid unless it is the same for all spatial dimensions."""
     sizes = {value} if isinstance(value, int) else set(value)
     if isinstance(value, str) or len(sizes) != 1:
         draft.refuse(op, f"{argument} must be one number for all dimensions")
-    return sizes.pop()  # type: ignore[return-value]  # no text
+    return sizes.pop()  # type: ignore[return-value]  # strings are rejected above
 
 
 def _pool(op: str, names: str) -> Convert:
@@ -92,7 +92,7 @@ def _pool(op: str, names: str) -> Convert:
 
     def add(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
         if any(given.get(name, default) != default for name, default in fixed.items()) or given.get("divisor_override"):
-            draft.refuse(op, "only kernel_size, stride and padding can be said")
+            draft.refuse(op, "only kernel_size, stride and padding are supported")
         sizes = {"stride": given["kernel_size"], "padding": 0} | {name: one for name, one in given.items() if one}
         names = ("kernel_size", "stride", "padding")
         return draft.add(op, [value.id], {name: _get_size(draft, op, name, sizes[name]) for name in names}, {})
@@ -109,8 +109,8 @@ def _add_batch_norm(draft: Draft, result: Tensor, value: Value, given: Given) ->
     mean, variance = given["running_mean"], given["running_var"]
     if mean is None:
         draft.refuse("BatchNorm", "without running statistics a score would depend on the batch")
-    # √(variance + ε) is all that counts, so another ε becomes part of the variance; and what is out of the variance's
-    # range, a part of the weight.
+    # Only √(variance + ε) matters, so a custom ε is folded into the variance. If the variance is then out of range, the
+    # excess is folded into the weight.
     scale = _get_scale(value.shape[0], given)
     total = variance.double() + given.get("eps", EPSILON)
     stored = total.clamp(EPSILON, MAX_MAGNITUDE)
@@ -123,7 +123,7 @@ def _add_batch_norm(draft: Draft, result: Tensor, value: Value, given: Given) ->
 def _add_layer_norm(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
     *others, size = given["normalized_shape"]
     if prod(others) != 1:
-        draft.refuse("LayerNorm", "only the last dimension can be normed")
+        draft.refuse("LayerNorm", "only the last dimension can be normalized")
     source = _set_epsilon(draft, "LayerNorm", value, given)
     return draft.add("LayerNorm", [source], {"normalized_shape": size}, _get_scale(size, given))
 
@@ -142,9 +142,9 @@ def _add_group_norm(draft: Draft, result: Tensor, value: Value, given: Given) ->
 
 
 def _set_epsilon(draft: Draft, op: str, value: Value, given: Given) -> str:
-    """Return the id of what the op must get to compute with another ε than its own.
+    """Emulate a custom ε by rescaling the norm's input, and return the id of the rescaled input.
 
-    A norm does not see by what number its input was multiplied. But the larger that is, the less ε counts.
+    Normalization is invariant to the input's scale, except that scaling by s has the effect of dividing ε by s².
     """
     epsilon = given.get("eps", EPSILON)
     if epsilon == EPSILON:
@@ -164,7 +164,7 @@ def _get_scale(size: int, given: Given) -> dict[str, Tensor]:
 
 def _add_embedding(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
     if given.get("max_norm") is not None:
-        draft.refuse("Embedding", "max_norm cannot be said")
+        draft.refuse("Embedding", "max_norm is not supported")
     weight = given["weight"]
     arguments = {"num_embeddings": weight.shape[0], "embedding_dim": weight.shape[1]}
     return draft.add("Embedding", [value.id], arguments, {"weight": weight})
@@ -184,11 +184,11 @@ def _add_leaky_relu(draft: Draft, result: Tensor, value: Value, given: Given) ->
 
 
 def _clip(limit: float, factor: float = 1.0, shift: float = 0.0) -> Convert:
-    """Convert what is x · factor + shift between 0 and the limit: max(0, that) − max(0, that − limit)."""
+    """Build a converter for clip(x · factor + shift, 0, limit), expressed as the difference of two ReLUs."""
 
     def add(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
         if (given.get("min_val", 0.0), given.get("max_val", limit)) != (0.0, limit):
-            draft.refuse("hardtanh", f"only limits of 0 and {limit:.0f} can be said")
+            draft.refuse("hardtanh", f"only limits of 0 and {limit:.0f} are supported")
         lines = [add_affine(draft, value, factor, one) for one in (shift, shift - limit)]
         return draft.add("Sub", [draft.add("ReLU", [line], {}, {}) for line in lines], {}, {})
 

@@ -1,4 +1,4 @@
-"""Replaces layers that libraries write out by hand, such as an RMS norm, with the one torch call that they equal.
+"""Replaces hand-written layers, such as a library's own RMS norm, with the equivalent torch function before tracing.
 
 A layer is recognized by what it computes, not by its name, so it does not matter which library it comes from.
 """
@@ -15,24 +15,24 @@ Forward = Callable[[Tensor], Tensor]
 Candidate = Callable[..., Tensor]  # takes the input, and the layer's parameters by name
 
 PROBES = 64
-SMALL = 1e-3  # times a usual input: there a norm's epsilon counts
-LARGE = 10.0  # times a usual input: there clipping counts
+SMALL = 1e-3  # input scale at which a norm's epsilon matters
+LARGE = 10.0  # input scale at which clipping matters
 TOLERANCE = 1e-5  # relative to the largest output; the two forms of GELU differ by ten times as much
 
 
 def simplify(module: nn.Module) -> None:
-    """Give the parts of a module that write out a known function that function as their `forward`."""
+    """Replace the `forward` of each hand-written layer that equals a known torch function, and disable KV caches."""
     for part in module.modules():
         if next(part.children(), None) is None:
             part.forward = _find_forward(part) or part.forward
-        if hasattr(getattr(part, "config", None), "use_cache"):  # of earlier positions, which are all there
+        if hasattr(getattr(part, "config", None), "use_cache"):  # the whole sequence is traced at once
             part.config.use_cache = False  # type: ignore[union-attr]
         if hasattr(part, "warn_if_padding_and_no_attention_mask"):  # it reads the tokens, but only to log a warning
             part.warn_if_padding_and_no_attention_mask = lambda *_: None  # type: ignore[assignment]
 
 
 def _find_forward(part: nn.Module) -> Forward | None:
-    """Return the known function that a part without parts computes, if it does not call it already."""
+    """Return the known torch function that a custom leaf module computes, or None."""
     parameters = dict(part.named_parameters(recurse=False))
     if type(part).__module__.startswith("torch.") or [*part.buffers()]:
         return None
@@ -63,9 +63,9 @@ def _transposed_linear(x: Tensor, *, weight: Tensor, bias: Tensor) -> Tensor:
 
 
 def _match(part: nn.Module, candidates: Sequence[Candidate], width: int) -> Forward | None:
-    """Return the first candidate that computes what the part does, bound to the part's parameters.
+    """Return the first candidate function that gives the same outputs as the layer, bound to its parameters.
 
-    They are compared with random parameters: with an initial zero or one, different layers give the same outputs.
+    The comparison uses random parameters, because different layers agree at their initial zeros and ones.
     """
     parameters = dict(part.named_parameters())
     generator = torch.Generator().manual_seed(0)

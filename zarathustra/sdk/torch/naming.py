@@ -52,7 +52,7 @@ def _choose_id(node: Node, tensors: Tensors, checkpoint: Checkpoint, taken: Set[
 
 
 def _iter_layers(node: Node, tensors: Tensors, checkpoint: Checkpoint) -> Iterator[str]:
-    """Yield the layers that a node may come from: the one in which it was recorded, then those with such a weight."""
+    """Yield the layers that a node's tensors may come from: where it was traced, then those with a matching weight."""
     yield node.id
     if "weight" in tensors:
         for name, values in checkpoint.arrays.items():

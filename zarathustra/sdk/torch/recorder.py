@@ -1,7 +1,7 @@
-"""Runs a module once, and notes in a draft what it does with its inputs.
+"""Traces a torch module: runs it once, and records the operations on its inputs as architecture nodes.
 
-The module's own code runs, on real tensors. So it may do what it likes as long as that does not depend on the values of
-an input: read shapes and settings, build masks, call any library.
+The module's own code runs on real tensors. It may read shapes and settings, build masks and call any library, as long
+as its control flow does not depend on the values of an input.
 """
 
 import inspect
@@ -21,7 +21,7 @@ from zarathustra.sdk.torch.functions import add_call, call
 from zarathustra.sdk.torch.layers import add_recurrence
 from zarathustra.sdk.torch.shapes import MOVING, add_slices
 
-# Calls that tell nothing about a tensor's values.
+# Calls whose results do not depend on a tensor's values.
 SHAPES = ("size", "dim", "ndimension", "numel", "nelement", "stride", "storage_offset", "element_size", "__len__")
 KINDS = ("is_floating_point", "is_complex", "is_contiguous", "get_device", "__repr__", "__format__")
 FILLED = tuple(one for name in ("zeros", "ones", "full", "empty") for one in (f"new_{name}", f"{name}_like"))
@@ -29,18 +29,18 @@ HARMLESS = frozenset((*SHAPES, *KINDS, *FILLED))
 
 
 class Recorder(TorchFunctionMode):
-    """Sees each call of torch while its module runs. `draft` and `inputs` then make the architecture."""
+    """Tracer that intercepts every torch call while a module runs, and builds the architecture in `draft`."""
 
     def __init__(self) -> None:
         super().__init__()
         self.draft = Draft()
         self.inputs: list[Value] = []
-        self.parts: dict[str, nn.Module] = {}  # those that ran, by their place in the module
-        self._values: dict[int, Value] = {}  # by the identity of the tensor, which the value keeps alive
+        self.parts: dict[str, nn.Module] = {}  # the submodules that ran, by path
+        self._values: dict[int, Value] = {}  # by id(tensor); the Value keeps the tensor alive
         self._is_paused = False
 
     def run(self, module: nn.Module, examples: Sequence[Tensor]) -> Any:
-        """Return what the module gives for the examples. It can do nothing else afterwards."""
+        """Trace the module on the examples, and return its outputs. This patches the module, so pass a copy."""
         names = list(inspect.signature(module.forward).parameters)
         for index, example in enumerate(examples):
             value = Value(self.draft.claim_id(names[min(index, len(names) - 1)]), example)
@@ -55,12 +55,12 @@ class Recorder(TorchFunctionMode):
     def get_id(self, output: object) -> str:
         """Return the id of an output. Raises Invalid if it has none."""
         if id(output) not in self._values:
-            why = "wrap the module, so that it returns a tensor that follows from its input, or a tuple of such tensors"
+            why = "wrap the module, so that it returns a tensor that depends on its input, or a tuple of such tensors"
             self.draft.refuse(type(output).__name__, why)
         return self._values[id(output)].id
 
     def _follow(self, place: str, part: nn.Module) -> Callable[..., Any]:
-        """Return the part's `forward`, during which the draft knows where it is."""
+        """Wrap a submodule's `forward`, so that the draft knows which submodule is running."""
         forward = part.forward
 
         @wraps(forward)
@@ -77,7 +77,7 @@ class Recorder(TorchFunctionMode):
         return follow
 
     def _call_whole(self, layer: nn.Module, forward: Callable[..., Any], args: Any, kwargs: Any) -> Any:
-        """Convert what the layer does, not what it calls."""
+        """Convert an LSTM, GRU or MultiheadAttention as a whole, without tracing its internal calls."""
         self._is_paused = True
         try:
             results = forward(*args, **kwargs)
@@ -88,7 +88,7 @@ class Recorder(TorchFunctionMode):
             return results
 
         def attend() -> Sequence[Meaning]:
-            weights = self.draft.explain("MultiheadAttention", "its weights cannot be said")
+            weights = self.draft.explain("MultiheadAttention", "its attention weights are not available")
             return call(self.draft, add_multihead_attention, *given), weights
 
         def recur() -> Sequence[Meaning]:
@@ -96,7 +96,7 @@ class Recorder(TorchFunctionMode):
             last = results[0][:, -1]
             whole = (Value(one, results[0]) for one in sequences)
             states = tuple(add_slices(self.draft, last, one, (slice(None), -1)) for one in whole)
-            return sequences[-1], states, self.draft.explain("LSTM", "the state of its cells cannot be said")
+            return sequences[-1], states, self.draft.explain("LSTM", "its cell state is not available")
 
         tensors = [results[0], *(results[1] if isinstance(results[1], tuple) else results[1:])]
         self._keep(tensors, attend if isinstance(layer, nn.MultiheadAttention) else recur)
@@ -108,7 +108,7 @@ class Recorder(TorchFunctionMode):
         options = kwargs or {}
         result = func(*args, **options)
         name: str = func.__name__
-        if name == "__get__":  # of an attribute: `shape` is harmless, `data` is a tensor
+        if name == "__get__":  # attribute access: `shape` is harmless, but `data` is a tensor
             name = func.__self__.__name__ if isinstance(result, Tensor) else "size"  # type: ignore[attr-defined]
         given = self._get_values(args), self._get_values(options)
         if self._is_paused or name in HARMLESS or not find_values(given):
@@ -118,14 +118,14 @@ class Recorder(TorchFunctionMode):
 
         results = [result] if isinstance(result, Tensor) else result
         if not isinstance(results, tuple | list) or not isinstance(results[0], Tensor):
-            self.draft.refuse(name, "what the module does may not depend on values")
+            self.draft.refuse(name, "the control flow must not depend on values")
         self._keep(results, lambda: add_call(self.draft, name, results, *given))
         if name in MOVING and given[0]:
             self._move(given[0][0], results, lambda places: func(places, *args[1:], **options))
         return result
 
     def _get_values(self, given: Any) -> Any:
-        """Return arguments with values in place of the tensors that follow from an input."""
+        """Return a call's arguments, with each input-dependent tensor replaced by its `Value`."""
 
         def get_value(one: Any) -> Any:
             return self._values.get(id(one), one) if isinstance(one, Tensor) else one
@@ -133,7 +133,7 @@ class Recorder(TorchFunctionMode):
         return map_aggregate(given, get_value)
 
     def _keep(self, results: Sequence[Tensor], convert: Callable[[], Sequence[Meaning]]) -> None:
-        """Note what the results are. What cannot be converted is refused only if something needs it."""
+        """Record the node behind each result. A conversion error is stored, and raised only if the result is used."""
         try:
             meanings = convert()
         except Invalid as refusal:
@@ -144,7 +144,7 @@ class Recorder(TorchFunctionMode):
                 self.draft.shapes.setdefault(meaning, tuple(result.shape))
 
     def _move(self, source: object, results: Sequence[Tensor], move: Callable[[Tensor], Any]) -> None:
-        """Note where the results' elements come from, also of what has no node: moved once more, it may have one."""
+        """Track where each element of a reshape or slice came from, even if this step could not be converted."""
         if isinstance(source, Value) and (source.moved or isinstance(source.meaning, str)):
             origin = source.origin
             places = move(origin.places)
@@ -152,7 +152,7 @@ class Recorder(TorchFunctionMode):
                 self._values[id(result)] = replace(self._values[id(result)], moved=Origin(origin.node, one))
 
     def _attend(self, result: Tensor, arguments: Any, options: Any) -> Tensor:
-        """Return the result as torch arranges it, from the sequence that the op makes."""
+        """Convert an attention call, and rearrange the op's flat output into torch's per-head layout."""
         arranged = result.transpose(1, 2)
         sequence = arranged.flatten(2)
         self._keep([sequence], lambda: [call(self.draft, add_attention, arguments, options)])

@@ -1,6 +1,6 @@
-"""Calls that at most move elements about, as nodes of an architecture, by the name under which torch makes them.
+"""Converts torch calls that only rearrange elements, such as reshape, transpose and slicing, to architecture nodes.
 
-Each takes the draft, what the call gives for the example, and the call's own arguments. It returns the output's id.
+Each converter takes the draft, the call's result on the example, and the call's arguments. It returns the output's id.
 """
 
 from collections.abc import Callable, Mapping, Sequence
@@ -13,7 +13,7 @@ from zarathustra.sdk.torch.draft import Draft, Value
 
 
 def add_slices(draft: Draft, result: Tensor, value: Value, index: Any) -> str:
-    """Append what `value[index]` does: a Slice for each dimension that it cuts, and a Reshape if it drops some."""
+    """Convert `value[index]`: a Slice for each dimension that is cut, and a Reshape if dimensions are dropped."""
     if isinstance(value.meaning, tuple) and isinstance(index, int):
         return value.meaning[index]
     items = [item for item in (index if isinstance(index, tuple) else (index,)) if item is not None]
@@ -36,7 +36,7 @@ def add_slices(draft: Draft, result: Tensor, value: Value, index: Any) -> str:
 
 
 def _cut(draft: Draft, results: Sequence[Tensor], value: Value, sizes: object, dim: int = 0) -> list[str]:
-    """Append a Slice for each of the parts that lie side by side."""
+    """Convert `chunk` or `split`, with one Slice for each part."""
     index = [slice(None)] * value.example.dim()
     dimension, start, identifiers = dim % value.example.dim(), 0, []
     for part in results:
@@ -52,7 +52,7 @@ def _unbind(draft: Draft, results: Sequence[Tensor], value: Value, dim: int = 0)
 
 
 def keep(draft: Draft, result: Tensor, value: Value, *arguments: object, **options: object) -> str:
-    """Add nothing: the call does something in training only, or to how numbers lie in memory."""
+    """Converter for calls that are no-ops at inference, such as dropout or `contiguous`."""
     return value.id
 
 
@@ -64,7 +64,7 @@ def _reshape(draft: Draft, result: Tensor, value: Value, *arguments: object, **o
     origin = value.origin
     if value.moved and draft.shapes.get(origin.node) == result.shape:
         places = torch.arange(result.numel()).reshape(result.shape)
-        if torch.equal(origin.places.reshape(result.shape), places):  # what moved elements about is undone
+        if torch.equal(origin.places.reshape(result.shape), places):  # this undoes earlier rearrangements
             return origin.node
     return draft.reshape(value.id, value.shape, get_shape(result))
 
@@ -91,9 +91,9 @@ def _permute(draft: Draft, result: Tensor, value: Value, *given: Any) -> str:
 
 
 def _copy(draft: Draft, result: Tensor, value: Value, *arguments: object, **options: object) -> str:
-    """Refuse what copies elements, unless it copied none. Attention takes heads that are copies."""
+    """Convert `expand` or `repeat_interleave` if it copies nothing. Only attention can consume copied heads."""
     if result.numel() != value.example.numel():
-        draft.refuse("expand", "only heads of attention can be copies")
+        draft.refuse("expand", "only attention heads can be repeated")
     return _reshape(draft, result, value)
 
 
@@ -101,7 +101,7 @@ def get_shape(result: Tensor) -> tuple[int, ...]:
     return tuple(result.shape[1:]) or (1,)  # a sample has at least one dimension
 
 
-PARTING: Mapping[str, Callable[..., Sequence[str]]] = {"chunk": _cut, "split": _cut, "unbind": _unbind}  # into several
+PARTING: Mapping[str, Callable[..., Sequence[str]]] = {"chunk": _cut, "split": _cut, "unbind": _unbind}  # multi-output
 MOVING: Mapping[str, Callable[..., Any]] = {
     **PARTING,
     **dict.fromkeys(("contiguous", "clone", "detach", "data"), keep),

@@ -13,10 +13,10 @@ from zarathustra.formats.architecture import Architecture
 from zarathustra.formats.parameters import Tensors
 from zarathustra.scoring.engines import build_graph
 
-SAMPLES: Final = 3  # in a batch: more than one, so that a module which mixes samples is found
+SAMPLES: Final = 3  # per batch; more than one, to detect a module that mixes samples
 BATCHES: Final = 4  # for a cheap model; others get one
-CHEAP_FLOPS: Final = 10**8  # a sample
-# A difference may be this share of how much the outputs vary between inputs, plus float32's rounding of their size.
+CHEAP_FLOPS: Final = 10**8  # per sample
+# The allowed error is this fraction of the outputs' spread across inputs, plus float32 rounding error.
 TOLERANCE: Final = 5e-4
 ROUNDING: Final = 1e-5
 
@@ -49,7 +49,7 @@ def flatten_outputs(outputs: Any) -> list[Tensor]:
 
 
 def _build_probes(architecture: Architecture, examples: Sequence[Tensor]) -> list[Tensor]:
-    """Return samples for each input: the example, then tokens of the whole vocabulary or noise of growing size."""
+    """Return test inputs: the example, followed by random tokens or by the example with increasing noise."""
     generator = torch.Generator().manual_seed(0)
     count = SAMPLES * (BATCHES if architecture.flops < CHEAP_FLOPS else 1) - 1
     probes = []

@@ -242,7 +242,7 @@ async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:
         why = f"{error.message}: operators have the same limits, so no evaluation would finish"
         raise Invalid(error.reason, why, **error.details, seed=job.seed.hex()) from error
     except Invalid as error:
-        why = f"{error.message}: the initial parameters have no score in some tasks"
+        why = f"{error.message}: the initial model cannot be scored on some seeds"
         raise Invalid(error.reason, why, **error.details, seed=job.seed.hex()) from error
 
 

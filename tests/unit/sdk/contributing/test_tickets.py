@@ -134,7 +134,7 @@ def changed(**changes: object) -> str:
         (changed(project_id=True), "project_id"),
         (changed(project_id=1.0), "project_id"),
         (changed(chain_id=None), "chain_id"),
-        (changed(salt="0x33"), "salt has 1 bytes in place of 32"),
+        (changed(salt="0x33"), "salt has 1 bytes instead of 32"),
         (changed(salt="0xzz"), "salt"),
         (changed(salt=5), "salt"),
         (changed(market="0x11"), "market"),

@@ -86,7 +86,7 @@ def test_validate_engine__gpu__needs_operators_and_a_tolerance_of_its_own() -> N
         ARTEFACTS, architecture=json.dumps(json.loads(ARTEFACTS.architecture) | {"engine": "cuda"}).encode()
     )
     validate_engine(ARTEFACTS, terms, network)
-    with pytest.raises(Invalid, match="no operator of this network has the architecture's engine"):
+    with pytest.raises(Invalid, match="no operator of this network runs the architecture's engine"):
         validate_engine(on_gpu, terms, network)
     network = replace(network, engines=("exact", "cuda"))
     with pytest.raises(Invalid, match="tolerance: must be at least 10"):

@@ -30,7 +30,7 @@ Dump = Mapping[str, Any]
 
 
 def list_spellings(feature: Feature, columns: Columns) -> list[str]:
-    """Return every text that a categorical feature may have had in training."""
+    """Return every string that a categorical feature's values may have been written as during training."""
     fills = [_spell(value) for function, value in feature.steps if function is FILL]
     return [
         *(text for style in _list_styles(feature, columns) for text in style),
@@ -41,7 +41,7 @@ def list_spellings(feature: Feature, columns: Columns) -> list[str]:
 
 
 def _list_styles(feature: Feature, columns: Columns) -> list[list[str]]:
-    """Return the ways to spell a feature's values as text, the likeliest first."""
+    """Return the possible string formats of a feature's values, such as "1" or "1.0", the likeliest first."""
     if feature.is_encoded:
         return [[_spell(value) for value in feature.tabulate()]]
     labels = list(columns.get_labels(feature))
@@ -59,7 +59,7 @@ def _spell(value: Any) -> str:
 
 
 def convert_categories(dump: Dump, frame: Frame, columns: Columns) -> list[Feature]:
-    """Return the categorical features, with the hashes of their texts as values."""
+    """Return the model's categorical features, with CatBoost's hashes of their categories as values."""
     info = dump["features_info"]
     hashes = {one["value"]: int(np.uint32(one["hash"]).view(np.int32)) for one in info.get("cat_features_hash", ())}
     converted = []
@@ -83,7 +83,7 @@ def _list_seen(dump: Dump, position: int) -> set[int]:
 
 
 def _find_spelling(feature: Feature, hashes: Mapping[str, int], seen: set[int], columns: Columns) -> list[str]:
-    """Return a feature's categories in the style that the model knows best, and its text for a missing value."""
+    """Return a feature's categories in the string format that best matches the model, plus its missing-value label."""
 
     def select(texts: Sequence[str]) -> list[str]:
         keys = _combine([np.array([hashes[text] for text in texts], np.int64)]).tolist()
@@ -113,7 +113,7 @@ def _combine(parts: Sequence[Array]) -> Array:
 
 
 def _read_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
-    """Return the sorted hashes of a CTR's table, and the counts of each, followed by zeros for all others."""
+    """Return a CTR table's sorted hashes and their counts, with a last row of zeros for unseen hashes."""
     table = dump["ctr_data"][ctr["identifier"]]
     cells = np.array(table["hash_map"], object).reshape(-1, table["hash_stride"])
     hashes = np.array([int(text) for text in cells[:, 0]], np.uint64)
@@ -123,9 +123,10 @@ def _read_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
 
 @dataclass(frozen=True)
 class _Combination:
-    """The CTRs of one combination of features. Its key is `strides` · digits, and is less than `size`.
+    """The target statistics (CTRs) of one feature combination, as a table indexed by a mixed-radix key.
 
-    `bins` has each CTR's bin for each of the `present` keys, and a last row for all others.
+    The key is `strides` · digits, and is less than `size`. `bins` has each CTR's bin for each of the `present` keys,
+    and a last row for unseen keys.
     """
 
     ctrs: Sequence[Dump]
@@ -138,7 +139,7 @@ class _Combination:
 def compute_counters(
     dump: Dump, frame: Frame, hashed: Sequence[Feature], columns: Columns
 ) -> list[tuple[Feature, Array]]:
-    """Return a feature and its borders for each CTR, in the dump's order."""
+    """Convert each of CatBoost's target statistics (CTRs) to a feature and its split borders, in the dump's order."""
     ctrs = dump["features_info"].get("ctrs", ())
     groups: dict[str, list[Dump]] = defaultdict(list)
     for ctr in ctrs:
@@ -181,7 +182,7 @@ def _pack(combinations: Sequence[_Combination]) -> list[list[_Combination]]:
 
 
 def _look_up(pack: Sequence[_Combination], digits: Frame) -> Value:
-    """Return the bins of all CTRs, each less its bin for an unseen key, so that one default row serves them all."""
+    """Look up the bins of several CTRs at once. Each is relative to its bin for an unseen key, so the default is 0."""
     offsets = np.cumsum([0, *(one.size for one in pack[:-1])])
     keys = np.concatenate([one.present + offset for one, offset in zip(pack, offsets, strict=True)])
     rows = np.concatenate([one.bins[:-1] - one.bins[-1] for one in pack])
@@ -192,7 +193,7 @@ def _look_up(pack: Sequence[_Combination], digits: Frame) -> Value:
 def _convert_elements(
     dump: Dump, elements: Sequence[Dump], frame: Frame, hashed: Sequence[Feature], columns: Columns
 ) -> Iterator[tuple[Feature, Array]]:
-    """Yield each element of a combination as a digit of its key, with the number that is hashed for each digit."""
+    """Yield each element of a feature combination as a key digit, with the value that CatBoost hashes for it."""
     floats = dump["features_info"].get("float_features", ())
     stumps = [
         make_stump(one["flat_feature_index"], np.float32(element["border"]).item(), missing_right=is_high)

@@ -70,7 +70,10 @@ def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
 
 
 def _dump(model: Any, spellings: set[str]) -> Dump:
-    """Return the JSON dump. A model knows only hashes of its categories, and the dump has those of a given Pool."""
+    """Return the model's JSON dump.
+
+    CatBoost stores only category hashes, so a Pool makes it list those of `spellings`.
+    """
     import catboost
 
     pool = None
@@ -106,7 +109,7 @@ def _list_splits(dump: Dump, frame: Frame, columns: Columns) -> tuple[list[Featu
 
 
 def _read_oblivious(dump: Dump, splits: Array) -> Tree:
-    """Return a symmetric tree as a complete binary one. Its last split is the root: the leaf number's highest bit."""
+    """Convert a symmetric (oblivious) tree to a complete binary tree. The last split in the dump is the root."""
     levels = [split["split_index"] for split in reversed(dump["splits"] or ())]
     count = 2 ** len(levels) - 1
     chosen = np.pad(splits[np.repeat(levels, 2 ** np.arange(len(levels))).astype(int)], [(0, count + 1), (0, 0)])

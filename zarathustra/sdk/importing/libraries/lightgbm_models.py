@@ -70,7 +70,7 @@ def _parse_array(dump: Mapping[str, str], name: str, dtype: type = np.int64) -> 
 
 
 def _parse_tree(dump: Mapping[str, str]) -> Tree:
-    """Return a tree with its splits first. A negative child in the dump is the complement of a leaf's number."""
+    """Parse one tree of the text dump, with splits before leaves. A negative child index c means leaf ~c."""
     leaves, thresholds = _parse_array(dump, "leaf_value", float), _parse_array(dump, "threshold", float)
     left, right = (_parse_array(dump, name) for name in ("left_child", "right_child"))
     left, right = (np.where(child < 0, len(thresholds) + ~child, child) for child in (left, right))
@@ -122,7 +122,7 @@ def _encode_categories(frame: Frame, lists: Sequence[Sequence[Any]], declared: s
 def _align(
     lists: Sequence[Sequence[Any]], candidates: Sequence[int], features: Sequence[Feature], columns: Columns
 ) -> list[int]:
-    """Return, for each list of categories in turn, the next candidate that fits it."""
+    """Match each of the model's category lists, in order, to the next candidate column that fits it."""
     if len(candidates) == len(lists) and not any(columns.get_labels(feature) for feature in features):
         return list(candidates)
     remaining, found = iter(candidates), []

@@ -162,7 +162,7 @@ def _average(model: Any, values: Sequence[Value], weights: Sequence[float] | Non
 
 
 def _predict_member(member: Any, frame: Frame, columns: Columns) -> Value:
-    """Return a member's probabilities or values."""
+    """Convert one member of an ensemble, and return its probabilities or regression values."""
     prediction = _convert_any(member, frame, columns)
     return prediction.to_probabilities() if prediction.is_classifier else prediction.value
 

@@ -1,4 +1,4 @@
-"""Converters for scikit-learn's transformers. Each turns the frame that a step receives into the one that it gives."""
+"""Converters for scikit-learn's transformers. Each maps a step's input `Frame` to its output `Frame`."""
 
 import copy
 from collections.abc import Callable, Mapping, Sequence
@@ -97,7 +97,10 @@ def _indicate_missing(feature: Feature) -> Feature:
 
 
 def _standardize(step: Any, frame: Frame, _: Columns) -> Frame:
-    """Newer versions round mean and scale to the input's dtype first, which numpy does with Python floats, too."""
+    """Convert a StandardScaler.
+
+    Newer versions round its mean and scale to the input's dtype, which is detected here.
+    """
     probe = copy.deepcopy(step).set_params(with_mean=True, with_std=False).set_output(transform="default")
     probe.mean_ = np.full(step.n_features_in_, 1 + 2.0**-30)
     is_rounded = not probe.transform(np.ones((1, step.n_features_in_), np.float32)).any()
@@ -122,7 +125,10 @@ def _scale(step: Any, frame: Frame, _: Columns) -> Frame:
 
 
 def _transform_power(step: Any, frame: Frame, _: Columns) -> Frame:
-    """The mean is subtracted in the same step: for a negative power, it nearly cancels the formula's constant."""
+    """Convert a PowerTransformer.
+
+    Its mean is subtracted in the same step, to avoid cancellation for negative powers.
+    """
     from scipy import special, stats
 
     is_box_cox = step.method == "box-cox"

@@ -1,4 +1,4 @@
-"""Converts an ONNX model for a project, and prepares the original for the self-check."""
+"""Converts an ONNX model for a project, and prepares the original model for verifying the result."""
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
 from contextlib import contextmanager
@@ -45,14 +45,14 @@ FLOAT32_ROUNDING: Final = 1e-7
 QUANTIZED_ROUNDING: Final = 1e-2  # an activation that is halfway between two levels may take either
 COUPLING_ROUNDING: Final = 1e-3  # libsvm stops iterating for its class probabilities at about this error
 EXACT_OPS: Final = frozenset({INPUT, "Reshape", "Flatten", "Slice", "Gather", "Concat", "Lookup", "FillNaN"})
-BATCH_SIZE: Final = 32  # of the original, if it takes any: more than one, so that a model that mixes samples differs
+BATCH_SIZE: Final = 32  # for running the original; more than one, to detect a model that mixes samples
 
 Run = Callable[[Sequence[Array]], list[Array]]
 
 
 @dataclass(frozen=True)
 class Conversion:
-    """A converted model, and its original."""
+    """A converted ONNX model, with a function that runs the original for comparison."""
 
     outputs: list[Value]  # in the project's order, without sizes of 1
     run: Run  # maps a batch for each input of the project to the original's outputs, or raises the runtime's error
@@ -62,7 +62,7 @@ class Conversion:
 
     @property
     def is_exact(self) -> bool:
-        """Whether all trees split on raw columns. A computed number that is near a threshold may take either side."""
+        """Whether all trees split on raw columns. A split on a computed feature can flip because of rounding."""
         forests = [node for node in sort_nodes([output.node for output in self.outputs]) if node.op == "Trees"]
         features = sort_nodes([node.sources[0] for node in forests])
         return all(node.op in EXACT_OPS for node in features)
@@ -148,7 +148,7 @@ def _get_fixed_batch_size(bindings: Sequence[Binding]) -> int | None:
 
 
 def _sums_to_one(run: Run, inputs: Sequence[Input], *, default: bool) -> bool:
-    """Return whether the original's first output is a distribution for two plain rows. Forests and votes give one."""
+    """Return whether the original model outputs probabilities, judged by whether two test rows sum to 1."""
     try:
         rows = run([np.stack([np.zeros(item.shape), np.ones(item.shape)]) for item in inputs])[0]
     except Exception:  # noqa: BLE001  the self-check reports it, unless only these rows are to blame
@@ -170,7 +170,7 @@ def _estimate_precision(model: ModelProto) -> float:
 
 
 def _prepare_original(model: ModelProto, names: Sequence[str]) -> ModelProto:
-    """Return a copy of the model with only these outputs, as tensors. Like ours, it accepts unknown categories."""
+    """Return a copy of the model that has only these outputs and, like the conversion, accepts unknown categories."""
     copy = copy_model(model)
     del copy.graph.output[:], copy.graph.value_info[:]
     copy.graph.output.extend(map(helper.make_empty_tensor_value_info, names))

@@ -59,7 +59,7 @@ def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
     boundaries = set(accumulate(x.shape, mul))
 
     def rate(axis: int) -> tuple[int, bool, bool]:
-        """A reshape splits or merges axes, so the right candidate keeps most of the boundaries between them."""
+        """Score a candidate shape by how many axis boundaries it preserves, as a reshape only splits or merges axes."""
         return len(boundaries & set(accumulate(candidates[axis], mul))), given[axis] == batch_size, given[axis] == -1
 
     return np.array(candidates[max(axes, key=rate)])

@@ -25,12 +25,12 @@ MISSING_INTEGER: Final = -1  # as in the category codes of pandas
 DAY_SECONDS: Final = 86_400
 ORIGIN_SECONDS: Final = float(np.datetime64(DATE_ORIGIN, "s").astype(np.float64))
 
-Sizes = tuple[int | None, ...]  # None where the model leaves a size open
+Sizes = tuple[int | None, ...]  # None for a dynamic dimension
 
 
 @dataclass(frozen=True)
 class Declaration:
-    """An input as the ONNX model declares it. `sizes` is None if even its rank is open."""
+    """An input as the ONNX model declares it. `sizes` is None if even its rank is unknown."""
 
     name: str
     dtype: np.dtype[np.generic]
@@ -44,7 +44,7 @@ class Declaration:
             raise Invalid(Reason.BAD_SHAPE, "an input of the ONNX model is not a tensor", input=info.name)
         sizes = tuple(size.dim_value if size.dim_value > 0 else None for size in tensor.shape.dim)
         dtype = np.dtype(helper.tensor_dtype_to_np_dtype(tensor.elem_type))
-        is_unix_time = info.doc_string.startswith("Unix time")  # as `model export` marks a date column
+        is_unix_time = info.doc_string.startswith("Unix time")  # how `project export` marks a date column
         return cls(info.name, dtype, sizes if tensor.HasField("shape") else None, is_unix_time)
 
     @property
@@ -53,7 +53,7 @@ class Declaration:
         return prod(size or 1 for size in (self.sizes or ())[1:])
 
     def fit(self, sample: Shape) -> tuple[Shape, int | None]:
-        """Return the shape that holds one sample, and the batch size: None if any is allowed. Raises Invalid."""
+        """Return this input's shape for one sample, and its fixed batch size or None. Raises Invalid on a mismatch."""
         if self.sizes is None:
             return (1, *sample), None
         if self.sizes and self.sizes != sample and (rest := _fit_sizes(self.sizes[1:], sample)) is not None:
@@ -135,7 +135,7 @@ def bind_inputs(model: ModelProto, inputs: Sequence[Input], columns: Sequence[Ra
 
 
 def _fit_sizes(sizes: Sizes, sample: Shape) -> Shape | None:
-    """Return the sizes that hold a sample. They may flatten it or add axes of size 1, but never reorder its axes."""
+    """Resolve declared sizes for one sample, or return None. They may flatten it or add unit axes, but not reorder."""
     if len(sizes) == len(sample) and all(size in (None, given) for size, given in zip(sizes, sample, strict=True)):
         return sample
     closed = tuple(size or 1 for size in sizes)

@@ -25,7 +25,8 @@ MODULE_KEY: Final = "pkg.torch.onnx.name_scopes"  # the modules around a node, f
 # What numpy and the converters raise for shapes or attributes that break ONNX's rules.
 MALFORMED: Final = (ValueError, LookupError, TypeError, ArithmeticError, AttributeError, RecursionError)
 
-# A refusal is a result like any other, and is raised only if an output needs it: graphs have unused branches.
+# A conversion error is stored like a result, and raised only if an output needs it, because graphs have unused
+# branches.
 Result = Tensor | Invalid | None
 Scope = dict[str, Result]
 
@@ -35,7 +36,7 @@ class Interpreter:
     opsets: Mapping[str, int]
     functions: Mapping[tuple[str, str, str], FunctionProto]
     vocabulary: Vocabulary
-    batch_size: int  # that the graph's constants were written for
+    batch_size: int  # the batch size that the graph's constants assume
 
     @classmethod
     def for_model(cls, model: ModelProto, vocabulary: Vocabulary, batch_size: int) -> "Interpreter":
@@ -93,7 +94,7 @@ class Interpreter:
         return [_set_dtype(output, schema, position, inputs) for position, output in enumerate(outputs)]
 
     def _fold(self, node: NodeProto, inputs: Sequence[np.ndarray | None]) -> Sequence[Result]:
-        if node.op_type == "Constant" and node.attribute[0].name == "value":  # half of all nodes, so it pays
+        if node.op_type == "Constant" and node.attribute[0].name == "value":  # fast path: half of all nodes
             return [numpy_helper.to_array(node.attribute[0].t)]
         require("Sequence" not in node.op_type and "Optional" not in node.op_type, "only tensors are supported")
         return evaluate_node(node, inputs, self.opsets)
@@ -105,10 +106,10 @@ class Interpreter:
         return [get_result(inner, output.name) for output in branch.output]
 
     def _expand(self, schema: defs.OpSchema, node: NodeProto, inputs: list[Tensor | None]) -> Sequence[Result]:
-        """Convert an op that ONNX defines by simpler ones."""
+        """Convert an op by expanding the function that defines it in the ONNX standard."""
         function = _find_definition(schema, node, inputs)
         results = self._run_function(function, node, inputs)
-        # The user's model has the outer op, so the refusal drops the inner place and gets the outer one.
+        # Drop the inner node's location from errors, so that they name the op in the user's model.
         return [Invalid(one.reason, one.message) if isinstance(one, Invalid) else one for one in results]
 
     def _run_function(self, function: FunctionProto, node: NodeProto, inputs: list[Tensor | None]) -> Sequence[Result]:
@@ -120,14 +121,14 @@ class Interpreter:
 
 
 def get_result(scope: Scope, name: str) -> Result:
-    """Return a tensor by its name, which is empty for an input that is left out."""
+    """Look up a tensor by name. An empty name is an omitted optional input, and gives None."""
     if name and name not in scope:
         return Invalid(Reason.BAD_GRAPH, "the ONNX graph uses a tensor before it is defined", tensor=name)
     return scope[name] if name else None
 
 
 def _locate(error: Invalid, node: NodeProto, number: int) -> Invalid:
-    """Add the op's name and its place to a refusal that has none yet."""
+    """Add the op's name and location to a conversion error that has none yet."""
     if "node" in error.details:
         return error
     place = {"node": node.name or f"#{number}"}

@@ -1,4 +1,4 @@
-"""What the outputs of an ONNX model mean: which of them is the prediction, and what its columns are."""
+"""Identifies which output of an ONNX model is the prediction, and which classes its columns stand for."""
 
 from collections.abc import Mapping
 from math import prod
@@ -19,7 +19,7 @@ FLOAT_TYPES: Final = (TensorProto.FLOAT, TensorProto.DOUBLE, TensorProto.FLOAT16
 
 
 def list_predictions(graph: GraphProto) -> list[str]:
-    """Return the outputs without a classifier's labels. An output that is no tensor comes from a ZipMap."""
+    """Return the names of a graph's outputs, except a classifier's labels. A ZipMap's non-tensor output is kept."""
     kinds = {output.name: output.type.tensor_type.elem_type for output in graph.output}
     return [name for name, kind in kinds.items() if kind in (*FLOAT_TYPES, TensorProto.UNDEFINED)] or list(kinds)
 
@@ -51,7 +51,7 @@ def require_value(name: str, result: Result) -> Value:
 
 
 def find_classes(graph: GraphProto, size: int) -> tuple[object, ...]:
-    """Return the labels of a classifier's columns: the last that the graph lists, as inner models have their own."""
+    """Return a classifier's class labels. The graph's last list is used, because inner models have their own."""
     stored = {tensor.name: tensor for tensor in graph.initializer}
     winners = {name for node in graph.node if node.op_type == "ArgMax" for name in node.output}
     for node in reversed(graph.node):

@@ -27,7 +27,7 @@ CONVERTERS: Final[dict[str, Converter]] = {}
 
 
 class Vocabulary:
-    """Numbers for strings. A tensor of strings is held as these numbers."""
+    """Assigns an integer to each string, because the engine has no string tensors."""
 
     def __init__(self) -> None:
         self.numbers: dict[str, int] = {}
@@ -55,12 +55,12 @@ class Call:
         return self.opsets[""]
 
     def evaluate(self, *inputs: Array | None) -> Array:
-        """Return the node's first output for other, constant inputs."""
+        """Run this node on the given constant inputs, and return its first output."""
         return evaluate_node(self.node, inputs, self.opsets)[0]
 
 
 def converts(*ops: str) -> Callable[[ConverterT], ConverterT]:
-    """Register a function as the converter of these ops. It returns the output, or a list of the first outputs."""
+    """Decorator that registers a converter for these ONNX ops. A converter returns one output, or a list."""
 
     def register(converter: ConverterT) -> ConverterT:
         CONVERTERS.update(dict.fromkeys(ops, converter))

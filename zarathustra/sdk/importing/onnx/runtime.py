@@ -1,4 +1,4 @@
-"""Runs ONNX graphs as they are: single nodes for constant folding, and the original model for the self-check."""
+"""Runs unconverted ONNX graphs: single nodes for constant folding, and the original model for verification."""
 
 import os
 from collections.abc import Callable, Mapping, Sequence

@@ -45,7 +45,7 @@ def convert_module(module: nn.Module, architecture: OpenArchitecture) -> Convers
 
 
 def describe_module(module: nn.Module, example: object) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:
-    """Return what `describe_onnx` does. `example` is a batch of the input, or a tuple with one for each input."""
+    """Describe a torch module like `describe_onnx`. `example` is an input batch, or a tuple with one for each input."""
     batches = example if isinstance(example, tuple | list) else [example]
     examples = [torch.as_tensor(batch)[:1].detach().cpu().numpy() for batch in batches]
     return describe_onnx(_export(Prepared(module), examples))

@@ -144,7 +144,7 @@ def _map_labels(x: Value, keys: Array, values: Array, call: Call) -> Value:
 
 @converts("RegexFullMatch")
 def convert_regex_match(x: Value, *, pattern: str, call: Call) -> Value:
-    """Match every string that the model can see."""
+    """Convert RegexFullMatch to a lookup table, by matching every string in the vocabulary ahead of time."""
     matches = call.evaluate(np.array(list(call.vocabulary.numbers), object))
     return lookup(x, [-1, *np.flatnonzero(matches)], [0, *matches[matches]])
 
@@ -194,7 +194,7 @@ def convert_svm_classifier(
     post_transform: str = "NONE",
     **kernel: Any,
 ) -> list[Value | None]:
-    """Return one score for each pair of classes, or with Platt's parameters one probability for each class."""
+    """Convert SVMClassifier. It gives a score for each pair of classes, or class probabilities with Platt scaling."""
     require(vectors_per_class, "a machine without support vectors is not supported")
     count, owners = len(vectors_per_class), np.repeat(range(len(vectors_per_class)), vectors_per_class)
     dual = np.reshape(coefficients, (count - 1, -1))
@@ -227,9 +227,10 @@ def _compute_kernel(
 
 
 def _couple(pairs: Value, count: int) -> Value:
-    """Return class probabilities from those of all pairs, by the second method of Wu, Lin and Weng.
+    """Compute class probabilities from pairwise ones, by the second method of Wu, Lin and Weng.
 
-    They are proportional to the solution of (Q + 1) p = 1. libsvm iterates towards it; this eliminates instead.
+    They are proportional to the solution of (Q + 1) p = 1. libsvm solves this iteratively; this uses Gaussian
+    elimination.
     """
     require(pairs.shape[0] == 1, "a sample must be one row")
     placement = np.zeros((count, count, pairs.size))

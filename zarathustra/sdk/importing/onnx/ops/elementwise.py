@@ -54,7 +54,7 @@ def negate(condition: Value) -> Value:
 
 
 def log1p(x: Value) -> Value:
-    """Return log(1 + x), also for an x so small that the sum rounds: Kahan's correction."""
+    """Return log(1 + x), accurate for small x thanks to Kahan's correction."""
     rounded = clip(add(x, 1))
     corrected = multiply(elementwise("Log", rounded), divide(x, subtract(rounded, 1)))
     return where(equal(rounded, 1), x, corrected)
@@ -115,7 +115,7 @@ UNARY: Final[Mapping[str, Callable[[Value], Value]]] = {
 @converts(*UNARY, "Tanh", "Sigmoid", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf")
 def convert_unary(x: Value, *, call: Call) -> Value:
     is_too_precise = call.op in ("Log1p", "Expm1") and x.dtype == np.float64
-    require(not is_too_precise, "in float64 it serves for digits that the engine's float32 does not have")
+    require(not is_too_precise, "it needs float64 precision here, but the engine computes in float32")
     return UNARY[call.op](x) if call.op in UNARY else elementwise(call.op, x)
 
 
@@ -244,7 +244,7 @@ def convert_cast_like(x: Tensor, like: Tensor, *, saturate: int = 1, round_mode:
 
 
 def _cast(x: Value, dtype: np.dtype[Any]) -> Value:
-    """Change the type. 16-bit floats are not rounded: the model gets more precise, and the self-check allows that."""
+    """Cast a value. Casts to 16-bit floats do not round, and the verification allows for the extra precision."""
     if dtype != x.dtype:
         is_float = dtype.name in ("float64", "float32", "float16", "bfloat16")
         is_wide = dtype in (np.int32, np.int64) or (dtype.kind in "iu" and np.can_cast(x.dtype, dtype))
@@ -272,6 +272,6 @@ def convert_dequantize(x: Value, scale: Array, zero: Array | None = None, *, axi
 
 
 def align_channels(constant: Array, x: Value, axis: int = 1) -> Array:
-    """Return a scalar, or one number for each position of an axis, in a shape that broadcasts to `x`."""
+    """Reshape a scalar or per-channel constant so that it broadcasts along an axis of `x`."""
     shape = () if constant.size == 1 else (-1, *[1] * (x.ndim - 1 - axis % x.ndim))
     return constant.astype(np.float64).reshape(shape)

@@ -26,7 +26,7 @@ from zarathustra.sdk.importing.onnx.registry import Call, Tensor, converts
 from zarathustra.sdk.importing.shaping import broadcast, concatenate, squeeze_shape, take, transpose
 
 MIN_EPSILON: Final = 1e-24
-# For each gate of the engine, its position in ONNX; and the only activations that the engine has.
+# The ONNX position of each of the engine's gates, and the only activations that the engine supports.
 GATES: Final[Mapping[str, tuple[int, ...]]] = {"LSTM": (0, 2, 3, 1), "GRU": (1, 0, 2)}
 ACTIVATIONS: Final[Mapping[str, list[str]]] = {"LSTM": ["Sigmoid", "Tanh", "Tanh"], "GRU": ["Sigmoid", "Tanh"]}
 
@@ -84,7 +84,7 @@ def convert_einsum(*operands: Tensor, equation: str) -> Value:
 
 
 def _contract(operands: Sequence[Tensor], terms: Sequence[str], output: str) -> tuple[Value, str]:
-    """Return the product of two operands, summed over the shared indices that the output lacks, and its indices."""
+    """Contract two einsum operands with a batched matrix product. Return the result and its index letters."""
     first, second = terms
     batch, inner = ([one for one in first if one in second and (one in output) == is_kept] for is_kept in (True, False))
     rows, columns = [one for one in first if one not in second], [one for one in second if one not in first]
@@ -156,7 +156,7 @@ def convert_recurrence(
     call: Call,
     **options: object,
 ) -> list[Value]:
-    """Return the hidden states of all steps, and the last one."""
+    """Convert an LSTM or GRU node. Return the hidden states of all steps, and the last hidden state."""
     direction, is_batch_first = options.pop("direction", "forward"), options.pop("layout", 0)
     _validate_recurrence(call.op, options)
     require(

@@ -15,7 +15,8 @@ from zarathustra.sdk.importing.onnx.ops.elementwise import truncate
 from zarathustra.sdk.importing.onnx.registry import Call, Integers, Tensor, converts
 from zarathustra.sdk.importing.shaping import broadcast, concatenate, embed, lookup, move_axis, take, transpose
 
-# Ops that are run on the positions of their elements, to see where each goes: the inputs that hold elements.
+# Ops that are converted by running them on element indices, which shows where each element goes. The values are the
+# positions of their data inputs.
 TRACED_OPS: Final[Mapping[str, tuple[int, ...]]] = {
     **dict.fromkeys(("GatherND", "GatherElements", "DepthToSpace", "SpaceToDepth", "Trilu", "Compress"), (0,)),
     **dict.fromkeys(("ScatterND", "ScatterElements"), (0, 2)),

@@ -126,7 +126,7 @@ def convert_cumulative_sum(x: Value, axis: Array, *, exclusive: int = 0, reverse
 def convert_softmax(x: Value, *, axis: int | None = None, call: Call) -> Value:
     if call.opset >= 13:
         return apply_along(call.op, [x], -1 if axis is None else axis)
-    first = 1 if axis is None else axis  # it then covered all axes from this one on
+    first = 1 if axis is None else axis  # before opset 13, softmax covered all axes from this one on
     return apply_along(call.op, [x.reshape((prod(x.shape[:first]), prod(x.shape[first:])))], 1).reshape(x.shape)
 
 

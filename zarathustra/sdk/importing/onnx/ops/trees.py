@@ -14,7 +14,7 @@ from zarathustra.sdk.importing.onnx.ops.classical import transform_scores
 from zarathustra.sdk.importing.onnx.registry import converts
 from zarathustra.sdk.importing.shaping import concatenate, take
 
-# The names of the numbers that TreeEnsemble uses.
+# The names of TreeEnsemble's integer enum attributes.
 MODES: Final = ("LEQ", "LT", "GTE", "GT", "EQ", "NEQ", "MEMBER")
 AGGREGATES: Final = ("AVERAGE", "SUM", "MIN", "MAX")
 TRANSFORMS: Final = ("NONE", "SOFTMAX", "LOGISTIC", "SOFTMAX_ZERO", "PROBIT")
@@ -23,7 +23,7 @@ Leaf = Mapping[int, float]  # its weight for each output that it adds to
 
 
 class Split(NamedTuple):
-    """A test in the engine's terms: numbers above `threshold`, or the `categories`, go right."""
+    """A tree split as the engine evaluates it: values above `threshold`, or in `categories`, go right."""
 
     feature: int
     threshold: float
@@ -89,7 +89,10 @@ def _merge_tensor_attributes(attributes: Mapping[str, Any]) -> dict[str, Any]:
 
 
 def _read_listed_nodes(given: Mapping[str, Any], prefix: str) -> tuple[Nodes, list[Hashable]]:
-    """Return the nodes of the two older ops by tree and id, and the roots: the first node of each tree."""
+    """Parse the nodes of a TreeEnsembleRegressor or TreeEnsembleClassifier.
+
+    Return them by (tree, id), and the roots.
+    """
     leaves: dict[Hashable, dict[int, float]] = defaultdict(lambda: defaultdict(float))
     weights = zip(*(given[f"{prefix}_{name}"] for name in ("treeids", "nodeids", "ids", "weights")), strict=True)
     for tree, node, output, weight in weights:
@@ -109,7 +112,7 @@ def _read_listed_nodes(given: Mapping[str, Any], prefix: str) -> tuple[Nodes, li
 def _build_split(
     given: Mapping[str, Any], number: int, mode: str, values: Sequence[float], children: tuple[Hashable, Hashable]
 ) -> Split:
-    """Return a node's test. `children` are where a row goes if ONNX's condition is true, and if it is false."""
+    """Convert one ONNX tree node to a `Split`. `children` are its true and false branches."""
     tracks = given.get("nodes_missing_value_tracks_true")
     is_missing_true = mode == "NEQ" or bool(tracks and tracks[number])  # NaN differs from every number
     is_true_right = mode in ("GT", "GTE", "EQ", "MEMBER")
@@ -143,7 +146,7 @@ def _run_forest(x: Value, nodes: Nodes, roots: Sequence[Hashable], *, outputs: i
 
 
 def _narrow_split(split: Split) -> Split:
-    """Adapt a float64 test to float32 numbers, which stand for their shortest decimals: 1.2f must pass x ≤ 1.2."""
+    """Adapt a float64 threshold to float32 inputs, read as their shortest decimals: 1.2f must satisfy x ≤ 1.2."""
     nearest = np.float32(np.clip(split.threshold, -MAX_FLOAT32, MAX_FLOAT32))
     return split._replace(threshold=float(nearest if float(str(nearest)) <= split.threshold else below(nearest)))
 

@@ -1,33 +1,33 @@
 """Runs `docs/tutorial.md` on a whole network, and compares what it prints with the output on the page.
 
-It waits for two deadlines and two claim periods, so it runs only with TUTORIAL=all, as `make nightly` does. With `-s`,
-it prints the real output, for updating the page.
+It takes several minutes, so it runs only with TUTORIAL=all, as `make nightly` does. With `-s`, it prints the real
+output, for updating the page. Instead of waiting for a deadline, it advances the chain's clock.
 """
 
+import asyncio
 import os
 import re
-import signal
 import subprocess
 import sys
 from collections.abc import Iterator
-from contextlib import contextmanager
+from contextlib import contextmanager, redirect_stdout
+from io import StringIO
 from pathlib import Path
 
 import pytest
 
 from tests.kit.paths import ROOT
+from zarathustra import Zarathustra
 
 PAGE = (ROOT / "docs" / "tutorial.md").read_text(encoding="utf-8")
 COMMAND = re.compile(r"^\$ ((?:.*\\\n)*.*)\n((?:(?!\$ |```).*\n)*)", re.MULTILINE)
-PROGRAM = re.compile(r"^```python\n(.*?)^```$.*?^```text\n(.*?)^```$", re.MULTILINE | re.DOTALL)
+CELL = re.compile(r"^```python\n(.*?)^```$.*?^```text\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 STEP_SECONDS = 600
-# As in a notebook, an event loop is already running.
-NOTEBOOK = "import asyncio, sys\nasync def cell(): exec(sys.argv[1], {})\nasyncio.run(cell())"
 
 
 def mask(output: str) -> str:
-    """Return output without its line breaks and numbers, which differ between runs."""
-    return re.sub(r"\s+", "", re.sub(r"0x\w+|\d[\d,.]*", "#", output))
+    """Return output without whitespace, and with a placeholder for each number except amounts of ETH."""
+    return re.sub(r"\s+", "", re.sub(r"0x\w+|\d[\d,.]*+(?!\sETH)", "#", output))
 
 
 def find_missing(shown: str, printed: str) -> list[str]:
@@ -36,12 +36,32 @@ def find_missing(shown: str, printed: str) -> list[str]:
     return [passage for passage in shown.split("…") if mask(passage) not in mask(printed)]
 
 
-def run(*command: str) -> str:
+def run_command(command: str) -> str:
     ended = subprocess.run(  # noqa: S603
-        command, stdout=subprocess.PIPE, stderr=subprocess.STDOUT, text=True, timeout=STEP_SECONDS, check=False
+        ["/bin/bash", "-c", command],
+        stdout=subprocess.PIPE,
+        stderr=subprocess.STDOUT,
+        text=True,
+        timeout=STEP_SECONDS,
+        check=False,
     )
-    assert ended.returncode == 0, f"{command[-1]}\n{ended.stdout}"
+    assert ended.returncode == 0, f"{command}\n{ended.stdout}"
     return ended.stdout
+
+
+async def run_cell(code: str, names: dict[str, object]) -> str:
+    """Run code as a notebook does, inside an event loop, and return what it prints."""
+    with redirect_stdout(StringIO()) as printed:
+        exec(code, names)  # noqa: S102
+    return printed.getvalue()
+
+
+def pass_deadline(project_id: int) -> None:
+    owner = Zarathustra.from_profile("owner")
+    project = owner.project(project_id)
+    project.wait_until_open(timeout=STEP_SECONDS)
+    release_from = project.competition.release_from
+    owner.read(lambda reader: reader.rpc.call("evm_setNextBlockTimestamp", release_from))
 
 
 @contextmanager
@@ -56,24 +76,32 @@ def run_network(command: str) -> Iterator[str]:
                 printed += line
             yield printed
         finally:
-            network.send_signal(signal.SIGINT)
+            network.terminate()
             network.communicate()
 
 
-@pytest.mark.skipif(os.environ.get("TUTORIAL") != "all", reason="takes ten minutes; `make nightly` runs it")
+@pytest.mark.skipif(os.environ.get("TUTORIAL") != "all", reason="takes minutes; `make nightly` runs it")
 def test_tutorial__followed_as_written__prints_what_it_shows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     (tmp_path / "devnet").symlink_to(ROOT / "devnet")
     (tmp_path / "tutorial").mkdir()
     monkeypatch.chdir(tmp_path / "tutorial")
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "config"))
     monkeypatch.setenv("PATH", str(Path(sys.executable).parent), prepend=os.pathsep)
-    (start, shown), *steps = COMMAND.findall(PAGE.replace("--deadline 10min", "--deadline 2min"))
-    ((program, result),) = PROGRAM.findall(PAGE)
+    (start, shown), *steps = COMMAND.findall(PAGE)
+    cells = CELL.findall(PAGE.replace('deadline="3min"', 'deadline="1h"'))  # the chain's clock is ahead by then
+    names: dict[str, object] = {}
 
     with run_network(start) as printed:
         missing = find_missing(shown, printed)
         for command, shown in steps:
-            missing += find_missing(shown, run("bash", "-c", command))
-        missing += find_missing(result, run(sys.executable, "-c", NOTEBOOK, program))
+            if "release-test-set" in command:
+                pass_deadline(2)
+            missing += find_missing(shown, run_command(command))
+        for code, shown in cells:
+            if "release_test_set" in code:
+                pass_deadline(3)
+            missing += find_missing(shown, asyncio.run(run_cell(code, names)))
 
+    assert steps
+    assert cells
     assert missing == []

@@ -1,1 +1,1 @@
-"""Performer: evaluates in the attempts of its operator and proposes the evaluation."""
+"""The performer service: evaluates a task when its operator is selected, and proposes the result."""

@@ -1,4 +1,4 @@
-"""`python -m services.performer`."""
+"""Entry point of the performer service: `python -m services.performer`."""
 
 from services.performer.settings import Settings
 from services.performer.wiring import start

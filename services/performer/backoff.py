@@ -1,4 +1,4 @@
-"""Exponential backoff for a keeper's calls that cost gas and achieve nothing."""
+"""Exponential backoff for keeper transactions that cost gas and have no effect."""
 
 from collections.abc import Hashable
 from typing import Final
@@ -7,16 +7,15 @@ from zarathustra.core.bounded_dict import BoundedDict
 from zarathustra.core.types import BlockNumber
 
 FIRST_DELAY_BLOCKS: Final = 64
-MAX_REMEMBERED: Final = 10_000  # an attacker pays for a project and an entry each; past this, the oldest start again
+MAX_REMEMBERED: Final = 10_000  # each entry costs an attacker a project and a submission; the oldest is evicted
 
 
 class Backoff:
-    """Doubles the delay of a call with each failure in a row, so n blocks cost about log₂(n) transactions."""
+    """Doubles a call's delay after each consecutive failure, so n blocks cost about log₂(n) transactions."""
 
     def __init__(self) -> None:
-        self._failures = BoundedDict[Hashable, tuple[BlockNumber, int]](
-            MAX_REMEMBERED
-        )  # the last one's block, the delay
+        # For each call: the block of its last failure, and the current delay.
+        self._failures = BoundedDict[Hashable, tuple[BlockNumber, int]](MAX_REMEMBERED)
 
     def is_waiting(self, call: Hashable, head: BlockNumber) -> bool:
         failed_at, delay = self._failures.get(call, (head, 0))

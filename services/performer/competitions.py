@@ -1,7 +1,7 @@
-"""The keeper's work on `Holdout`: finds the `skip`, `settle`, `refund` and `sweep` calls that would succeed now.
+"""Finds the keeper's calls on the Holdout contract that would succeed now: `skip`, `settle`, `refund`, `sweep`.
 
 Only competitions with claims need a keeper. They are polled round-robin, and a simulation decides whether a call is
-due, so pauses, disputes and reorganisations need no logic here. All state is read again from the node after a restart.
+due, so pauses, disputes and reorgs need no logic here. After a restart, all state is read again from the RPC node.
 """
 
 import asyncio
@@ -19,10 +19,10 @@ from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.project import market_of
 from zarathustra.core.types import BlockNumber, ProjectId
 
-# Both bound the work of one block. Users decide how many competitions and claims there are, and other projects wait.
+# These limit the work per block. Users control the number of competitions and claims, and other projects would wait.
 MAX_POLLED: Final = 32
 MAX_REFUNDS: Final = 32
-REORG_BLOCKS: Final = 64  # a reorganisation of this depth neither hides a claim nor undoes a competition's end
+REORG_BLOCKS: Final = 64  # a reorg up to this depth cannot make us miss a claim or a competition's end
 
 
 class _Seen(NamedTuple):
@@ -34,7 +34,7 @@ class _Seen(NamedTuple):
 
 
 class CompetitionWatcher:
-    """Watches the competitions of all markets. Its methods raise Retry when no node answers; call them again later."""
+    """Polls the competitions of all markets for due keeper calls. Methods raise Retry when no RPC node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment, sender: HoldoutSender) -> None:
         self.sender = sender
@@ -47,7 +47,7 @@ class CompetitionWatcher:
         self._scanned: BlockNumber | None = None
 
     async def discover(self, projects: Sequence[ProjectId], head: BlockNumber) -> None:
-        """Watch the competitions with new claims. The first call checks all `projects`, so it needs no old logs."""
+        """Start watching competitions with new claims. The first call checks all `projects`, to avoid old logs."""
         if self._scanned is None:
             found = [one for one in reversed(projects) if market_of(one) in self._deployment.holdouts]
         else:
@@ -88,13 +88,13 @@ class CompetitionWatcher:
                 self._refunding[project_id] = 1  # a claim or the competition may have ended
         elif now.phase.is_over and now.since - before.since >= REORG_BLOCKS:
             del self._watched[project_id]
-            self._refunding[project_id] = 1  # once more, in case a refund was undone
+            self._refunding[project_id] = 1  # check once more, in case a reorg undid a refund
 
     async def _find_payments(self) -> list[HoldoutCall]:
-        """Return the refunds that are due on the next page of claims; after the last page, the sweep.
+        """Return the refunds that are due on the next page of claims, or the `sweep` call after the last page.
 
-        A page is repeated until nothing on it is due, so a refund that failed is tried again. The sweep is not
-        repeated: an attacker could keep it due by sending dust to the contract.
+        A page is repeated until no refund on it is due, so a failed refund is retried. The sweep is not repeated,
+        because an attacker could keep it due by sending dust to the contract.
         """
         project_id = next(iter(self._refunding), None)
         if project_id is None:

@@ -1,4 +1,4 @@
-"""The running evaluations of one task. They outlive an attempt, because the evaluator drops what nobody waits for."""
+"""Keeps a task's evaluations running across attempts. The evaluator cancels any request without a waiting client."""
 
 import asyncio
 from contextlib import AbstractAsyncContextManager, nullcontext
@@ -14,15 +14,15 @@ from zarathustra.wire.evaluator import Priority
 
 
 class Evaluations:
-    """An async context manager that runs at most one assessment of each priority, and cancels them at its end.
+    """Async context manager that runs at most one assessment per priority, and cancels them all on exit.
 
-    The evaluator computes equal requests once, so a second assessment only raises the priority of the first.
+    The evaluator deduplicates equal requests, so a second assessment only raises the priority of the first.
     """
 
     def __init__(self, assess: Assess) -> None:
         self._assess = assess
         self._started: dict[tuple[bytes, Priority], asyncio.Task[Assessment | ZarathustraError]] = {}
-        self.is_inexact = False  # whether there was a result on which honest machines may differ
+        self.is_inexact = False  # the last result was not bit-exact, so honest operators may disagree on it
 
     async def __aenter__(self) -> Self:
         return self
@@ -35,13 +35,13 @@ class Evaluations:
                 raise end  # a bug
 
     def start_early(self, task: Task, seed: Seed, slots: asyncio.Semaphore) -> None:
-        """Evaluate in the background, once for an input. The evaluator's cache then answers our validator."""
+        """Start a background evaluation, once per input, so that our validator finds the result in the cache."""
         wanted = input_hash(task.input_root, seed)
         if all(started != wanted for started, _ in self._started):
             self._start(task, seed, Priority.EARLY, slots)
 
     async def assess(self, task: Task, seed: Seed, priority: Priority) -> Assessment:
-        """Return an assessment; raises as `Assessor.assess`. It goes on if the caller is cancelled."""
+        """Return an assessment, which keeps running if the caller is cancelled. Raises like `Assessor.assess`."""
         running = self._started.get((input_hash(task.input_root, seed), priority))
         if running is None or running.done() or running.cancelling():
             running = self._start(task, seed, priority, nullcontext())
@@ -55,7 +55,7 @@ class Evaluations:
     ) -> asyncio.Task[Assessment | ZarathustraError]:
         wanted = input_hash(task.input_root, seed)
         for (started, _), running in self._started.items():
-            if started != wanted:  # a reorganisation changed the input
+            if started != wanted:  # a reorg changed the input
                 running.cancel()
         with use_priority(priority):
             running = self._started[wanted, priority] = asyncio.create_task(self._run(task, seed, slot))
@@ -64,7 +64,7 @@ class Evaluations:
     async def _run(
         self, task: Task, seed: Seed, slot: AbstractAsyncContextManager[None]
     ) -> Assessment | ZarathustraError:
-        """Return an expected error instead of raising it: nobody may be waiting."""
+        """Run the assessment. Expected errors are returned instead of raised, since nobody may await this task."""
         try:
             async with slot:
                 assessment: Assessment = await self._assess(task, seed, gives_up_on_challenger=False)

@@ -1,4 +1,4 @@
-"""Finds projects that attesters of release 0.1.0 cannot read. They reject every score for such a project."""
+"""Detects projects that attesters of release 0.1.0 cannot parse, and for which they would reject every score."""
 
 from typing import Final
 
@@ -19,13 +19,13 @@ LATER_KEYS: Final = frozenset({"difference_range", "bytes_per_token"})
 
 
 async def needs_second_release(architecture: bytes, evaluator: bytes, artefacts: ArtefactReader) -> bool:
-    """Return whether a project uses the engine `exact`, or something that 0.2.0 added to `cpu` and `cuda`.
+    """Return whether a project needs release 0.2.0: for the `exact` engine, or a newer feature of `cpu` or `cuda`.
 
-    Raises Invalid for an artefact that every release refuses, and Retry if the data set cannot be fetched.
+    Raises Invalid for an artefact that every release rejects, and Retry if the data set cannot be fetched.
     """
     parsed = parse_any_architecture(architecture)
     if isinstance(parsed, OpenArchitecture) or parsed.is_exact:
-        return parsed.engine in SUCCESSORS  # later engines have a name of their own in FORMATS
+        return parsed.engine in SUCCESSORS  # later engines have their own entry in FORMATS
     if any(node.owner != node.id for node in parsed.nodes) or _has_later_keys(evaluator):
         return True
     cid = find_named_cid(evaluator)

@@ -18,15 +18,15 @@ from zarathustra.store.port import ArtefactReader
 def require_enabled(
     assess: Assess, artefacts: ArtefactReader, enabled: Collection[str], *, may_lack_exact: bool
 ) -> Assess:
-    """Wrap an assessment: it raises Invalid(NOT_ENABLED), before any work, if a task needs more than `enabled`.
+    """Wrap `assess` so that it raises Invalid(NOT_ENABLED), before any work, if a task needs a disabled format.
 
-    `may_lack_exact` says that the network may still have operators of 0.1.0, which has no exact engine. Only a baseline
-    task needs that engine enabled: once a quorum has approved a project's baseline, a quorum knows its engine.
+    `may_lack_exact` means that the network may still have operators on release 0.1.0, which has no `exact` engine. Only
+    baseline tasks are checked for that engine: a quorum that approved a project's baseline must support its engine.
     """
 
     async def assess_enabled(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
         needed = list[str]()
-        with suppress(Invalid):  # all releases refuse such an artefact, and the assessment says why
+        with suppress(Invalid):  # every release rejects such an artefact, and the assessment reports why
             evaluator = await artefacts.fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)
             architecture = await artefacts.fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
             needed += list_opt_ins(architecture, evaluator)

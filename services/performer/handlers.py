@@ -1,12 +1,12 @@
-"""The performer's handler: follows an open task; in its operator's attempts it evaluates and proposes.
+"""Tracks open tasks, and evaluates and proposes a result whenever our operator is the selected performer.
 
-    TaskOpened ─▶ does it pay enough? ─▶ a place for its owner? ─▶ wait for the seed ─▶ is the attempt ours?
-      yes ─▶ evaluate ─▶ keep inputs ─▶ add the report ─▶ publish EvaluationProposed ─▶ … until the task is final
-      no ──▶ evaluate early, so that our validator finds the result in the evaluator's cache when the proposal comes
+    TaskOpened ─▶ fee high enough? ─▶ free slot for its owner? ─▶ wait for the seed ─▶ is the attempt ours?
+      yes ─▶ evaluate ─▶ store the report and inputs ─▶ publish EvaluationProposed ─▶ … until the task is final
+      no ──▶ evaluate early, so that our validator finds the result in the evaluator's cache when the proposal arrives
 
-One call to `perform` follows a task to its end, because after a rejected or silent attempt a later one may be ours. In
-between it waits, and reads the task only when that may have changed. It keeps no state that matters: after a restart it
-finds the open tasks on its own node, and proposes the same bytes again.
+One call to `perform` tracks a task to its end, because we may be selected after another performer's attempt fails. In
+between, it rereads the task only when it may have changed. No state needs saving: after a restart, the performer finds
+the open tasks on its RPC node and proposes identical bytes.
 """
 
 import asyncio
@@ -60,22 +60,23 @@ from zarathustra.telemetry.metrics import Metrics
 from zarathustra.telemetry.tracing import SILENT, Tracer
 from zarathustra.wire.evaluator import Priority
 
-# Never filled with pins: strangers' projects are cheap, and would leave no room for anybody's task and report.
+# Store space that is never used for pins. Projects are cheap to create, and their pins could otherwise crowd out the
+# inputs and reports of all tasks.
 MIN_ROOM_BYTES: Final = 2 * MAX_HELD_BYTES
-MAX_EARLY: Final = 32  # early evaluations that fetch or wait; thousands with slow files would hold all connections
+MAX_EARLY: Final = 32  # concurrent early evaluations; thousands with slow downloads would use up all connections
 
 Send = Callable[[Sequence[Record]], Awaitable[None]]
 
 
 class Market(Protocol):
-    """The part of the market that the performer reads. `chain.market.MarketReader` implements it."""
+    """The market reads that the performer needs. Implemented by `chain.market.MarketReader`."""
 
     async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject: ...
 
 
 @dataclass(frozen=True)
 class Ports:
-    """The adapters that the performer uses, and the least fees for which it works."""
+    """The performer's dependencies (chain, evaluator, store, signer and Kafka), and its minimum fees."""
 
     reader: TaskReader
     view: ChainView
@@ -90,14 +91,14 @@ class Ports:
     chain_id: int
     send: Send
     get_time_ms: GetTimeMs
-    owns: Callable[[ProjectId], bool]  # whether the project's tasks are this replica's now
+    owns: Callable[[ProjectId], bool]  # whether the project's Kafka partition is assigned to this replica
     tracer: Tracer = SILENT
-    takes_unfinished: bool = True  # whether the contracts know the code UNFINISHED
+    takes_unfinished: bool = True  # whether the contracts accept the result code UNFINISHED
 
 
 @dataclass(frozen=True)
 class Evaluated:
-    """An evaluation that nobody knows of yet. `proof_of_task`: the report's CID. `reason_code`: empty if VALID."""
+    """An evaluation that is not published yet. `proof_of_task` is the report's CID; `reason_code` is empty if VALID."""
 
     evaluation: Evaluation
     proof_of_task: Cid
@@ -105,42 +106,46 @@ class Evaluated:
 
 
 class Performer:
-    """Follows every open task of its projects: those whose events come to this replica. Others follow the rest.
+    """Tracks the open tasks of the projects assigned to this replica, and proposes results in our attempts.
 
-    The same task may come twice, from the bus and from the sweep.
+    The same task may be reported twice: by Kafka, and by the periodic sweep of the RPC node.
     """
 
     def __init__(self, ports: Ports, metrics: Metrics, places: Places | None = None) -> None:
         self._ports = ports
         self._places = Places() if places is None else places
         self._origins = BoundedDict[TaskId, Origin](MAX_REMEMBERED_TASKS)
-        self._running: set[asyncio.Task[None]] = set()  # what follows tasks in the background
+        self._running: set[asyncio.Task[None]] = set()  # one background asyncio task per tracked task
         self._deprioritized = Deprioritized(metrics)
         self._early_slots = asyncio.Semaphore(MAX_EARLY)
         self._log = get_logger(component="performer")
         self._proposals = metrics.counter("evaluations", "Evaluations proposed", ["code", "reason"])
-        self._failures = metrics.counter("failures", "Attempts and tasks that failed here", ["reason"])
+        self._failures = metrics.counter(
+            "failures", "Attempts and tasks that this performer failed or skipped", ["reason"]
+        )
         self._unpinned = metrics.counter("unpinned_tasks", "Tasks whose files were not pinned, for lack of space")
-        self._seconds = metrics.histogram("evaluation_seconds", "Fetching and evaluating one attempt")
-        metrics.gauge("followed_tasks", "Tasks being followed").set_function(lambda: len(self._places))
+        self._seconds = metrics.histogram("evaluation_seconds", "Time to download and evaluate one attempt")
+        metrics.gauge("followed_tasks", "Open tasks that the performer is tracking").set_function(
+            lambda: len(self._places)
+        )
 
     async def on_chain_event(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `chain-events.v1`. Proposals are sent later, so it returns no records.
+        """Handle a `chain-events.v1` record by tracking the new task in the background. Returns no records.
 
-        It does not wait for the task's end: 256 open tasks would keep all later records waiting. After a restart, the
-        sweep finds the task again.
+        Waiting for the task to end would let 256 open tasks block all later records. After a restart, the sweep finds
+        the task again.
         """
         match read_chain_event(delivery):
             case ChainEvent(fact=TaskOpened(task_id=task_id)):
-                await self._fetch_origin(task_id)  # or the record is put back: our node may be behind
+                await self._fetch_origin(task_id)  # if our RPC node is behind, this raises and the record is retried
                 self._start(task_id)
             case Retracted(event=ChainEvent(fact=TaskOpened(task_id=task_id))):
-                # Our own node knows whether the task still exists; `perform` asks it after each reorganisation.
+                # Only our own RPC node decides whether the task still exists. `perform` rereads it after a reorg.
                 self._note_failure(task_id, Reason.RETRACTED)
         return ()
 
     async def sweep(self, stop: asyncio.Event, *, every_seconds: float) -> None:
-        """Follow open tasks of our own node that the bus did not report, until stopped. Then all following ends."""
+        """Poll our RPC node for open tasks that Kafka did not report. When `stop` is set, cancel all tracking."""
         try:
             while not stop.is_set():
                 self._running = {task for task in self._running if not _is_over(task)}
@@ -153,11 +158,11 @@ class Performer:
             await asyncio.gather(*self._running, return_exceptions=True)
 
     async def perform(self, task_id: TaskId) -> None:
-        """Follow a task until it is final, or another replica's, and propose in the attempts that are ours.
+        """Track a task until it is final or moves to another replica, and propose a result in each of our attempts.
 
-        Returns at once if the task is already followed, pays too little, or if there is no place for it. Is cancelled
-        as soon as a task that pays more needs its place. A later sweep finds it again. Raises Retry when our node does
-        not answer or does not know the task yet.
+        Returns at once if the task is already tracked, pays too little, or finds no free slot. It is cancelled when a
+        better-paying task needs its slot, and a later sweep finds it again. Raises Retry when our RPC node does not
+        respond or does not know the task yet.
         """
         origin = await self._fetch_origin(task_id)
         if self._is_wanted(task_id, origin):
@@ -166,9 +171,10 @@ class Performer:
                     await self._follow(task_id, evaluations)
 
     async def execute(self, task_id: TaskId) -> Evaluated:
-        """Evaluate a task now, for the HTTP interface, if its running attempt is ours. Proposes nothing.
+        """Evaluate a task for `POST /task/execute`, without proposing the result.
 
-        Raises Invalid if the attempt is not ours, and Retry if this cannot be done now.
+        Raises Invalid if the task is final or another operator performs the current attempt, and Retry if it cannot be
+        evaluated yet.
         """
         ports = self._ports
         task = await fetch_announced_task(ports.reader, task_id)
@@ -184,12 +190,12 @@ class Performer:
             return await self._build_evaluation(task, seed, attempt, evaluations)
 
     def _is_wanted(self, task_id: TaskId, origin: Origin) -> bool:
-        """Return whether to follow a task that is open."""
+        """Return whether this replica should start tracking an open task."""
         is_ours = origin.pays_enough and self._ports.owns(origin.project_id)
         return is_ours and task_id not in self._places and self._places.has_room(origin.owner, origin.price)
 
     async def _fetch_origin(self, task_id: TaskId) -> Origin:
-        """Return whose task it is and whether that pays enough; note once if not."""
+        """Return a task's project, owner and fee priority, cached. A fee below the minimum is logged once."""
         ports, known = self._ports, self._origins.get(task_id)
         head = ports.clock.head
         if known is not None and head < known.next_look:
@@ -209,7 +215,7 @@ class Performer:
 
     async def _follow(self, task_id: TaskId, evaluations: Evaluations) -> None:
         ports = self._ports
-        handled: set[tuple[Attempt, bytes]] = set()  # proposed
+        handled: set[tuple[Attempt, bytes]] = set()  # attempts and inputs that we have proposed for
         while True:
             head = ports.clock.head
             task = await ports.view.fetch_task(task_id)
@@ -220,11 +226,11 @@ class Performer:
             if not ports.owns(task.project_id):  # the partition moved to another replica
                 return
             if attempt is None or not ports.seeds.is_due(task):
-                # A reorganisation may give the task another seed block while we wait; then it is read again.
+                # A reorg may change the task's seed block while we wait, so the loop reads the task again.
                 await ports.moves.wait(task_id, after=head, until=ports.seeds.get_due_block(task))
                 continue
             seed = await ports.view.derive_seed(task)
-            # By input and not by seed: on another branch the same task may have another champion.
+            # Keyed by input, not by seed: after a reorg, the same task may have another champion.
             key = (attempt, input_hash(task.input_root, seed))
             if key not in handled and await self._is_ours(task, seed, attempt):
                 if await self._try_to_propose(task, seed, attempt, evaluations):
@@ -251,7 +257,7 @@ class Performer:
         return chosen.operator_id == self._ports.signer.operator_id
 
     async def _try_to_propose(self, task: Task, seed: Seed, attempt: Attempt, evaluations: Evaluations) -> bool:
-        """Evaluate and publish. Return False if this cannot be done now; the caller tries it again."""
+        """Evaluate the task and publish the proposal. Return False if the caller should try again."""
         with self._ports.tracer.open_span("propose", task.task_id):
             try:
                 evaluated = await self._build_evaluation(task, seed, attempt, evaluations)
@@ -262,21 +268,21 @@ class Performer:
             except Retry as error:
                 self._note_failure(task.task_id, error.reason)
                 if error.reason is Reason.UNAVAILABLE:
-                    self._lower(task.task_id)
+                    self._deprioritize_task(task.task_id)
                 await self._ports.clock.wait_for_next()
                 return False
             await self._publish(evaluated)
             return True
 
-    def _lower(self, task_id: TaskId) -> None:
-        """Let every other task go first: whoever withholds its files pays nobody."""
+    def _deprioritize_task(self, task_id: TaskId) -> None:
+        """Give a task the lowest priority. While its files are withheld, it is unlikely to pay a fee."""
         origin = self._origins.get(task_id)
         if origin is not None:
             self._origins[task_id] = replace(origin, price=0)
         self._places.lower(task_id)
 
     async def _build_evaluation(self, task: Task, seed: Seed, attempt: Attempt, evaluations: Evaluations) -> Evaluated:
-        """Evaluate, and keep what attesters need on our own store. Raises Retry if this cannot be done now."""
+        """Evaluate the task, and store the report and inputs for attesters. Raises Retry on a temporary failure."""
         ports = self._ports
         end = compute_pin_end(ports.chain_id, await ports.market.fetch_stored_project(task.project_id), task)
         with self._seconds.time():
@@ -303,7 +309,7 @@ class Performer:
         return Evaluated(evaluation, report_cid, assessment.reason.code if assessment.reason else "")
 
     async def _assess_while_open(self, task: Task, seed: Seed, evaluations: Evaluations) -> Assessment:
-        """Assess for a proposal. Raises Invalid(TASK_CLOSED) if an earlier attempt's certificate comes first."""
+        """Assess a task for our proposal. Raises Invalid(TASK_CLOSED) if an earlier attempt settles it first."""
         ports = self._ports
 
         async def wait(head: BlockNumber) -> BlockNumber:
@@ -314,7 +320,10 @@ class Performer:
         return await run_while_open(work, task.task_id, view=ports.view, head=ports.clock.head, wait=wait)
 
     def _may_give_up(self, task: Task, attempt: Attempt, error: Retry) -> bool:
-        """Return whether it is late enough to say what went wrong. A slow search may end only now that it is."""
+        """Return whether it is late enough to propose the failure as the result, instead of retrying.
+
+        The head is read again, because a slow download may have failed long after it started.
+        """
         head = self._ports.clock.head
         if isinstance(error, ChallengerAbsent):
             return is_half_over(task, attempt, head)
@@ -337,17 +346,16 @@ class Performer:
         )
 
     async def _keep_inputs(self, task: Task, assessment: Assessment, end: PinEnd) -> None:
-        """Keep the evaluated artefacts, so that a contributor cannot serve them to some attesters only.
+        """Copy the evaluated artefacts to our store, so that a contributor cannot serve them to only some attesters.
 
-        A challenger is pinned only if it may become the champion: all others would fill the store for long.
-
-        Raises Retry while an artefact that the evaluation depends on cannot be kept.
+        A challenger is pinned only if it may become the champion, or losing models would fill the store. Raises Retry
+        if an artefact that the evaluation depends on cannot be stored.
         """
         writer, scores = self._ports.writer, assessment.scores
         owners = (task.input.architecture_cid, task.input.evaluator_cid, task.input.champion_cid)
         pin = await self._choose_pin(end)
         keep = pin if scores.gain_lower_bound > 0 else writer.copy
-        # Other codes do not depend on the challenger's parameters, which may be unavailable: no attester needs them.
+        # Other result codes do not depend on the challenger's weights, which may be unavailable.
         is_needed = scores.code in (Code.VALID, Code.INVALID)
         await asyncio.gather(
             *(_keep(pin(cid)) for cid in (*owners, *assessment.named_cids)),
@@ -355,7 +363,7 @@ class Performer:
         )
 
     async def _choose_pin(self, end: PinEnd) -> Callable[[Cid], Awaitable[None]]:
-        """Return what keeps an artefact until `end`, or for the votes only while our store has little room."""
+        """Return a function that pins an artefact until `end`, or only copies it if our store is nearly full."""
         writer = self._ports.writer
         try:
             await writer.validate_room(MIN_ROOM_BYTES, is_pinned=True)
@@ -378,16 +386,16 @@ class Performer:
         known = [(task_id, self._origins.get(task_id)) for task_id in tasks]
         new = [task_id for task_id, origin in known if origin is None]
         wanted = [task_id for task_id, origin in known if origin is not None and self._is_missing(task_id, origin)]
-        return [*wanted, *new[-MAX_NEW_TASKS:]]  # the latest first: they have the most time left
+        return [*wanted, *new[-MAX_NEW_TASKS:]]  # prefer the newest tasks, which have the most time left
 
     def _is_missing(self, task_id: TaskId, origin: Origin) -> bool:
         return self._is_wanted(task_id, origin) or self._ports.clock.head >= origin.next_look
 
     def _start(self, task_id: TaskId) -> None:
-        """Follow a task in the background. The sweep sees how that ends."""
-        self._running.add(asyncio.create_task(self._perform_noted(task_id)))
+        """Track a task in the background. `sweep` collects the asyncio task and re-raises any bug."""
+        self._running.add(asyncio.create_task(self._perform_and_log(task_id)))
 
-    async def _perform_noted(self, task_id: TaskId) -> None:
+    async def _perform_and_log(self, task_id: TaskId) -> None:
         try:
             await self.perform(task_id)
         except (Retry, Invalid) as error:
@@ -399,19 +407,19 @@ class Performer:
 
 
 async def _keep(keeping: Awaitable[None], *, is_needed: bool = True) -> None:
-    # Of an invalid artefact there is nothing to keep, as the evaluation says.
+    # An invalid artefact cannot be stored, and the evaluation already reports it.
     with suppress(Invalid) if is_needed else suppress(Invalid, Retry):
         await keeping
 
 
 def _get_cancel() -> Callable[[], object]:
-    """Return what cancels the running asyncio task."""
+    """Return a function that cancels the current asyncio task."""
     current = asyncio.current_task()
     return current.cancel if current is not None else lambda: None
 
 
 def _is_over(task: "asyncio.Task[None]") -> bool:
-    """Return whether the task ended. Raises its exception (a bug) here, where the service's lifecycle sees it."""
+    """Return whether an asyncio task is done. Re-raises its exception, so that a bug stops the service."""
     if task.done() and not task.cancelled():
         task.result()
     return task.done()

@@ -9,7 +9,7 @@ Every operator may run a keeper. They take turns, so that only one sends a trans
 acts at once, the next one some blocks later, and so on. Each call is simulated first. A gate, token or stake source can
 pass the simulation and then waste the gas, so gas is capped, and the keeper backs off from a call that had no effect.
 
-The keeper reads its own node and not the bus, because the bus splits the projects between an operator's replicas.
+The keeper reads its own RPC node instead of Kafka, which splits the projects between an operator's replicas.
 """
 
 import asyncio
@@ -38,13 +38,13 @@ from zarathustra.store.port import ArtefactSource
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
-ESCROW_GRACE_BLOCKS = 50_400  # a week at 12 s: from then on it is tried; the contract knows the exact time
-RANK_BLOCKS = 2  # so much later the next operator in the order of turns makes a call that a sweep found due
-MAX_STEPS = 8  # bounds the gas of one transaction; the next one does the rest
-MAX_AT_ONCE = 32  # calls in flight, each with up to one transaction: more would burden our own node
-# All projects wait for a sweep, and a stranger can have thousands of baselines whose files come slowly or never.
-MAX_BASELINES = 32  # of which one sweep looks for the files
-FILES_SECONDS = 10.0  # for those of one; our node keeps what came, and is asked again later
+ESCROW_GRACE_BLOCKS = 50_400  # a week of 12 s blocks; we start trying then, and the contract checks the exact time
+RANK_BLOCKS = 2  # how much longer each next operator in the rotation waits before it sends a due call
+MAX_STEPS = 8  # limits the gas of one `advance`; the next transaction continues
+MAX_AT_ONCE = 32  # concurrent calls, each with at most one transaction; more would overload our RPC node
+# All projects wait for a sweep, and an attacker can create thousands of baselines whose files download slowly or never.
+MAX_BASELINES = 32  # expired baselines whose files one sweep tries to download
+FILES_SECONDS = 10.0  # timeout per baseline; our IPFS node keeps a partial download for the next try
 QUEUE_CALLS = ("advance", "skip", "settle")  # their backoff ends when the project's queue moves
 
 T = TypeVar("T")
@@ -52,13 +52,13 @@ Send = Callable[[], Awaitable[Receipt | None]]
 
 
 class Sets(Protocol):
-    """What another operator set would be. `chain.sealing.SealReader` implements it."""
+    """Previews the next operator set. Implemented by `chain.sealing.SealReader`."""
 
     async def fetch_next_operators(self) -> tuple[Operator, ...] | None: ...
 
 
 class Market(Protocol):
-    """The part of the market that the keeper reads. `chain.market.MarketReader` implements it."""
+    """The market reads that the keeper needs. Implemented by `chain.market.MarketReader`."""
 
     async def fetch_project_ids(self) -> Sequence[ProjectId]: ...
 
@@ -73,7 +73,7 @@ class Market(Protocol):
 
 @dataclass(frozen=True)
 class KeeperPorts:
-    """The adapters that the keeper uses. `operator_id` gives our place in the turns; `sender` may use another key."""
+    """The keeper's dependencies. `operator_id` sets our place in the rotation; `sender` may use another key."""
 
     reader: TaskReader
     market: Market
@@ -88,7 +88,7 @@ class KeeperPorts:
 
 @dataclass(frozen=True)
 class _DueCall:
-    """A call that a sweep found due. `subject`: what it is about, for the log."""
+    """A contract call that is due and waits for our turn. `subject` holds its log fields."""
 
     name: str
     subject: dict[str, object]
@@ -96,51 +96,51 @@ class _DueCall:
     since: BlockNumber
 
 
-class _Look(NamedTuple):
-    """Since when a project has been as it is, and when to read it again."""
+class _PollSchedule(NamedTuple):
+    """Polling schedule of an idle project: the block since which it is unchanged, and when to read it next."""
 
     since: BlockNumber
     next_look: BlockNumber
 
 
 class Keeper:
-    """Finds projects that may be advanced by the events of each block. A sweep finds everything else."""
+    """Sends due maintenance transactions. Each block's events trigger `advance`; a periodic sweep finds the rest."""
 
     def __init__(self, ports: KeeperPorts, metrics: Metrics) -> None:
         self._ports = ports
         self._due: dict[ProjectId, BlockNumber] = {}
         self._due_calls: dict[tuple[object, ...], _DueCall] = {}  # by name and subject
-        self._looks: dict[ProjectId, _Look] = {}  # where only time can give us something to do
+        self._polls: dict[ProjectId, _PollSchedule] = {}  # idle projects, where work becomes due only as time passes
         self._deadlines: dict[TaskId, BlockNumber] = {}  # of open tasks
-        self._baselines_left = MAX_BASELINES  # in this sweep
-        self._outdated_since: BlockNumber | None = None  # when a sweep found that the sealed set is
+        self._baselines_left = MAX_BASELINES  # in the current sweep
+        self._outdated_since: BlockNumber | None = None  # when a sweep found the operator set outdated
         self._backoff = Backoff()  # by function, and project or token
         self._log = get_logger(component="keeper")
-        self._sent = metrics.counter("keeper_transactions", "Transactions sent as keeper", ["call"])
-        self._failures = metrics.counter("keeper_failures", "Calls as keeper that failed", ["reason"])
+        self._sent = metrics.counter("keeper_transactions", "Transactions that the keeper sent", ["call"])
+        self._failures = metrics.counter("keeper_failures", "Keeper calls that failed", ["reason"])
 
     def poke(self, project_id: ProjectId) -> None:
-        """Check a project from the next block on."""
+        """Schedule an `advance` attempt for a project, starting at the next block."""
         self._due.setdefault(project_id, BlockNumber(self._ports.clock.head + 1))
 
     async def run(self, stop: asyncio.Event, *, sweep_blocks: int) -> None:
-        """Run until stopped."""
-        last_sweep = last_look = BlockNumber(-sweep_blocks)
+        """Do the keeper's work at every block, with a full sweep every `sweep_blocks`, until `stop` is set."""
+        last_sweep = last_scan = BlockNumber(-sweep_blocks)
         async with watch(stop) as stopping:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
                 head = self._ports.clock.head
                 if head - last_sweep >= sweep_blocks:
                     if await self._attempt(self._sweep()):
-                        last_sweep = last_look = head
-                elif await self._attempt(self._look(last_look, head)):
-                    last_look = head
+                        last_sweep = last_scan = head
+                elif await self._attempt(self._poke_changed(last_scan, head)):
+                    last_scan = head
                 await self._attempt(self._watch_competitions(head))
                 await self._attempt(self._keep_due(head))
         if self._ports.restaking is not None:
             self._ports.restaking.stand_by()
 
     async def _attempt(self, work: Awaitable[None]) -> bool:
-        """Do one piece of work; return False if it failed. A failure is counted, and a later block tries again."""
+        """Await `work`, and return False if it failed. The failure is logged, and a later block tries again."""
         try:
             await work
         except (Retry, Invalid) as error:
@@ -151,10 +151,10 @@ class Keeper:
     async def _attempt_all(self, do: Callable[[T], Awaitable[None]], things: Iterable[T]) -> None:
         await run_concurrently(lambda thing: self._attempt(do(thing)), things, at_once=MAX_AT_ONCE)
 
-    async def _look(self, last_look: BlockNumber, head: BlockNumber) -> None:
-        """Check the projects that moved since the last look. After a reorganisation the sweep finds the rest."""
-        for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_look + 1), head):
-            self._looks.pop(project_id, None)
+    async def _poke_changed(self, last_scan: BlockNumber, head: BlockNumber) -> None:
+        """Schedule the projects with events since `last_scan`. The sweep catches any that a reorg hides."""
+        for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_scan + 1), head):
+            self._polls.pop(project_id, None)
             self.poke(project_id)
             for name in QUEUE_CALLS:
                 self._backoff.reset((name, project_id))
@@ -182,7 +182,7 @@ class Keeper:
         await self._attempt_all(self._make_call, ready)
         await self._attempt_all(self._keep, [one for one, since in self._due.items() if head - since >= rank])
         if self._outdated_since is not None and head - self._outdated_since >= rank:
-            self._outdated_since = None  # the next sweep looks again
+            self._outdated_since = None  # the next sweep checks again
             await self._attempt(self._renew_set())
 
     async def _keep(self, project_id: ProjectId) -> None:
@@ -216,7 +216,7 @@ class Keeper:
             self._log.info("Keeper call sent", call=call.name, **call.subject)
 
     def _plan_call(self, name: str, send: Send, **subject: object) -> None:
-        """Make a call as soon as the operators before us had the time for it."""
+        """Queue a call. It is sent once the operators ahead of us in the rotation have had time to send it."""
         call = _DueCall(name, subject, send, self._ports.clock.head)
         self._due_calls.setdefault((name, *subject.values()), call)
 
@@ -257,7 +257,7 @@ class Keeper:
         return await self._send_or_wait(call.view.function, call.view.arguments, partial(restaking.send, call))
 
     async def _sweep(self) -> None:
-        """Check the tasks and projects where something is due. Untrusted users decide how many there are."""
+        """Check all tasks and projects that may have due work. Untrusted users control how many there are."""
         head = self._ports.clock.head
         open_tasks = await self._ports.reader.fetch_open_tasks()
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
@@ -270,10 +270,10 @@ class Keeper:
         projects = await self._ports.market.fetch_project_ids()
         if self._ports.competitions is not None:
             await self._attempt(self._ports.competitions.discover(projects, head))
-        due = [one for one in projects if one not in self._looks or head >= self._looks[one].next_look]
+        due = [one for one in projects if one not in self._polls or head >= self._polls[one].next_look]
         await self._attempt_all(lambda project_id: self._check(project_id, head), due)
         for place in await self._ports.market.fetch_withheld_rewards():
-            self._looks.pop(place.project_id, None)  # a reward that is refused returns to its project
+            self._polls.pop(place.project_id, None)  # a reward that cannot be paid returns to its project
             self._release_if_due(place, head)
 
     async def _note_outdated_set(self, head: BlockNumber) -> None:
@@ -299,22 +299,22 @@ class Keeper:
     async def _check(self, project_id: ProjectId, head: BlockNumber) -> None:
         project = await self._ports.market.fetch_stored_project(project_id)
         if project.head == project.submission_count:
-            self._plan_look(project_id, project, head)
+            self._schedule_poll(project_id, project, head)
         else:
             self.poke(project_id)
         self._end_if_abandoned(project_id, project, head)
 
-    def _plan_look(self, project_id: ProjectId, project: StoredProject, head: BlockNumber) -> None:
-        """Leave an idle project alone until time may give us something to do there.
+    def _schedule_poll(self, project_id: ProjectId, project: StoredProject, head: BlockNumber) -> None:
+        """Schedule the next read of an idle project: at its next deadline, or after a growing interval.
 
-        A reorganisation, or an event that we missed, may do so before, but less and less probably.
+        A reorg or a missed event could create work earlier, but that becomes less likely over time.
         """
-        since = self._looks[project_id].since if project_id in self._looks else head
+        since = self._polls[project_id].since if project_id in self._polls else head
         due = [block for block in (project.open_until, project.open_until + ESCROW_GRACE_BLOCKS) if block > head]
-        self._looks[project_id] = _Look(since, BlockNumber(min([next_look(since, head), *due])))
+        self._polls[project_id] = _PollSchedule(since, BlockNumber(min([next_look(since, head), *due])))
 
     def _end_if_abandoned(self, project_id: ProjectId, project: StoredProject, head: BlockNumber) -> None:
-        """Close a project that takes no more commits; credit its escrow once its owner had time to do that."""
+        """Close a project after `open_until`. After a grace period, credit the remaining escrow to its owner."""
         is_idle = project.head == project.submission_count
         is_open = project.status is ProjectStatus.OPEN or (project.status is ProjectStatus.SUSPENDED and is_idle)
         if is_open and head >= project.open_until:
@@ -332,7 +332,7 @@ class Keeper:
             return
         if task.submission_index == BASELINE_INDEX:
             if not self._baselines_left:
-                return  # the next sweep goes on
+                return  # the next sweep continues
             self._baselines_left -= 1
             if not await self._is_worth_ending(task):
                 self._deadlines[task_id] = next_look(task.deadline, head)
@@ -340,9 +340,10 @@ class Keeper:
         self._plan_call("expireTask", partial(self._expire, task), task_id=task_id)
 
     async def _is_worth_ending(self, task: Task) -> bool:
-        """Return whether another task of a baseline could end better. Nobody waits for this one's end but its owner.
+        """Return whether to pay for expiring a baseline task: only if its files are available, so a retry can succeed.
 
-        One that withholds its files could have keepers pay for each project more than half of what it paid itself.
+        Only the project's owner waits for this call. An owner who withholds the files could otherwise make keepers pay
+        more than half of what each project cost to create.
         """
         given = task.input
         try:
@@ -352,7 +353,7 @@ class Keeper:
         except (Retry, TimeoutError):
             return False
         except Invalid:
-            return True  # operators can say so, and then its owner pays
+            return True  # operators can certify that the file is invalid, and then the owner pays
         return True
 
     async def _expire(self, task: Task) -> Receipt | None:
@@ -362,7 +363,7 @@ class Keeper:
         return receipt
 
     async def _fetch_rank(self, head: BlockNumber) -> int:
-        """Return how many operators come before us in this turn; 0 if we are not in the latest set."""
+        """Return how many operators are ahead of us in the current rotation, or 0 if we are not in the latest set."""
         operators = await self._fetch_sealed()
         order = [operator.operator_id for operator in operators]
         if self._ports.operator_id not in order:

@@ -1,4 +1,4 @@
-"""How long the performer's pins stay. Each says so in its name, so no performer has to remember its own."""
+"""Expiry of the performer's IPFS pins. A pin's name contains its last block, so the performer keeps no state."""
 
 import asyncio
 
@@ -14,15 +14,15 @@ from zarathustra.telemetry.log import get_logger
 
 
 def compute_pin_end(chain_id: int, project: StoredProject, task: Task) -> PinEnd:
-    """Return when nobody needs a task's files any more: disputes are over, and the owner has the champion.
+    """Return the expiry of a task's pins: late enough for disputes to end and the owner to download the champion.
 
-    Tasks may go on after the project's end.
+    A task's deadline can be later than the project's end.
     """
     return name_end(chain_id, max(project.open_until, task.deadline) + ESCROW_GRACE_BLOCKS)
 
 
 async def release_pins(writer: ArtefactWriter, clock: BlockClock, chain_id: int, stop: asyncio.Event) -> None:
-    """Remove the pins that have ended, at the start and each day, until stopped: a job of the service."""
+    """Background job that removes expired pins at startup and once a day, until `stop` is set."""
     log, due = get_logger(component="pins"), 0
     async with watch(stop) as stopping:
         while await finishes_before(stopping, clock.wait_for(due)):

@@ -1,9 +1,9 @@
-"""Bounds on what other people's open tasks may take of a performer: places to be followed in, and looks.
+"""Admission control for the performer: limits how many open tasks it tracks, and how often it rereads them.
 
-    open task ─▶ known? ─▶ this replica's? ─▶ pays enough? ─▶ has its owner a place left? ─▶ followed
+    open task ─▶ cached? ─▶ assigned to this replica? ─▶ fee high enough? ─▶ owner has a free slot? ─▶ tracked
 
-All of this is known after two reads for each task, and is remembered. What is refused takes no place. When all are
-taken, the highest fee for the least time stays: whoever fills them has to pay more than everybody else.
+These checks cost two RPC reads per task, which are cached. A rejected task takes no slot. When all slots are taken, the
+task with the lowest fee per block is evicted, so an attacker who wants to fill them must outbid everybody else.
 """
 
 from collections import Counter
@@ -14,30 +14,30 @@ from typing import Final
 
 from zarathustra.core.types import Address, BlockNumber, ProjectId, TaskId
 
-MAX_FOLLOWED_TASKS: Final = 10_000  # a place costs some kilobytes, and a task its owner 0.4 million gas and a fee
-MAX_FOLLOWED_OF_OWNER: Final = 500  # or one account's tasks could keep all others' from being followed
-MAX_NEW_TASKS: Final = 1_000  # in one sweep; each costs two reads, once
-MAX_REMEMBERED_TASKS: Final = 20_000  # past this, the oldest are read again
+MAX_FOLLOWED_TASKS: Final = 10_000  # a slot costs us a few kilobytes; a task costs 0.4 million gas and a fee
+MAX_FOLLOWED_OF_OWNER: Final = 500  # stops one account's tasks from filling all slots
+MAX_NEW_TASKS: Final = 1_000  # per sweep; each new task costs two RPC reads
+MAX_REMEMBERED_TASKS: Final = 20_000  # the oldest are evicted, and read again when needed
 
 
 @dataclass(frozen=True)
 class Origin:
-    """Whose task it is, what it pays, and how long this is taken for certain.
+    """Cached facts about a task: its project, its owner, and what it pays.
 
-    All of it is fixed when a project is created. A reorganisation may undo that, but less and less probably: so it is
-    read again at `next_look`.
+    They are fixed when the project is created. Only a reorg can change them, so they are read again at `next_look`, at
+    growing intervals.
     """
 
     project_id: ProjectId
     owner: Address
     pays_enough: bool
-    price: float  # what its fee is worth, for each block that it may need a place; 0 if it is unlikely to be paid
+    price: float  # value of the fee per block that the task may hold a slot; 0 if it is unlikely to be paid
     since: BlockNumber
     next_look: BlockNumber
 
 
 @dataclass(frozen=True, eq=False)
-class _Place:
+class _Slot:
     task_id: TaskId
     owner: Address
     price: float
@@ -45,14 +45,14 @@ class _Place:
 
 
 class Places:
-    """The tasks that are followed now, each in a place of its project's owner."""
+    """Slots for tracked tasks, with a total limit and a limit per project owner. The cheapest task is evicted."""
 
     def __init__(self, *, limit: int = MAX_FOLLOWED_TASKS, share: int = MAX_FOLLOWED_OF_OWNER) -> None:
         self._limit = limit
         self._share = share
-        self._held: dict[TaskId, _Place] = {}
+        self._held: dict[TaskId, _Slot] = {}
         self._by_owner = Counter[Address]()
-        self._cheapest: _Place | None = None  # found when it is needed
+        self._cheapest: _Slot | None = None  # computed lazily
 
     def __len__(self) -> int:
         return len(self._held)
@@ -61,21 +61,21 @@ class Places:
         return task_id in self._held
 
     def has_room(self, owner: Address, price: float) -> bool:
-        """Return whether one more task of the owner can be followed. One that pays more takes another's place."""
+        """Return whether another task of this owner can get a slot, if necessary by evicting a cheaper task."""
         is_free = len(self._held) < self._limit or self._find_cheapest().price < price
         return is_free and self._by_owner[owner] < self._share
 
     @contextmanager
     def hold(self, task_id: TaskId, origin: Origin, leave: Callable[[], object]) -> Iterator[None]:
-        """Hold a place within the block. The caller has asked `has_room`, and whether the task has a place.
+        """Hold a slot for the duration of the `with` block. `leave` is called if a better-paying task evicts it.
 
-        `leave` is called when the place goes to a task that pays more.
+        The caller must have checked `has_room`, and that the task holds no slot yet.
         """
         if len(self._held) >= self._limit:
             cheapest = self._find_cheapest()
             self._free(cheapest)
             cheapest.leave()
-        place = _Place(task_id, origin.owner, origin.price, leave)
+        place = _Slot(task_id, origin.owner, origin.price, leave)
         self._put(place)
         self._by_owner[origin.owner] += 1
         try:
@@ -84,23 +84,23 @@ class Places:
             self._free(self._held.get(task_id, place))
 
     def lower(self, task_id: TaskId) -> None:
-        """Let any other task take this one's place: nobody can be paid for it now."""
+        """Make a task the first to be evicted, because it is unlikely to pay a fee."""
         if task_id in self._held:
             self._put(replace(self._held[task_id], price=0))
 
-    def _put(self, place: _Place) -> None:
+    def _put(self, place: _Slot) -> None:
         self._held[place.task_id] = place
         self._cheapest = None
 
-    def _free(self, place: _Place) -> None:
-        if self._held.pop(place.task_id, None) is None:  # another task has the place already
+    def _free(self, place: _Slot) -> None:
+        if self._held.pop(place.task_id, None) is None:  # it was already evicted
             return
         self._cheapest = None
         self._by_owner[place.owner] -= 1
         if not self._by_owner[place.owner]:
             del self._by_owner[place.owner]
 
-    def _find_cheapest(self) -> _Place:
+    def _find_cheapest(self) -> _Slot:
         if self._cheapest is None:
             self._cheapest = min(self._held.values(), key=lambda place: place.price)
         return self._cheapest

@@ -29,7 +29,7 @@ class SourceCall(NamedTuple):
 
 
 class RestakingWatcher:
-    """Finds and sends the calls. Only a call whose simulation succeeds is sent, so a paused source costs no gas."""
+    """Finds and sends the keeper's calls for restaked stake. Each is simulated first, so a pause costs no gas."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment, send: SendCapped, metrics: Metrics) -> None:
         self._rpc = rpc
@@ -45,11 +45,11 @@ class RestakingWatcher:
         self.backings = Backings(BlockNumber(0))
 
     async def refresh(self) -> None:
-        """Update `backings`."""
+        """Read all operators' restaked stake and pending slashes from the chain into `backings`."""
         self.backings = await self._tracker.fetch()
 
     def list_readings(self, *, is_sealing: bool) -> list[SourceCall]:
-        """Return the readings that were due at the last `refresh`."""
+        """Return the `readBacking` calls that were due at the last `refresh`."""
         stale = self.backings.list_stale(is_sealing=is_sealing)
         return [SourceCall(ViewCall(self._governance, "readBacking", (operator,)), READ_GAS) for operator in stale]
 

@@ -1,10 +1,10 @@
-"""`POST /task/execute`, as performers of the AVS ecosystem know it: evaluate a task now.
+"""`POST /task/execute`: evaluates a task on request, in the format of Othentic's execution service.
 
     {"taskDefinitionId": 0, "taskId": 0x…}
       ─▶ {"data": {"proofOfTask": CID, "data": 0x…, "taskDefinitionId": 0, "performer": 0x…}, "error": false, …}
 
-The answer's `data` is what an attester's `POST /task/validate` takes. Nothing is signed or proposed: the performer does
-that by itself, once in an attempt.
+The response's `data` is the request body for an attester's `POST /task/validate`. This route signs and proposes
+nothing: the performer does that on its own, once per attempt.
 """
 
 from collections.abc import Awaitable, Callable
@@ -25,7 +25,7 @@ Execute = Callable[[TaskId], Awaitable[Evaluated]]
 
 
 def build_routes(execute: Execute) -> list[web.RouteDef]:
-    """Build the route. `execute` raises Invalid if the attempt is not ours, and Retry if it cannot be done now."""
+    """Build the `/task/execute` route. `execute` raises Invalid if the attempt is not ours, or Retry for 503."""
 
     async def answer(task_id: TaskId) -> Reply:
         return Reply(build_document(await execute(task_id)))
@@ -34,20 +34,20 @@ def build_routes(execute: Execute) -> list[web.RouteDef]:
 
 
 def parse_question(body: bytes) -> TaskId:
-    """Parse a request's body. Raises Invalid(UNPARSABLE)."""
+    """Return the task id in a request body. Raises Invalid(UNPARSABLE)."""
     try:
         document = parse_json(body.decode())
         task_id, kind = bytes.fromhex(document["taskId"].removeprefix("0x")), document["taskDefinitionId"]
     except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise Invalid(Reason.UNPARSABLE, "read the question", error=repr(error)[:200]) from error
+        raise Invalid(Reason.UNPARSABLE, "parse the request", error=repr(error)[:200]) from error
     validate_length("taskId", task_id, 32)
     if kind != TASK_DEFINITION_ID:
-        raise Invalid(Reason.UNPARSABLE, "there is no such kind of task")
+        raise Invalid(Reason.UNPARSABLE, f"taskDefinitionId must be {TASK_DEFINITION_ID}")
     return TaskId(task_id)
 
 
 def build_document(evaluated: Evaluated) -> dict[str, object]:
-    """Build the question that attesters answer."""
+    """Build the response's `data`, which is also the request body for an attester's `/task/validate`."""
     return {
         "proofOfTask": evaluated.proof_of_task,
         "data": format_data(encode_evaluation(evaluated.evaluation)),

@@ -1,4 +1,4 @@
-"""Joins the performer's parts."""
+"""Builds the performer service from its settings: the performer, the keeper, and their background jobs."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -30,12 +30,12 @@ from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.store.port import ArtefactWriter
 from zarathustra.store.writer import Writer
 
-# What a handler did not finish is repeated, and the next start finds all open tasks again.
+# Shutdown can be quick: unfinished records are redelivered, and the next start finds all open tasks again.
 DRAIN_SECONDS = 1.0
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the performer service until it is stopped."""
     await run_role(ROLE, settings, runtime)
 
 
@@ -46,7 +46,7 @@ def open_signer(settings: Settings, domain: Domain) -> Iterator[EcdsaSigner]:
 
 
 def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner) -> dict[str, Job]:
-    """Build the service's jobs from open parts."""
+    """Build the service's background jobs from the open chain, Kafka and IPFS clients in `parts`."""
     writer = Writer(settings.ipfs_api_url, source=parts.artefacts)
     return build_jobs_with(settings, runtime, parts, signer, writer=writer)
 
@@ -54,7 +54,7 @@ def build_jobs(settings: Settings, runtime: Runtime, parts: Parts, signer: Ecdsa
 def build_jobs_with(
     settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner, *, writer: ArtefactWriter
 ) -> dict[str, Job]:
-    """Build the jobs with the given writer, which receives reports and pins."""
+    """Build the service's background jobs with a given `writer`, which stores reports and pins."""
     keeper = build_keeper(settings, runtime, parts, signer)
     may_lack_exact = not parts.chain.deployment.release.has_exact_operators
     performer = Performer(

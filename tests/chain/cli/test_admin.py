@@ -482,7 +482,7 @@ def test_check__file_says_something_else__wrong_deployment(shell: Shell) -> None
             "code differs (contract=Avs",
         ),
         ("contracts", exchanged, ""),  # addresses and code agree, but a contract lacks what the other one has
-        ("parameters", {"min_stake": "1"}, "contracts are of no release that this version knows (known=0.1.0"),
+        ("parameters", {"min_stake": "1"}, "the contracts match no release that this version knows (known=0.1.0"),
         ("contracts", {"ModelSubmission": other_address}, "address has no code (contract=ModelSubmission"),
     ):
         document = json.loads(text)

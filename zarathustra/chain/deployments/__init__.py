@@ -1,1 +1,1 @@
-"""Deployments: made, written down, told apart by release, and compared with the chain."""
+"""Deploys the contracts, reads and writes deployment files, and verifies a deployment against the chain."""

@@ -1,7 +1,4 @@
-"""Addresses: those of new contracts, and as people write them.
-
-People write `0x` and 40 hex digits, with EIP-55's checksum where the case is mixed.
-"""
+"""Parses and formats Ethereum addresses, including EIP-55 checksums, and computes CREATE addresses."""
 
 import re
 from typing import Any, Final
@@ -12,11 +9,11 @@ from zarathustra.core.types import Address, validate_length
 
 _ADDRESS: Final = re.compile(r"0[xX]([0-9a-fA-F]{40})")
 BLANKS: Final = " \t\u00a0"
-_INVISIBLE: Final = re.compile("[\u200b-\u200f\u2060\ufeff]")  # which are copied along from a page
+_INVISIBLE: Final = re.compile("[\u200b-\u200f\u2060\ufeff]")  # often pasted along from a web page
 
 
 def parse_address(text: Any) -> Address:
-    """Parse an address. Raises ValueError; a mixed-case address with a wrong checksum has a wrong digit."""
+    """Parse `0x` and 40 hex digits. Raises ValueError, also if a mixed-case address has a wrong checksum."""
     found = _ADDRESS.fullmatch(_INVISIBLE.sub("", text).strip(BLANKS)) if isinstance(text, str) else None
     if found is None:
         raise ValueError(f"{text!r} is not an address: 0x and 40 hex digits")
@@ -37,7 +34,7 @@ def compute_contract_address(creator: Address, nonce: int) -> Address:
 
 
 def format_checksum(address: Address) -> str:
-    """Format an address with EIP-55's checksum: a letter is upper case where the hash of the digits is 8 or more."""
+    """Format an address with its EIP-55 mixed-case checksum."""
     digits = address.hex()
     marks = keccak(digits.encode()).hex()
     return "0x" + "".join(
@@ -46,5 +43,5 @@ def format_checksum(address: Address) -> str:
 
 
 def format_address(address: Address) -> str:
-    """Format an address as this program prints it: lower case."""
+    """Format an address in lower case, as all our output does."""
     return format_data(address)

@@ -1,4 +1,4 @@
-"""Deploy all contracts. They name each other by addresses that are computed before the first deployment."""
+"""Deploys all contracts. They refer to each other by addresses that are precomputed from the deployer's nonce."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -27,7 +27,7 @@ from zarathustra.core.project import FIRST_MARKET
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
-# Everything is paid for when the contracts are read back: a node that is behind or restarts must not lose the result.
+# The contracts are already paid for when we read them back, so retry while a node lags or restarts.
 READ_ATTEMPTS: Final = 30
 READ_PAUSE_S: Final = 1.0
 
@@ -37,7 +37,7 @@ ORDER: Final = (
     abi.AVS_LOGIC,
     abi.ATTESTATION_CENTER,
     abi.HOLDOUT,
-    abi.MODEL_SUBMISSION,  # last: its constructor checks how the others are wired
+    abi.MODEL_SUBMISSION,  # last, because its constructor checks the links between the others
 )
 
 T = TypeVar("T")
@@ -45,7 +45,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Step:
-    """One contract to deploy: where it will be, and its constructor's arguments in the order of its source."""
+    """One contract to deploy, with its precomputed address and its constructor arguments."""
 
     contract: str
     nonce: int
@@ -55,7 +55,7 @@ class Step:
 
 @dataclass(frozen=True)
 class Plan:
-    """What a key will deploy from a nonce on."""
+    """The contracts that an account will deploy with consecutive nonces."""
 
     deployer: Address
     parameters: DeploymentParameters
@@ -67,7 +67,7 @@ class Plan:
 
 
 def plan_deployment(deployer: Address, first_nonce: int, parameters: DeploymentParameters) -> Plan:
-    """Compute every address and every constructor's arguments. With a timelock, it comes first."""
+    """Compute the address and constructor arguments of every contract. A timelock, if any, is deployed first."""
     has_timelock = isinstance(parameters.admin, TimelockParameters)
     names = (abi.TIMELOCK, *ORDER) if has_timelock else ORDER
     addresses = {name: compute_contract_address(deployer, first_nonce + step) for step, name in enumerate(names)}
@@ -77,7 +77,7 @@ def plan_deployment(deployer: Address, first_nonce: int, parameters: DeploymentP
 
 
 def ignore_step(_step: Step, _receipt: Receipt) -> None:
-    """Do nothing: the default observer."""
+    """Do nothing. This is the default `on_step` callback."""
 
 
 async def deploy(
@@ -88,11 +88,13 @@ async def deploy(
     chain_id: int,
     on_step: Callable[[Step, Receipt], None] = ignore_step,
 ) -> DeploymentRecord:
-    """Deploy everything with consecutive nonces, then compare all of it with the chain. The deployer gets no role.
+    """Deploy all contracts with consecutive nonces, then verify them on chain. The deployer gets no role.
 
-    The key must send nothing else meanwhile. `on_step` is called after each contract. Raises Invalid: BAD_SETTING when
-    a parameter does not fit into its type, before anything is sent; REVERTED when a constructor reverts;
-    WRONG_DEPLOYMENT when a contract is not what was planned. What was deployed before is then without use: start again.
+    The key must send nothing else meanwhile. `on_step` is called after each contract.
+
+    Raises Invalid(BAD_SETTING) before sending anything if a parameter does not fit its Solidity type, Invalid(REVERTED)
+    if a constructor reverts, and Invalid(WRONG_DEPLOYMENT) if a contract differs from the plan. After a failure, the
+    contracts deployed so far are useless, and the deployment must start over.
     """
     plan = plan_deployment(sender.address, await sender.fetch_next_nonce(), parameters)
     codes = [build_creation_code(step.contract, step.arguments) for step in plan.steps]
@@ -115,11 +117,13 @@ async def deploy(
 
 
 async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int) -> DeploymentRecord:
-    """Deploy another market for the operators of a deployment; return the deployment with it.
+    """Deploy an additional market for a deployment's operators, and return the extended deployment.
 
-    It is of the newest release, so it has a Holdout even if the first market has none, and it has the first market's
-    limits. No task opens there before the timelock admits it: `administration.admit_market`.
-    The key must send nothing else meanwhile. Raises as `deploy`, and Invalid(EARLIER_CONTRACTS).
+    The market uses the newest contracts, so it has a Holdout even if the first market has none. It copies the first
+    market's limits. It cannot open tasks until `administration.admit_market` is executed.
+
+    The key must send nothing else meanwhile. Raises like `deploy`, and Invalid(EARLIER_CONTRACTS) if the deployment
+    does not support several markets.
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
     nonce = await sender.fetch_next_nonce()
@@ -139,7 +143,7 @@ async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, numb
 
 
 async def insist(read: Callable[[], Awaitable[T]], *, pause_s: float = READ_PAUSE_S) -> T:
-    """Return what `read` returns, after up to READ_ATTEMPTS attempts. Raises the last one's Retry."""
+    """Call `read`, retrying on Retry up to READ_ATTEMPTS times. The last attempt's error propagates."""
     for _ in range(READ_ATTEMPTS - 1):
         try:
             return await read()
@@ -149,9 +153,9 @@ async def insist(read: Callable[[], Awaitable[T]], *, pause_s: float = READ_PAUS
 
 
 def build_creation_code(name: str, arguments: tuple[object, ...]) -> bytes:
-    """Return the committed bytecode, followed by its constructor's arguments.
+    """Return a contract's bytecode followed by its ABI-encoded constructor arguments.
 
-    Raises Invalid(BAD_SETTING) when an argument does not fit into its type.
+    Raises Invalid(BAD_SETTING) if an argument does not fit its Solidity type.
     """
     contract = load_abi(name)
     try:
@@ -161,7 +165,7 @@ def build_creation_code(name: str, arguments: tuple[object, ...]) -> bytes:
 
 
 async def _require_nonce(sender: Sender, step: Step) -> None:
-    """Raise Invalid(WRONG_DEPLOYMENT) when another program used a nonce of ours: it moves every later address."""
+    """Raise Invalid(WRONG_DEPLOYMENT) if another program used one of our nonces, which shifts all later addresses."""
     used = await sender.fetch_next_nonce() - 1
     if used != step.nonce:
         raise Invalid(
@@ -176,7 +180,7 @@ async def _require_nonce(sender: Sender, step: Step) -> None:
 def _build_arguments(
     addresses: dict[str, Address], parameters: DeploymentParameters, *, market: int = FIRST_MARKET
 ) -> dict[str, tuple[object, ...]]:
-    """Return each constructor's arguments, in the order of its source."""
+    """Return each contract's constructor arguments, in the order of its Solidity signature."""
     timelock = parameters.admin if isinstance(parameters.admin, TimelockParameters) else None
     admin = parameters.admin if timelock is None else addresses[abi.TIMELOCK]
     return {

@@ -1,4 +1,4 @@
-"""What is decided at deployment, and its form in TOML and JSON."""
+"""Deployment parameters: their defaults, validation, and TOML and JSON forms."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, fields
@@ -13,7 +13,7 @@ from zarathustra.core.texts.config_files import decode_text, parse_toml
 from zarathustra.core.types import MAX_OPERATORS, ZERO_ADDRESS, Address, Bps, Wei
 
 DAY_S: Final = 24 * 3_600
-MAX_SLASH_BPS: Final = Bps(2_000)  # for a conflict or a ruling; both caps are those of `Settings.sol`
+MAX_SLASH_BPS: Final = Bps(2_000)  # for conflicting votes and overturned verdicts; both caps match `Settings.sol`
 MAX_REJECTION_BPS: Final = Bps(500)
 EIGENLAYER_TABLE: Final = "eigenlayer"  # see `restaking.deploy`; the deployment file does not record it
 
@@ -22,10 +22,10 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class TimelockParameters:
-    """A timelock that is deployed with the contracts and administrates them."""
+    """Parameters of the timelock that is deployed with the contracts and administers them."""
 
-    proposers: tuple[Address, ...]  # schedule and cancel operations
-    executors: tuple[Address, ...]  # execute them after the delay; the zero address: anyone
+    proposers: tuple[Address, ...]  # may schedule and cancel operations
+    executors: tuple[Address, ...]  # may execute operations after the delay; the zero address means anyone
     delay_s: int = 2 * DAY_S
 
     def __post_init__(self) -> None:
@@ -35,15 +35,15 @@ class TimelockParameters:
 
 @dataclass(frozen=True)
 class DeploymentParameters:
-    """What is decided at deployment; `docs/protocol.md` §3 and §4 explain the blocks and amounts."""
+    """The parameters chosen at deployment. `contracts/deployments/example.toml` explains each one."""
 
-    admin: Address | TimelockParameters  # admits operators, sets parameters, grants roles; an account: test networks
-    guardian: Address  # pauses
+    admin: Address | TimelockParameters  # admits operators, sets parameters, grants roles; use an account only in tests
+    guardian: Address  # may pause new work
     resolver: Address  # rules on disputes
     treasury: Address
-    is_registration_open: bool = False  # or the admin admits each operator
-    admin_delay_s: int = 2 * DAY_S  # before a new admin can accept
-    stake_token: Address = ZERO_ADDRESS  # zero: the chain's own coin
+    is_registration_open: bool = False  # if False, the admin must admit each operator
+    admin_delay_s: int = 2 * DAY_S  # delay before a new admin can accept the role
+    stake_token: Address = ZERO_ADDRESS  # the zero address means ETH
     min_stake: Wei = Wei(10**18)
     epoch_blocks: int = 7_200
     unbonding_blocks: int = 4 * MAX_TASK_BLOCKS
@@ -64,7 +64,7 @@ class DeploymentParameters:
     coin_min_fee: Wei = Wei(10**14)
     release_delay_s: int = 3_600  # from a competition's deadline until its test set can be released
     claim_time_s: int = 3 * DAY_S  # from the release until claims close
-    turn_time_s: int = DAY_S  # for the best claim to enter the market
+    turn_time_s: int = DAY_S  # time for the best claimant to submit its model
 
 
 ACCOUNTS: Final = ("guardian", "resolver", "treasury")
@@ -76,12 +76,12 @@ _HINTS: Final = get_type_hints(DeploymentParameters)
 
 
 def dump_plain_parameters(parameters: DeploymentParameters) -> dict[str, Any]:
-    """Return all but the admin and the accounts as JSON values. Amounts of coin are decimal text."""
+    """Return the parameters other than the role holders as JSON values. Amounts in wei are decimal strings."""
     return {name: _dump_value(name, getattr(parameters, name)) for name in PLAIN_FIELDS}
 
 
 def parse_plain_parameters(document: Mapping[str, Any]) -> dict[str, Any]:
-    """Parse all but the admin and the accounts, by name. A missing name gets its default. Raises ValueError."""
+    """Parse the parameters other than the role holders. Missing ones keep their defaults. Raises ValueError."""
     unknown = sorted(document.keys() - set(PLAIN_FIELDS))
     if unknown:
         raise ValueError(f"unknown parameters: {', '.join(unknown)}")
@@ -94,7 +94,7 @@ def load_parameters(path: Path) -> DeploymentParameters:
 
 
 def load_toml(path: Path, parse: Callable[[Mapping[str, Any]], T]) -> T:
-    """Read a parameters file with `parse`, which raises ValueError. Raises Invalid(BAD_SETTING)."""
+    """Read a TOML parameters file and pass it to `parse`. Raises Invalid(BAD_SETTING) on OSError or ValueError."""
     try:
         return parse(parse_toml(decode_text(path.read_bytes())))
     except (OSError, ValueError) as error:
@@ -102,9 +102,9 @@ def load_toml(path: Path, parse: Callable[[Mapping[str, Any]], T]) -> T:
 
 
 def parse_parameters(document: Mapping[str, Any]) -> DeploymentParameters:
-    """Parse the parameters of a new deployment; the admin is a table `timelock` or an address `admin`.
+    """Parse the parameters of a new deployment. They must have either a `timelock` table or an `admin` address.
 
-    Raises ValueError for an unknown or missing name, a value of another type, and a value that a contract would refuse.
+    Raises ValueError for an unknown or missing key, a value of the wrong type, or a value that a contract would reject.
     """
     rest = {name: value for name, value in document.items() if name != EIGENLAYER_TABLE}
     missing = [name for name in ACCOUNTS if name not in rest]
@@ -112,7 +112,7 @@ def parse_parameters(document: Mapping[str, Any]) -> DeploymentParameters:
         raise ValueError(f"missing accounts: {', '.join(missing)}")
     accounts: dict[str, Any] = {name: parse_account(name, rest.pop(name)) for name in ACCOUNTS}
     if ("timelock" in rest) == ("admin" in rest):
-        raise ValueError("exactly one of the table `timelock` and the address `admin` is needed")
+        raise ValueError("set exactly one of the table `timelock` and the address `admin`")
     admin = _parse_timelock(rest.pop("timelock")) if "timelock" in rest else parse_account("admin", rest.pop("admin"))
     parameters = DeploymentParameters(admin=admin, **accounts, **parse_plain_parameters(rest))
     validate_parameters(parameters)
@@ -120,7 +120,7 @@ def parse_parameters(document: Mapping[str, Any]) -> DeploymentParameters:
 
 
 def validate_parameters(parameters: DeploymentParameters) -> None:
-    """Raise ValueError when a constructor would refuse a value. The last contract refuses after the others are paid."""
+    """Raise ValueError for values that a constructor would reject, before any gas is spent on other contracts."""
     rules = {
         "min_stake must be 1 or more": parameters.min_stake >= 1,
         f"unbonding_blocks must be {2 * MAX_TASK_BLOCKS} or more": parameters.unbonding_blocks >= 2 * MAX_TASK_BLOCKS,
@@ -138,7 +138,7 @@ def validate_parameters(parameters: DeploymentParameters) -> None:
         "min_dispute_blocks must be at most max_dispute_blocks": (
             parameters.min_dispute_blocks <= parameters.max_dispute_blocks
         ),
-        "resolve_blocks must be 1 or more if max_dispute_blocks is": (
+        "resolve_blocks must be 1 or more unless max_dispute_blocks is 0": (
             parameters.resolve_blocks >= 1 or parameters.max_dispute_blocks == 0
         ),
         f"unbonding_blocks must be at least {MAX_TASK_BLOCKS} + max_dispute_blocks + resolve_blocks": (
@@ -151,7 +151,7 @@ def validate_parameters(parameters: DeploymentParameters) -> None:
 
 
 def parse_addresses(name: str, value: Any, *, is_zero_allowed: bool = False) -> tuple[Address, ...]:
-    """Parse a list of different addresses. Raises ValueError."""
+    """Parse a list of distinct addresses. Raises ValueError."""
     if not isinstance(value, list):
         raise ValueError(f"{name} must be a list of addresses")
     addresses = tuple(parse_account(name, item, is_zero_allowed=is_zero_allowed) for item in value)
@@ -161,14 +161,14 @@ def parse_addresses(name: str, value: Any, *, is_zero_allowed: bool = False) -> 
 
 
 def parse_count(name: str, value: Any) -> int:
-    """Parse a number that is not negative. Raises ValueError."""
+    """Parse a non-negative integer. Raises ValueError."""
     if isinstance(value, bool) or not isinstance(value, int) or value < 0:
         raise ValueError(f"{name} must be a whole number, 0 or more; it is {value!r}")
     return value
 
 
 def parse_account(name: str, value: Any, *, is_zero_allowed: bool = False) -> Address:
-    """Parse the address of an account or contract. Raises ValueError that names it."""
+    """Parse the address in the parameter `name`. Raises ValueError with that name in the message."""
     try:
         address = parse_address(value)
     except ValueError as error:

@@ -1,4 +1,4 @@
-"""The deployment file: one schema for `contracts/deployments`, network files and the setting DEPLOYMENT_FILE.
+"""Reads and writes deployment files: those in `contracts/deployments`, inside network files, and DEPLOYMENT_FILE.
 
     {
       "format": "deployment/3",
@@ -7,20 +7,20 @@
       "deployed_at": 12,                                  the block of the first contract
       "contracts": {"AvsGovernance": {"address": "0x…", "code_hash": "0x…"}, …},
       "roles": {"GUARDIAN": ["0x…"], …},                  as granted at deployment
-      "timelock_delay_s": 172800,                         null: an account administrates, on a test network
+      "timelock_delay_s": 172800,                         null if an account is the admin, as on test networks
       "resolver": "0x…",
       "treasury": "0x…",
       "parameters": {"min_stake": "1000000000000000000", …}
     }
 
-A deployment with several markets has one more name:
+A deployment with several markets has one more key:
 
       "markets": [{"number": 1, "deployed_at": 90, "contracts": {"AvsLogic": {…}, "Holdout": {…}, …}}]
 
 A file is written in the oldest format that can hold it, so that earlier releases can still read it. Without any
 Holdout, that is "deployment/1" for one market and "deployment/2" for several; neither has Holdout's parameters.
 
-`wiring` compares a deployment with the chain. A missing name is refused.
+A missing key is an error. The module `wiring` verifies a deployment against the chain.
 """
 
 import json
@@ -59,7 +59,7 @@ FORMAT: Final = "deployment/1"
 MARKETS_FORMAT: Final = "deployment/2"
 HOLDOUT_FORMAT: Final = "deployment/3"
 FORMATS: Final = (FORMAT, MARKETS_FORMAT, HOLDOUT_FORMAT)
-MAX_FILE_LENGTH: Final = 256 * 1024  # a stranger's network file may name one that has no end
+MAX_FILE_LENGTH: Final = 256 * 1024  # an untrusted network file could point to an endless file
 _CODE_HASH: Final = re.compile(r"0x[0-9a-f]{64}")
 OPTIONAL_CONTRACTS: Final = (abi.TIMELOCK, abi.HOLDOUT)
 REQUIRED_CONTRACTS: Final = tuple(name for name in abi.CONTRACTS if name not in OPTIONAL_CONTRACTS)
@@ -81,7 +81,7 @@ FIELDS: Final = (
 
 @dataclass(frozen=True)
 class DeployedContract:
-    """Where a contract is, and the keccak of its code there."""
+    """A deployed contract's address, and the keccak hash of its runtime code."""
 
     address: Address
     code_hash: bytes
@@ -89,7 +89,7 @@ class DeployedContract:
 
 @dataclass(frozen=True)
 class MarketRecord:
-    """A market that was deployed later, for the same operators. `contracts`: those of MARKET_CONTRACTS, by name."""
+    """An additional market that shares the deployment's operators. `contracts` has its MARKET_CONTRACTS by name."""
 
     number: int
     deployed_at: BlockNumber
@@ -101,35 +101,35 @@ class MarketRecord:
 
     @property
     def addresses(self) -> dict[str, Address]:
-        """Its contracts' addresses by name."""
+        """The addresses of the market's contracts, by name."""
         return {name: contract.address for name, contract in self.contracts.items()}
 
 
 @dataclass(frozen=True)
 class DeploymentRecord:
-    """All that is fixed about a deployment. `contracts` by name; Timelock and Holdout only if deployed."""
+    """The contents of a deployment file. `contracts` includes Timelock and Holdout only if they were deployed."""
 
     chain_id: int
     deployer: Address
     deployed_at: BlockNumber
     contracts: Mapping[str, DeployedContract]
     parameters: DeploymentParameters
-    markets: tuple[MarketRecord, ...] = ()  # all but the first, by their numbers
+    markets: tuple[MarketRecord, ...] = ()  # the additional markets, sorted by number
 
     @property
     def addresses(self) -> dict[str, Address]:
-        """Every contract's address by name; of markets, the first one's."""
+        """The contracts' addresses by name, without those of additional markets."""
         return {name: contract.address for name, contract in self.contracts.items()}
 
     @property
     def roles(self) -> RoleHolders:
-        """The holders at deployment; `roles.fetch_role_holders` reads those of today."""
+        """The role holders at deployment. `roles.fetch_role_holders` reads the current ones."""
         granted = list_roles(self.parameters, self.addresses)
         return {**granted, Role.RESOLVER: (self.parameters.resolver,)} if self.release.has_resolver_role else granted
 
     @property
     def deployment(self) -> Deployment:
-        """What most programs need. Raises Invalid(WRONG_DEPLOYMENT)."""
+        """The addresses and release, as services and clients use them. Raises Invalid(WRONG_DEPLOYMENT)."""
         addresses = self.addresses
         return Deployment(
             chain_id=self.chain_id,
@@ -154,7 +154,7 @@ class DeploymentRecord:
         )
 
     def find_release_of(self, market: MarketRecord) -> Release:
-        """Return the release of a later market. Raises Invalid(WRONG_DEPLOYMENT)."""
+        """Identify the contract release of an additional market. Raises Invalid(WRONG_DEPLOYMENT)."""
         code_hashes = {name: contract.code_hash for name, contract in market.contracts.items()}
         return find_release(self.chain_id, self.addresses | market.addresses, code_hashes, self.parameters)
 
@@ -164,13 +164,13 @@ class DeploymentRecord:
 
     @cached_property
     def release(self) -> Release:
-        """The release of the contracts. Raises Invalid(WRONG_DEPLOYMENT)."""
+        """The contracts' release, identified from their code hashes. Raises Invalid(WRONG_DEPLOYMENT)."""
         code_hashes = {name: contract.code_hash for name, contract in self.contracts.items()}
         return find_release(self.chain_id, self.addresses, code_hashes, self.parameters)
 
 
 def list_roles(parameters: DeploymentParameters, addresses: Mapping[str, Address]) -> RoleHolders:
-    """Return the holders that the constructors give each role, without the resolver: the file names it by itself."""
+    """Return the role holders that the constructors set, except the resolver, which has its own field in the file."""
     timelock = parameters.admin
     if not isinstance(timelock, TimelockParameters):
         return _list_administration_roles(timelock, parameters.guardian)
@@ -202,7 +202,7 @@ def dump_record(record: DeploymentRecord) -> str:
 
 
 def to_document(record: DeploymentRecord) -> dict[str, Any]:
-    """Return the document as JSON values."""
+    """Convert a deployment to the JSON values of its file."""
     admin, roles = record.parameters.admin, list_roles(record.parameters, record.addresses)
     markets = [
         {"number": market.number, "deployed_at": market.deployed_at, "contracts": _dump_contracts(market.contracts)}
@@ -245,12 +245,12 @@ def _dump_contracts(contracts: Mapping[str, DeployedContract]) -> dict[str, Any]
 
 
 def load_deployment(path: Path) -> Deployment:
-    """Load what most programs need of the deployment in a file. Raises Invalid(BAD_SETTING | WRONG_DEPLOYMENT)."""
+    """Load a deployment file's addresses and release. Raises Invalid(BAD_SETTING | WRONG_DEPLOYMENT)."""
     return load_record(path).deployment
 
 
 def load_record(path: Path) -> DeploymentRecord:
-    """Load the deployment in a file. Raises Invalid(BAD_SETTING)."""
+    """Load a whole deployment file. Raises Invalid(BAD_SETTING)."""
     try:
         with path.open("rb") as file:
             return parse_record(decode_text(file.read(MAX_FILE_LENGTH)))
@@ -259,12 +259,12 @@ def load_record(path: Path) -> DeploymentRecord:
 
 
 def parse_record(text: str) -> DeploymentRecord:
-    """Parse the deployment in a JSON document. Raises ValueError."""
+    """Parse the text of a deployment file. Raises ValueError."""
     return parse_document(parse_json(text))
 
 
 def parse_document(document: Any) -> DeploymentRecord:
-    """Parse the document from JSON values. Raises ValueError that says what is wrong where."""
+    """Parse a deployment from decoded JSON. Raises ValueError that names the invalid field."""
     found = document.get("format", FORMAT) if isinstance(document, dict) else FORMAT
     if found not in FORMATS:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
@@ -280,14 +280,16 @@ def parse_document(document: Any) -> DeploymentRecord:
         markets=_parse_markets(document["markets"]) if has_markets else (),
     )
     if _parse_roles(document["roles"]) != list_roles(record.parameters, record.addresses):
-        raise ValueError("roles are not those that the constructors grant: admin, ADMISSION and PARAMETERS are one")
+        raise ValueError(
+            "roles are not those that the constructors grant: the admin must also hold ADMISSION and PARAMETERS"
+        )
     return record
 
 
 def validate_names(what: str, document: Any, names: Sequence[str], *, optional: Sequence[str] = ()) -> None:
-    """Raise ValueError unless `document` is an object with these names, and misspells none of the `optional` ones.
+    """Raise ValueError unless `document` is a JSON object with all of `names`, and no misspelled `optional` key.
 
-    Others are left out: a later release may have added them.
+    Other keys are ignored, because a later release may have added them.
     """
     if not isinstance(document, dict):
         raise ValueError(f"{what} is not an object")
@@ -300,7 +302,7 @@ def validate_names(what: str, document: Any, names: Sequence[str], *, optional: 
 
 
 def _parse_markets(document: Any) -> tuple[MarketRecord, ...]:
-    """Parse the later markets. Their numbers rise."""
+    """Parse the additional markets, which must be sorted by number."""
     if not isinstance(document, list) or not document:
         raise ValueError("markets is not a list of markets")
     markets = tuple(map(_parse_market, document))
@@ -323,7 +325,7 @@ def _parse_named(document: Any, names: Sequence[str]) -> dict[str, DeployedContr
     validate_names("contracts", document, [name for name in names if name not in OPTIONAL_CONTRACTS])
     contracts = {name: _parse_contract(name, document[name]) for name in names if name in document}
     if len({contract.address for contract in contracts.values()}) != len(contracts):
-        raise ValueError("two contracts have one address")
+        raise ValueError("two contracts have the same address")
     return contracts
 
 
@@ -336,7 +338,7 @@ def _parse_contract(name: str, document: Any) -> DeployedContract:
 
 
 def _parse_roles(document: Any) -> RoleHolders:
-    """Parse the roles that are there; the caller compares them with those that must be there."""
+    """Parse the known roles and their holders. The caller checks that they are complete."""
     if not isinstance(document, dict):
         raise ValueError("roles is not an object")
     return {
@@ -361,7 +363,7 @@ def _parse_parameters(document: Mapping[str, Any], *, has_timelock: bool) -> Dep
 
 def _parse_admin(roles: RoleHolders, delay_s: Any, *, has_timelock: bool) -> Address | TimelockParameters:
     if has_timelock != (delay_s is not None):
-        raise ValueError("timelock_delay_s is a number of seconds exactly when contracts has a Timelock")
+        raise ValueError("timelock_delay_s must be a number if contracts has a Timelock, and null otherwise")
     if not has_timelock:
         return _get_only(roles, Role.DEFAULT_ADMIN)
     return TimelockParameters(

@@ -1,8 +1,8 @@
-"""Tests whether a chain can supply the seeds of tasks, by its behaviour and not by its id.
+"""Checks that a chain can supply random seeds for tasks, by testing its behaviour instead of trusting its id.
 
-A seed is the PREVRANDAO in a block's header, which the contract checks against BLOCKHASH. Contracts also count all
-deadlines in `block.number`, and programs count them in the node's block numbers. The tests find known faults of rollups
-and sidechains. They cannot prove that nobody is able to predict the randomness.
+A seed is the PREVRANDAO in a block header, which the contract verifies against BLOCKHASH. Contracts count deadlines in
+`block.number`, which must match the RPC node's block numbers. These checks detect known problems of rollups and
+sidechains. They cannot prove that the randomness is unpredictable.
 """
 
 from functools import partial
@@ -19,20 +19,20 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 
 TESTED_BLOCKS: Final = 8
-MIN_DISTINCT_BYTES: Final = 13  # 32 random bytes have fewer once in 10²³ blocks; a counter or a timestamp always has
+MIN_DISTINCT_BYTES: Final = 13  # 32 random bytes have fewer once in 10²³ blocks; a counter or timestamp always does
 # Creation code for eth_call that returns block.number and blockhash(n).
 PROBE: Final = "43 6000 52  67{n:016x} 40 6020 52  6040 6000 f3"
 
 
 class _Block(NamedTuple):
     randomness: bytes
-    is_provable: bool  # the header that we encode has the block's hash
+    is_provable: bool  # our encoding of the header hashes to the block hash
 
 
 async def validate_chain(rpc: Rpc) -> int:
-    """Raise Invalid(UNFIT_CHAIN) with the cause if tasks would be unsafe or could never settle. Sends no transaction.
+    """Raise Invalid(UNFIT_CHAIN) if tasks on this chain would be unsafe or could never settle. Sends no transaction.
 
-    Returns how many blocks were tested: fewer than TESTED_BLOCKS on a new chain. Raises Retry if no node answers.
+    Returns the number of blocks tested, which is below TESTED_BLOCKS on a new chain. Raises Retry if no node responds.
     """
     head = await fetch_head(rpc)
     await _validate_evm(rpc, head)
@@ -52,7 +52,7 @@ async def validate_chain(rpc: Rpc) -> int:
 
 
 async def _validate_evm(rpc: Rpc, head: Header) -> None:
-    """Compare what a contract sees with what the node reports."""
+    """Check that contracts see the same block number and block hash as the RPC node reports."""
     probe = build_request(None, bytes.fromhex(PROBE.format(n=max(0, head.number - 1))))
     with validate_results(partial(parse_data, length=64)):
         answer = bytes(await rpc.w3.eth.call(probe, pin_block(head.block_hash)))
@@ -69,7 +69,7 @@ async def _validate_evm(rpc: Rpc, head: Header) -> None:
 
 def _parse_block(answer: Any) -> _Block:
     if answer is None:
-        raise Retry(Reason.STALE_HEAD, "node lacks a block that another one has")
+        raise Retry(Reason.STALE_HEAD, "an RPC node is missing a block that another node has")
     block_hash = parse_data(parse_field(answer, "hash"), length=32)
     randomness = parse_data(answer.get("mixHash") or "0x")
     return _Block(randomness, is_provable=bool(randomness) and keccak(encode_header(answer)) == block_hash)

@@ -1,7 +1,7 @@
-"""What the constructors write into the contracts' code: addresses, and the parameters that never change.
+"""Computes the Solidity immutables that the constructors write into the contracts' code.
 
-So the code of two deployments of one release differs. With these values it is known what the code of a deployment must
-be, without a node.
+Immutables make the code differ between two deployments of the same release. With their values, a deployment's expected
+code can be computed offline.
 """
 
 from collections.abc import Mapping
@@ -15,7 +15,7 @@ from zarathustra.core.digests import DOMAIN_NAME, DOMAIN_VERSION, domain_separat
 from zarathustra.core.keccak import keccak
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
-FIRST_NONCE: Final = 1  # of a contract: it creates its first one with it
+FIRST_NONCE: Final = 1  # a contract's own nonce starts at 1 (EIP-161)
 
 Immutables = Mapping[str, bytes | int]
 """The values of one contract's immutables, by their names in its source."""
@@ -27,7 +27,7 @@ def list_immutables(
     """Return the immutables of each contract."""
     administration, governance = addresses[abi.ADMINISTRATION], addresses[abi.GOVERNANCE]
     center, market = addresses[abi.ATTESTATION_CENTER], addresses[abi.MODEL_SUBMISSION]
-    holdout = addresses.get(abi.HOLDOUT, ZERO_ADDRESS)  # the code of earlier releases has no place for it
+    holdout = addresses.get(abi.HOLDOUT, ZERO_ADDRESS)  # unused by the code of earlier releases
     return {
         abi.TIMELOCK: {},
         abi.ADMINISTRATION: {"attestationCenter": center},
@@ -77,7 +77,7 @@ def list_immutables(
 
 
 def fill_template(template: CodeTemplate, values: Immutables) -> bytes:
-    """Return the code that the constructor leaves on the chain."""
+    """Return a contract's runtime code: the compiled template with the values of its immutables filled in."""
     code = bytearray(template.code)
     for name, places in template.immutables.items():
         value = values[name]
@@ -88,7 +88,7 @@ def fill_template(template: CodeTemplate, values: Immutables) -> bytes:
 
 
 def _list_domain(chain_id: int, contract: Address) -> Immutables:
-    """Return what OpenZeppelin's EIP712 keeps of the contract's domain."""
+    """Return the immutables in which OpenZeppelin's EIP712 caches a contract's signing domain."""
     return {
         "_cachedDomainSeparator": domain_separator(chain_id, contract),
         "_cachedChainId": chain_id,
@@ -101,5 +101,5 @@ def _list_domain(chain_id: int, contract: Address) -> Immutables:
 
 
 def _to_short_string(text: str) -> bytes:
-    """Return a text as OpenZeppelin's ShortString: its bytes, and its length in the last one."""
+    """Encode a string as an OpenZeppelin ShortString: 31 padded bytes, followed by the length."""
     return text.encode().ljust(WORD_LENGTH - 1, b"\0") + bytes([len(text)])

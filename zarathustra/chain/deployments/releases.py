@@ -20,7 +20,7 @@ def find_release(
     code_hashes: Mapping[str, bytes],
     parameters: DeploymentParameters,
 ) -> Release:
-    """Return the release whose code contracts have: those of `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT)."""
+    """Return the release whose code matches `code_hashes`. Raises Invalid(WRONG_DEPLOYMENT) if none does."""
     for release in RELEASES:
         if release.has_holdout != (abi.HOLDOUT in code_hashes):
             continue
@@ -28,13 +28,13 @@ def find_release(
         if all(keccak(codes[name]) == code_hash for name, code_hash in code_hashes.items()):
             return release
     known = ", ".join(release.name for release in RELEASES)
-    raise Invalid(Reason.WRONG_DEPLOYMENT, "contracts are of no release that this version knows", known=known)
+    raise Invalid(Reason.WRONG_DEPLOYMENT, "the contracts match no release that this version knows", known=known)
 
 
 def compute_codes(
     release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> dict[str, bytes]:
-    """Return the code that each contract has if it is of this release."""
+    """Return the runtime code that each contract would have in this release."""
     values = list_immutables(chain_id, addresses, parameters)
     names = [name for name in addresses if name in release.contracts]
     return {name: fill_template(release.load_abi(name).template, values[name]) for name in names}
@@ -43,10 +43,10 @@ def compute_codes(
 def find_desk(
     release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> tuple[Address, bytes] | None:
-    """Return where ProjectDesk is and its code; None if the release has none.
+    """Return the address and expected code of ProjectDesk, or None if the release has no such contract.
 
-    ModelSubmission's constructor creates it, and ModelSubmission runs its code as its own. So no file names it, and the
-    hash of ModelSubmission's code does not prove it.
+    ModelSubmission's constructor creates it, and ModelSubmission delegatecalls it. It is not in the deployment file,
+    and ModelSubmission's code hash does not cover it, so it must be verified separately.
     """
     values = list_immutables(chain_id, addresses, parameters)
     if "_desk" not in release.load_abi(abi.MODEL_SUBMISSION).template.immutables:

@@ -1,6 +1,6 @@
-"""The roles of a deployment, and their holders as the chain tells them.
+"""The access-control roles of a deployment, and reading their current holders from the chain.
 
-OpenZeppelin's AccessControl keeps no list of holders, but every grant and revocation is an event.
+OpenZeppelin's AccessControl cannot list holders, so they are reconstructed from grant and revoke events.
 """
 
 from collections.abc import Iterable, Mapping
@@ -17,25 +17,25 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, ZERO_ADDRESS, Address, BlockNumber
 
-ANYONE: Final = ZERO_ADDRESS  # as the holder of EXECUTOR: any account may execute
+ANYONE: Final = ZERO_ADDRESS  # granting EXECUTOR to the zero address lets any account execute
 
 
 class RoleKey(NamedTuple):
-    """The contract that keeps a role, and the role's id there."""
+    """The contract that defines a role, and the role's id in it."""
 
     contract: str
     role_id: bytes
 
 
 class Role(Enum):
-    """What an account may do. The names are those of the deployment file."""
+    """The access-control roles, named as in the deployment file."""
 
     DEFAULT_ADMIN = RoleKey(abi.ADMINISTRATION, ZERO32)  # grants and revokes the next four
     ADMISSION = RoleKey(abi.ADMINISTRATION, keccak(b"ADMISSION_ROLE"))  # admits, expels and ejects operators
-    PARAMETERS = RoleKey(abi.ADMINISTRATION, keccak(b"PARAMETERS_ROLE"))  # parameters, tokens, the hook
-    GUARDIAN = RoleKey(abi.ADMINISTRATION, keccak(b"GUARDIAN_ROLE"))  # pauses
-    RESOLVER = RoleKey(abi.ADMINISTRATION, keccak(b"RESOLVER_ROLE"))  # rules on disputes; no role in the first release
-    TIMELOCK_ADMIN = RoleKey(abi.TIMELOCK, ZERO32)  # the timelock itself: its roles change by its own calls
+    PARAMETERS = RoleKey(abi.ADMINISTRATION, keccak(b"PARAMETERS_ROLE"))  # sets parameters, tokens and the hook
+    GUARDIAN = RoleKey(abi.ADMINISTRATION, keccak(b"GUARDIAN_ROLE"))  # pauses new work
+    RESOLVER = RoleKey(abi.ADMINISTRATION, keccak(b"RESOLVER_ROLE"))  # rules on disputes; a fixed address in 0.1.0
+    TIMELOCK_ADMIN = RoleKey(abi.TIMELOCK, ZERO32)  # held by the timelock, so role changes are delayed too
     PROPOSER = RoleKey(abi.TIMELOCK, keccak(b"PROPOSER_ROLE"))  # schedules operations
     CANCELLER = RoleKey(abi.TIMELOCK, keccak(b"CANCELLER_ROLE"))  # cancels them
     EXECUTOR = RoleKey(abi.TIMELOCK, keccak(b"EXECUTOR_ROLE"))  # executes them after the delay
@@ -57,7 +57,7 @@ _REVOKED: Final = _EVENTS.get_event("RoleRevoked").hash
 
 
 def fold_role_logs(logs: Iterable[Log], contracts: Mapping[Address, str]) -> RoleHolders:
-    """Return the holders after the logs, in the order of their grants. Roles that we do not know are left out."""
+    """Replay grant and revoke logs, and return each role's holders in order of granting. Ignores unknown roles."""
     roles = {(role.contract, role.role_id): role for role in Role}
     holders: dict[Role, dict[Address, None]] = {role: {} for role in Role if role.contract in contracts.values()}
     for log in logs:
@@ -73,10 +73,10 @@ def fold_role_logs(logs: Iterable[Log], contracts: Mapping[Address, str]) -> Rol
 
 
 async def fetch_role_holders(rpc: Rpc, contracts: Mapping[str, Address], first: BlockNumber) -> RoleHolders:
-    """Return the holders of all roles at the head.
+    """Return the current holders of all roles.
 
-    `contracts`: Administration, and Timelock if there is one; `first`: the block of the deployment. Raises
-    Retry(RPC_ERROR) when the node lacks an event: the contracts are asked about each holder.
+    `contracts` has the addresses of Administration and, if any, the Timelock. `first` is the deployment's block. Each
+    holder is confirmed with `hasRole`, and Retry(RPC_ERROR) is raised if the node's logs disagree.
     """
     names = {contracts[name]: name for name in (abi.ADMINISTRATION, abi.TIMELOCK) if name in contracts}
     head = await fetch_head(rpc)

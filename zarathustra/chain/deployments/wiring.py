@@ -1,7 +1,7 @@
-"""Compare a deployment with the chain: chain id, code with its immutables, and what the constructors stored.
+"""Verifies a deployment file against the chain: the chain id, the contracts' code, and their constructor values.
 
-A wrong address would send stakes, bonds and votes to somebody else's contracts. So programs that spend money compare
-first.
+A wrong address would send stakes, bonds and votes to somebody else's contracts, so every program that spends money runs
+these checks first.
 """
 
 from collections.abc import Sequence
@@ -25,7 +25,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, BlockHash
 
 
 class Expectation(NamedTuple):
-    """A getter, and the value that it must return. A struct is the tuple of its fields."""
+    """A contract getter and the value that it must return. A struct is a tuple of its fields."""
 
     contract: str
     getter: str
@@ -43,14 +43,14 @@ class Change(NamedTuple):
 
 
 def list_fixed_values(record: DeploymentRecord) -> tuple[Expectation, ...]:
-    """Return what constructors stored for ever. Their immutables are in the code, so its hash has proven them."""
+    """Return the expected values that constructors store permanently. Code hashes already cover the immutables."""
     (limits,) = record.get_contract(abi.MODEL_SUBMISSION).abi.functions["limits"].outputs
-    known = build_market_limits(record.parameters)[: len(limits.components)]  # later releases only add to their end
+    known = build_market_limits(record.parameters)[: len(limits.components)]  # later releases only append fields
     return (Expectation(abi.MODEL_SUBMISSION, "limits", known),)
 
 
 def list_first_values(record: DeploymentRecord) -> tuple[Expectation, ...]:
-    """Return what the roles can change later, as it must be right after the deployment."""
+    """Return the expected initial values of the parameters that administrators can change."""
     parameters, admin = record.parameters, record.parameters.admin
     values = (
         Expectation(abi.ADMINISTRATION, "defaultAdminDelay", parameters.admin_delay_s),
@@ -66,7 +66,7 @@ def list_first_values(record: DeploymentRecord) -> tuple[Expectation, ...]:
 
 
 def build_center_parameters(parameters: DeploymentParameters) -> tuple[int, ...]:
-    """Return AttestationCenter's struct `Parameters`, in the order of its source."""
+    """Return the fields of AttestationCenter's `Parameters` struct, in Solidity order."""
     return (
         parameters.min_operators,
         parameters.turn_blocks,
@@ -77,7 +77,7 @@ def build_center_parameters(parameters: DeploymentParameters) -> tuple[int, ...]
 
 
 def build_market_limits(parameters: DeploymentParameters, *, market: int = FIRST_MARKET) -> tuple[int, ...]:
-    """Return ModelSubmission's struct `Limits`, in the order of its source."""
+    """Return the fields of ModelSubmission's `Limits` struct, in Solidity order."""
     return (
         parameters.max_pending,
         parameters.max_pending_per_account,
@@ -93,10 +93,10 @@ def build_market_limits(parameters: DeploymentParameters, *, market: int = FIRST
 
 
 async def validate_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
-    """Raise Invalid unless the chain has these contracts, with this code, wired like this.
+    """Verify that the contracts on chain have the code and fixed values that the deployment record describes.
 
-    BAD_SETTING: the node is of another chain. WRONG_DEPLOYMENT: code or a fixed value differs. Raises Retry(RPC_ERROR)
-    when the node has not yet synchronised the block of the deployment.
+    Raises Invalid(BAD_SETTING) if the node is on another chain, Invalid(WRONG_DEPLOYMENT) if code or a fixed value
+    differs, and Retry(RPC_ERROR) if the node has not yet synced to the deployment's block.
     """
     await validate_chain_id(rpc, record.chain_id)
     head = await fetch_head(rpc)
@@ -109,7 +109,7 @@ async def validate_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
 
 
 async def validate_new_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
-    """Raise Invalid unless a deployment that is minutes old is exactly what was asked for; roles included."""
+    """Verify a fresh deployment like `validate_deployment`, and also its initial parameters and role holders."""
     await validate_deployment(rpc, record)
     head = await fetch_head(rpc)
     await _validate_values(rpc, head.block_hash, record, list_first_values(record))
@@ -121,7 +121,7 @@ async def validate_new_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
 
 
 async def fetch_changes(rpc: Rpc, record: DeploymentRecord) -> list[Change]:
-    """Return what differs now from the deployment among the values that roles can change. Call after validation."""
+    """Return the parameters that administrators have changed since deployment. Validate the deployment first."""
     expectations = list_first_values(record)
     head = await fetch_head(rpc)
     values = await _fetch_values(rpc, head.block_hash, record, expectations)
@@ -133,9 +133,9 @@ async def fetch_changes(rpc: Rpc, record: DeploymentRecord) -> list[Change]:
 
 
 async def fetch_contracts(rpc: Rpc, addresses: dict[str, Address]) -> dict[str, DeployedContract]:
-    """Return the addresses with the hash of the code that they have at the head.
+    """Return each contract's address and current code hash.
 
-    Raises Retry(RPC_ERROR) while the node has no code at one of them: it is behind the node that mined it.
+    Raises Retry(RPC_ERROR) if an address has no code yet, which means that the node lags behind the one that mined it.
     """
     head = await fetch_head(rpc)
     codes = await _fetch_codes(rpc, head.block_hash, list(addresses.values()))
@@ -148,7 +148,7 @@ async def fetch_contracts(rpc: Rpc, addresses: dict[str, Address]) -> dict[str, 
 
 
 def list_contracts(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:
-    """Return the contracts that the file names, those of later markets last."""
+    """Return all contracts in a deployment with display names, those of additional markets last."""
     later = [
         (f"{name} of market {market.number}", contract)
         for market in record.markets
@@ -158,7 +158,7 @@ def list_contracts(record: DeploymentRecord) -> list[tuple[str, DeployedContract
 
 
 def list_desks(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:
-    """Return the ProjectDesk of each market. Raises Invalid(WRONG_DEPLOYMENT) for contracts of no known release."""
+    """Return the ProjectDesk contract of each market. Raises Invalid(WRONG_DEPLOYMENT) for an unknown release."""
     markets = [(record.release, record.addresses)]
     markets += [(record.find_release_of(market), record.addresses | market.addresses) for market in record.markets]
     desks = [find_desk(release, record.chain_id, addresses, record.parameters) for release, addresses in markets]
@@ -176,7 +176,7 @@ async def _validate_code(rpc: Rpc, block: BlockHash, contracts: Sequence[tuple[s
 
 
 async def _validate_numbers(rpc: Rpc, block: BlockHash, record: DeploymentRecord) -> None:
-    """Raise Invalid(WRONG_DEPLOYMENT) unless each later market has its number, or is not admitted yet."""
+    """Raise Invalid(WRONG_DEPLOYMENT) if an additional market's number on chain differs from the one in the file."""
     center = record.get_contract(abi.ATTESTATION_CENTER)
     for market in record.deployment.later_markets:
         first = market.number * PROJECTS_OF_MARKET
@@ -213,17 +213,17 @@ async def _validate_values(
 async def _fetch_values(
     rpc: Rpc, block: BlockHash, record: DeploymentRecord, expectations: Sequence[Expectation]
 ) -> list[Any]:
-    """Return the values in order. Raises Invalid(WRONG_DEPLOYMENT) when a contract does not have such a value."""
+    """Call the getters and return their values. Raises Invalid(WRONG_DEPLOYMENT) if a contract lacks one."""
     views = [ViewCall(record.get_contract(item.contract), item.getter, item.arguments) for item in expectations]
     try:
         answers = await fetch_views(rpc, block, views, must_decode=False)
     except Invalid as error:
-        raise Invalid(Reason.WRONG_DEPLOYMENT, "contract refuses to be read") from error
+        raise Invalid(Reason.WRONG_DEPLOYMENT, "a contract's getter reverts") from error
     return [_parse_value(item, view, answer) for item, view, answer in zip(expectations, views, answers, strict=True)]
 
 
 def _parse_value(item: Expectation, view: ViewCall, answer: Any) -> Any:
-    """Parse an answer. An address without that getter answers no bytes, or others: that is not the node's error."""
+    """Decode a getter's result. Undecodable bytes mean a wrong contract, not a faulty node."""
     try:
         (found,) = view.parse(answer)
     except Retry as error:

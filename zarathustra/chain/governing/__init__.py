@@ -1,1 +1,1 @@
-"""Who may change a deployment: its roles, and the timelock between a decision and its effect."""
+"""Administration of a deployment: privileged calls, permissions, and the timelock that delays them."""

@@ -1,4 +1,4 @@
-"""The calls of administrators: what each one is, who may make it, and how it gets to its contract."""
+"""Builds administrators' contract calls, checks who may send them, and reads the current parameters."""
 
 from dataclasses import dataclass
 from enum import Enum
@@ -27,7 +27,7 @@ from zarathustra.core.types import ZERO_ADDRESS, Address, OperatorId, TaskId, We
 
 
 class Authority(Enum):
-    """Who may make a call: the holders of one of these roles."""
+    """The roles that authorize an admin call. Holding any one of them is enough."""
 
     ADMISSION = (Role.ADMISSION,)
     PARAMETERS = (Role.PARAMETERS,)
@@ -37,20 +37,20 @@ class Authority(Enum):
 
     @property
     def holders(self) -> str:
-        """The words for those who may, as errors name them."""
+        """The role names for an error message, such as "GUARDIAN or DEFAULT_ADMIN"."""
         return " or ".join(role.name for role in self.value)
 
 
 class Route(Enum):
-    """How a call gets to its contract."""
+    """Whether an admin call is sent directly or through the timelock."""
 
-    DIRECT = "direct"  # the account may make it
-    TIMELOCK = "timelock"  # the timelock may, and the account can propose to it
+    DIRECT = "direct"  # the account has the role
+    TIMELOCK = "timelock"  # the timelock has the role, and the account is a proposer
 
 
 @dataclass(frozen=True)
 class AdminCall:
-    """One call of one contract."""
+    """A privileged contract call, with the roles that authorize it."""
 
     contract: str
     function: str
@@ -58,13 +58,13 @@ class AdminCall:
     authority: Authority
 
     def to_timelock_call(self, record: DeploymentRecord) -> TimelockCall:
-        """Return what the timelock of a deployment would call."""
+        """Encode this call as the target and calldata that the timelock would execute."""
         contract = find_contract(record, self.contract)
         return TimelockCall(contract.address, encode_call(contract.abi, self.function, *self.arguments))
 
 
 def find_contract(record: DeploymentRecord, name: str) -> Contract:
-    """Return a contract by its name; of several markets the newest, whose settings are those of new projects."""
+    """Return a contract by name. For ModelSubmission it returns the newest market, where new projects are created."""
     if name == abi.MODEL_SUBMISSION:
         return record.deployment.markets[record.deployment.newest_market]
     return record.get_contract(name)
@@ -76,17 +76,17 @@ def admit(owner: Address) -> AdminCall:
 
 
 def expel(owner: Address) -> AdminCall:
-    """Take back an admission that was not used."""
+    """Revoke an admission that has not been used."""
     return AdminCall(abi.GOVERNANCE, "expel", (owner,), Authority.ADMISSION)
 
 
 def set_registration_open(is_open: bool) -> AdminCall:
-    """Let anyone register an operator, or admitted accounts only."""
+    """Open operator registration to anyone, or restrict it to admitted accounts."""
     return AdminCall(abi.GOVERNANCE, "setRegistrationOpen", (is_open,), Authority.ADMISSION)
 
 
 def eject(operator: OperatorId) -> AdminCall:
-    """Remove an operator from later sets."""
+    """Remove an operator from future operator sets."""
     return AdminCall(abi.GOVERNANCE, "eject", (operator,), Authority.ADMISSION)
 
 
@@ -96,22 +96,22 @@ def set_center_parameters(parameters: CenterParameters) -> AdminCall:
 
 
 def set_stake_source(source: Address) -> AdminCall:
-    """Name the contract that knows of stake held elsewhere; zero: none."""
+    """Set the contract that reports restaked stake. The zero address disables restaking."""
     return AdminCall(abi.GOVERNANCE, "setStakeSource", (source,), Authority.PARAMETERS)
 
 
 def set_token(token: Address, min_fee: Wei) -> AdminCall:
-    """Set a token's least fee; zero forbids it for new projects."""
+    """Set a token's minimum fee. Zero disallows the token for new projects."""
     return AdminCall(abi.MODEL_SUBMISSION, "setToken", (token, min_fee), Authority.PARAMETERS)
 
 
 def admit_market(number: int, avs_logic: Address) -> AdminCall:
-    """Let another market open tasks, for good. `avs_logic`: its hook, which names it."""
+    """Permanently allow an additional market to open tasks. `avs_logic` is that market's AvsLogic contract."""
     return AdminCall(abi.ATTESTATION_CENTER, "admitMarket", (number, avs_logic), Authority.PARAMETERS)
 
 
 def pause() -> AdminCall:
-    """Stop new work for at most seven days."""
+    """Pause new work for up to seven days."""
     return AdminCall(abi.ADMINISTRATION, "pause", (), Authority.PAUSE)
 
 
@@ -125,20 +125,20 @@ def resolve(task_id: TaskId, *, is_overturned: bool) -> AdminCall:
     return AdminCall(abi.ATTESTATION_CENTER, "resolve", (task_id, is_overturned), Authority.RESOLVER)
 
 
-# ---- who may
+# ---- permissions
 
 
 @dataclass(frozen=True)
 class Permission:
-    """What the chain says about an account and one authority."""
+    """Whether an account can send an admin call itself, or through the timelock."""
 
     account_may: bool
     timelock_may: bool
-    account_proposes: bool  # it can schedule at the timelock
+    account_proposes: bool  # the account has the timelock's PROPOSER role
 
 
 def choose_route(permission: Permission, *, authority: Authority, account: Address) -> Route:
-    """Return how the account can make the call. Raises Invalid(MISSING_ROLE)."""
+    """Choose between a direct call and the timelock. Raises Invalid(MISSING_ROLE) if neither is allowed."""
     if permission.account_may:
         return Route.DIRECT
     if permission.timelock_may and permission.account_proposes:
@@ -148,7 +148,7 @@ def choose_route(permission: Permission, *, authority: Authority, account: Addre
 
 
 async def fetch_permission(rpc: Rpc, record: DeploymentRecord, account: Address, authority: Authority) -> Permission:
-    """Ask the contracts what the account may do."""
+    """Read from the chain whether the account and the timelock hold the roles of `authority`."""
     timelock = record.addresses.get(abi.TIMELOCK)
     account_may = await _is_authorised(rpc, record, account, authority)
     if timelock is None:
@@ -161,7 +161,7 @@ async def fetch_permission(rpc: Rpc, record: DeploymentRecord, account: Address,
 
 
 async def validate_holder(rpc: Rpc, record: DeploymentRecord, account: Address, role: Role) -> None:
-    """Raise Invalid(MISSING_ROLE) unless the account has the role. EXECUTOR may be given to everyone."""
+    """Raise Invalid(MISSING_ROLE) unless the account has the role. EXECUTOR can also be open to everyone."""
     accounts = (account, ANYONE) if role is Role.EXECUTOR else (account,)
     if not any(await fetch_has_roles(rpc, record.addresses, [(role, holder) for holder in accounts])):
         raise Invalid(Reason.MISSING_ROLE, "check role", account=format_data(account), role=role.name)
@@ -174,20 +174,20 @@ async def _is_authorised(rpc: Rpc, record: DeploymentRecord, account: Address, a
 
 
 async def simulate_from(rpc: Rpc, sender: Address, call: TimelockCall) -> None:
-    """Raise Invalid(REVERTED) if the call would revert at the head. Any address can be the sender of a simulation."""
+    """Simulate a call from any sender's address. Raises Invalid(REVERTED) if it would revert."""
     with explain_reverts("simulate the timelock's call"):
         await rpc.w3.eth.call(build_request(call.target, call.data, sender=sender), LATEST)
 
 
-# ---- what is there
+# ---- current parameters
 
 
 @dataclass(frozen=True)
 class Settings:
-    """What the administrators decide, as it is on chain now."""
+    """A deployment's current on-chain parameters and pause state."""
 
     is_paused: bool
-    paused_until: int  # Unix seconds; of the last pause
+    paused_until: int  # end of the latest pause, in Unix seconds
     is_registration_open: bool
     center: CenterParameters
     limits: MarketLimits
@@ -196,7 +196,7 @@ class Settings:
 
 
 async def fetch_settings(rpc: Rpc, record: DeploymentRecord) -> Settings:
-    """Read all settings at one block."""
+    """Read all on-chain parameters from the same block."""
     administration, governance, center, market = (
         find_contract(record, name)
         for name in (abi.ADMINISTRATION, abi.GOVERNANCE, abi.ATTESTATION_CENTER, abi.MODEL_SUBMISSION)
@@ -224,19 +224,19 @@ async def fetch_settings(rpc: Rpc, record: DeploymentRecord) -> Settings:
 
 
 async def fetch_min_fee(rpc: Rpc, record: DeploymentRecord, token: Address) -> Wei:
-    """Return a token's least fee; zero: new projects may not use it."""
+    """Return a token's minimum fee. Zero means that new projects cannot use the token."""
     view = ViewCall(find_contract(record, abi.MODEL_SUBMISSION), "minFeeOf", (token,))
     head = await fetch_head(rpc)
     return Wei(view.parse((await fetch_views(rpc, head.block_hash, [view]))[0])[0])
 
 
-# ---- words
+# ---- formatting
 
 _UNKNOWN: Final = "unknown contract"
 
 
 def describe_call(record: DeploymentRecord, call: TimelockCall) -> str:
-    """Return a call as text: `AvsGovernance.admit(0x…)`. What is not ours is shown as hex."""
+    """Format a timelock call as text, such as `AvsGovernance.admit(0x…)`. Unknown calls are shown in hex."""
     named = {record.addresses[name]: record.get_contract(name) for name in record.contracts}
     named |= {market.address: market for market in record.deployment.markets.values()}
     contract = named.get(call.target)
@@ -255,4 +255,4 @@ def _format_argument(value: Any) -> str:
     if isinstance(value, tuple | list):
         return "(" + ", ".join(map(_format_argument, value)) + ")"
     text = str(value)
-    return text if text.isprintable() else repr(text)  # a proposer's text must not move a terminal's cursor
+    return text if text.isprintable() else repr(text)  # escapes terminal control characters from a proposer

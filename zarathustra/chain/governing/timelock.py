@@ -1,10 +1,10 @@
-"""OpenZeppelin's TimelockController: operations wait for a delay between `schedule` and `execute`.
+"""Client for OpenZeppelin's TimelockController, which enforces a delay between `schedule` and `execute`.
 
     schedule ──→ WAITING ── delay ──→ READY ── execute ──→ DONE
                     └────── cancel ─────┴──→ CANCELLED
 
-The contract stores only the hash of an operation. Its calls are in the events of its scheduling, so anyone who knows
-the id can rebuild it and, with the role EXECUTOR, execute it.
+The contract stores only an operation's hash. Its calls are in the logs of its scheduling, so anyone who knows the id
+can reconstruct the operation and, with the EXECUTOR role, execute it.
 """
 
 from collections.abc import Iterable, Mapping
@@ -34,7 +34,7 @@ _SALT: Final = _ABI.get_event("CallSalt")
 
 
 class OperationState(StrEnum):
-    """See the drawing above."""
+    """The state of a timelock operation. The module's docstring shows the transitions."""
 
     WAITING = "waiting"
     READY = "ready"
@@ -43,7 +43,7 @@ class OperationState(StrEnum):
 
 
 class TimelockCall(NamedTuple):
-    """One call that the timelock makes."""
+    """The target, calldata and ETH value of one call that the timelock executes."""
 
     target: Address
     data: bytes
@@ -52,16 +52,16 @@ class TimelockCall(NamedTuple):
 
 @dataclass(frozen=True)
 class Operation:
-    """Calls that are scheduled and executed together, in order."""
+    """A timelock operation: calls that are scheduled together and executed in order."""
 
     calls: tuple[TimelockCall, ...]
-    salt: bytes = ZERO32  # so that the same calls can be scheduled again
-    predecessor: bytes = ZERO32  # an operation that must be done before; zero: none
-    is_batch: bool = False  # scheduled by `scheduleBatch`, which has another hash
+    salt: bytes = ZERO32  # lets the same calls be scheduled again
+    predecessor: bytes = ZERO32  # an operation that must be executed first; zero for none
+    is_batch: bool = False  # scheduled with `scheduleBatch`, which hashes differently
 
     @property
     def operation_id(self) -> bytes:
-        """The hash that the contract stores."""
+        """The operation's id: the hash under which the timelock stores it."""
         if self.is_batch:
             types = ["address[]", "uint256[]", "bytes[]", "bytes32", "bytes32"]
         else:
@@ -79,17 +79,17 @@ class Operation:
 
 @dataclass(frozen=True)
 class ScheduledOperation:
-    """An operation with what the contract says about it. `ready_at` is 0 when it is done or cancelled."""
+    """A timelock operation with its current state. `ready_at` is 0 if it is done or cancelled."""
 
     operation: Operation
     operation_id: bytes
     state: OperationState
     ready_at: int  # Unix seconds
-    seconds_left: int  # by the clock of the chain
+    seconds_left: int  # measured from the latest block's timestamp
 
 
 def judge_state(timestamp: int, now: int) -> OperationState:
-    """Return the state of an operation that was scheduled once. `timestamp`: what `getTimestamp` says."""
+    """Derive a scheduled operation's state from the result of `getTimestamp`."""
     if timestamp == 0:
         return OperationState.CANCELLED
     if timestamp == DONE_TIMESTAMP:
@@ -98,9 +98,9 @@ def judge_state(timestamp: int, now: int) -> OperationState:
 
 
 def rebuild_operations(logs: Iterable[Log]) -> Mapping[bytes, Operation]:
-    """Return the operations in the events CallScheduled and CallSalt, in the order of their scheduling.
+    """Reconstruct timelock operations from CallScheduled and CallSalt logs, in the order of scheduling.
 
-    Raises Retry(RPC_ERROR) when an operation does not hash to its id: the node lacks an event.
+    Raises Retry(RPC_ERROR) if an operation does not hash to its id, which means that the node omitted a log.
     """
     calls: dict[bytes, dict[int, Mapping[str, Any]]] = {}
     salts: dict[bytes, bytes] = {}
@@ -109,7 +109,7 @@ def rebuild_operations(logs: Iterable[Log]) -> Mapping[bytes, Operation]:
             salts[log.topics[1]] = decode_event(_SALT, log.topics, log.data)["salt"]
             continue
         event = decode_event(_SCHEDULED, log.topics, log.data)
-        calls.setdefault(event["id"], {})[event["index"]] = event  # the same again, if it was cancelled between
+        calls.setdefault(event["id"], {})[event["index"]] = event  # a rescheduled operation repeats its logs
     return {operation_id: _rebuild(operation_id, calls[operation_id], salts) for operation_id in calls}
 
 
@@ -128,7 +128,7 @@ def _parse_call(event: Mapping[str, Any]) -> TimelockCall:
 
 
 class TimelockReader:
-    """Reads a timelock at the head. `deployed_at`: the block from which its events are read."""
+    """Reads a timelock's operations and delay. Its logs are scanned from the block `deployed_at`."""
 
     def __init__(self, rpc: Rpc, address: Address, deployed_at: BlockNumber) -> None:
         self._rpc = rpc
@@ -136,7 +136,7 @@ class TimelockReader:
         self._deployed_at = deployed_at
 
     async def fetch_min_delay(self) -> int:
-        """Return the delay of new operations in seconds."""
+        """Return the timelock's minimum delay in seconds."""
         head = await fetch_head(self._rpc)
         view = ViewCall(self._contract, "getMinDelay")
         return int(view.parse((await fetch_views(self._rpc, head.block_hash, [view]))[0])[0])
@@ -146,7 +146,7 @@ class TimelockReader:
         return await self._fetch(())
 
     async def fetch_operation(self, operation_id: bytes) -> ScheduledOperation:
-        """Return one operation. Raises Invalid(NOT_SCHEDULED) when nobody scheduled it."""
+        """Return an operation by id. Raises Invalid(NOT_SCHEDULED) if it was never scheduled."""
         found = await self._fetch((operation_id,))
         if not found:
             raise Invalid(Reason.NOT_SCHEDULED, "find operation", operation="0x" + operation_id.hex())
@@ -177,21 +177,21 @@ def _build_scheduled(operation_id: bytes, operation: Operation, timestamp: int, 
 
 
 class TimelockContract:
-    """The timelock, with the key of a proposer or an executor."""
+    """Sends the transactions that schedule, execute and cancel timelock operations."""
 
     def __init__(self, sender: Sender, address: Address) -> None:
         self._contract = SendingContract(sender, Contract(_ABI, address))
 
     async def schedule(self, operation: Operation, delay_s: int) -> Receipt:
-        """Schedule an operation. PROPOSER only."""
+        """Schedule an operation. Requires the PROPOSER role."""
         function = "scheduleBatch" if operation.is_batch else "schedule"
         return (await self._contract.send(function, *operation.arguments, delay_s)).receipt
 
     async def execute(self, operation: Operation) -> Receipt:
-        """Execute an operation that is READY. EXECUTOR only."""
+        """Execute a READY operation. Requires the EXECUTOR role."""
         function = "executeBatch" if operation.is_batch else "execute"
         return (await self._contract.send(function, *operation.arguments)).receipt
 
     async def cancel(self, operation_id: bytes) -> Receipt:
-        """Cancel an operation that is WAITING or READY. CANCELLER only."""
+        """Cancel a WAITING or READY operation. Requires the CANCELLER role."""
         return (await self._contract.send("cancel", operation_id)).receipt

@@ -1,1 +1,1 @@
-"""Commands of those who deploy and administrate a network."""
+"""CLI commands for deploying and administering a network: `zarathustra admin`."""

@@ -39,7 +39,10 @@ def deploy_adapter(parameters: Path, network: NetworkFile, account: Account, as_
 def install_adapter(
     network: NetworkFile, key: EcdsaSecretKey, chosen: AdapterParameters
 ) -> tuple[dict[str, object], dict[str, object]]:
-    """Deploy the adapter, and make it the stake source as far as the key may. Returns a JSON document, and rows."""
+    """Deploy the adapter, and set or schedule it as the stake source if the key has the role to do so.
+
+    Returns the result as a JSON document and as output rows.
+    """
 
     async def install(administrator: Administrator) -> tuple[Address, bool, Result | None]:
         adapter, is_active = await provide_adapter(administrator, chosen)

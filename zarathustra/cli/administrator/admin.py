@@ -1,4 +1,4 @@
-"""`zarathustra admin`: every command of those who deploy and administrate a network."""
+"""The `zarathustra admin` command group."""
 
 import click
 
@@ -24,11 +24,11 @@ from zarathustra.cli.administrator.roles import check, roles
 
 @click.group()
 def admin() -> None:
-    """Deploy the contracts and administrate them: operators, settings, the pause, disputes.
+    """Deploy and administer the contracts: admission of operators, parameters, pausing and disputes.
 
-    A call is made at once if your account may make it. If the timelock may and your account can propose to it, the call
-    is scheduled, and executed by a second command once the timelock's delay is over. `zarathustra admin roles` shows
-    the holders of each role. Every command but `deploy` first compares the contracts with the network
+    If your account has the required role, a command sends its call at once. If the timelock has the role and you are a
+    proposer, the call is scheduled, and a second command executes it after the timelock's delay. `zarathustra admin
+    roles` shows who holds each role. Every command except `deploy` first verifies the contracts against the network
     file.
     """
 

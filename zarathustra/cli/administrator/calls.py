@@ -1,4 +1,4 @@
-"""`zarathustra admin admit …`: the calls of the administrator, the guardian and the resolver."""
+"""`zarathustra admin admit`, `pause`, `resolve` and the other commands that send a single privileged call."""
 
 from collections.abc import Awaitable, Callable
 from typing import Any, TypeVar
@@ -25,25 +25,25 @@ T = TypeVar("T")
 
 
 def call_options(command: F) -> F:
-    """Add the options of every command that makes a call: network, account, --execute and --json."""
+    """Add the options shared by commands that send a call: the network, the account, --execute and --json."""
     execute = click.option(
-        "--execute", is_flag=True, help="Execute this call, which was scheduled before, instead of scheduling it."
+        "--execute", is_flag=True, help="Execute this previously scheduled call, instead of scheduling it."
     )
     return execute(owner_options(command))
 
 
 def read_checked(network: NetworkFile, work: Callable[[Rpc], Awaitable[T]]) -> T:
-    """Return what `work` reads of the contracts, once they are those of the network file."""
+    """Verify the contracts against the network file, then run the read-only `work` and return its result."""
     return run_with(open_checked(network), work)
 
 
 def administrate(network: NetworkFile, account: Account, work: Callable[[Administrator], Awaitable[T]]) -> T:
-    """Return what `work` returns, which signs with the account."""
+    """Unlock the account, run `work` with it as the administrator, and return the result."""
     return run_with(open_administrator(network, account.unlock()), work)
 
 
 def make_call(call: AdminCall, *, network: NetworkFile, account: Account, execute: bool, as_json: bool) -> None:
-    """Make the call directly or through the timelock, and print what became of it."""
+    """Send a call directly or through the timelock, and print the result."""
     act: Callable[[Administrator, AdminCall], Awaitable[Result]] = execute_call if execute else perform
     result = administrate(network, account, lambda administrator: act(administrator, call))
     echo_result(result, describe(call, network.record), as_json=as_json)
@@ -53,10 +53,10 @@ def make_call(call: AdminCall, *, network: NetworkFile, account: Account, execut
 @click.argument("owner", type=ADDRESS)
 @call_options
 def admit(owner: Address, **options: Any) -> None:
-    """Let the account OWNER register one operator.
+    """Allow the account OWNER to register one operator.
 
-    If your account holds the role ADMISSION, the call is made at once. If the timelock holds it and you may propose,
-    the call is scheduled; after the delay, run the same command with `--execute`.
+    If your account has the ADMISSION role, the call is sent at once. If the timelock has it and you are a proposer, the
+    call is scheduled. After the delay, run the same command with `--execute`.
     """
     make_call(administration.admit(owner), **options)
 
@@ -65,21 +65,21 @@ def admit(owner: Address, **options: Any) -> None:
 @click.argument("owner", type=ADDRESS)
 @call_options
 def expel(owner: Address, **options: Any) -> None:
-    """Take back the admission of OWNER, if it was not used."""
+    """Revoke the admission of OWNER, if it has not been used yet."""
     make_call(administration.expel(owner), **options)
 
 
 @click.command("open-registration")
 @call_options
 def open_registration(**options: Any) -> None:
-    """Let anyone register an operator. A quorum of strangers can certify anything: for test networks only."""
+    """Allow anyone to register an operator. For test networks only: a quorum of attackers could certify anything."""
     make_call(administration.set_registration_open(True), **options)
 
 
 @click.command("close-registration")
 @call_options
 def close_registration(**options: Any) -> None:
-    """Let only admitted accounts register an operator."""
+    """Allow only admitted accounts to register an operator."""
     make_call(administration.set_registration_open(False), **options)
 
 
@@ -87,7 +87,7 @@ def close_registration(**options: Any) -> None:
 @click.argument("operator", type=ADDRESS)
 @call_options
 def eject(operator: Address, **options: Any) -> None:
-    """Remove OPERATOR from later operator sets. It keeps its stake and can withdraw it."""
+    """Remove OPERATOR from future operator sets. It keeps its stake and can withdraw it."""
     make_call(administration.eject(OperatorId(operator)), **options)
 
 
@@ -95,21 +95,24 @@ def eject(operator: Address, **options: Any) -> None:
 @click.argument("source", type=ADDRESS)
 @call_options
 def set_stake_source(source: Address, **options: Any) -> None:
-    """Name the contract that knows of stake held elsewhere; the zero address: none. Needs the role PARAMETERS."""
+    """Set the contract that reports restaked stake, such as an EigenLayer adapter.
+
+    Pass the zero address to stop counting restaked stake. Requires the PARAMETERS role.
+    """
     make_call(administration.set_stake_source(source), **options)
 
 
 @click.command()
 @call_options
 def pause(**options: Any) -> None:
-    """Stop new work for at most seven days. Needs the role GUARDIAN. Money can still leave."""
+    """Pause new work for up to seven days. Withdrawals still work. Requires the GUARDIAN role."""
     make_call(administration.pause(), **options)
 
 
 @click.command()
 @call_options
 def unpause(**options: Any) -> None:
-    """End the pause now. Needs the role GUARDIAN, or DEFAULT_ADMIN."""
+    """End the pause now. Requires the GUARDIAN or DEFAULT_ADMIN role."""
     make_call(administration.unpause(), **options)
 
 
@@ -118,11 +121,11 @@ def unpause(**options: Any) -> None:
 @click.option("--overturned/--upheld", "is_overturned", default=None, help="Your ruling; required.")
 @call_options
 def resolve(task: bytes, is_overturned: bool | None, **options: Any) -> None:
-    """Rule on the dispute about TASK. Only the resolver may.
+    """Rule on the dispute about TASK. Only the resolver can do this.
 
-    Overturned: the reward goes back to the pool, the signers of the verdict are slashed, and the disputer gets back the
-    bond, with a fixed reward. Upheld: the contributor gets the reward and the bond of the dispute.
+    If the verdict is overturned, the reward returns to the pool, the verdict's signers are slashed, and the disputer
+    gets its bond back with a fixed reward. If it is upheld, the contributor gets the reward and the dispute bond.
     """
-    if is_overturned is None:  # click accepts a flag that is required and missing
-        raise click.UsageError("name your ruling: --overturned or --upheld")
+    if is_overturned is None:  # click does not enforce `required` for a boolean flag
+        raise click.UsageError("pass your ruling: --overturned or --upheld")
     make_call(administration.resolve(TaskId(task), is_overturned=is_overturned), **options)

@@ -1,4 +1,4 @@
-"""`zarathustra admin deploy`: put all contracts on a chain."""
+"""`zarathustra admin deploy`: deploy all contracts, and write the deployment and network files."""
 
 import asyncio
 from collections.abc import Callable
@@ -31,7 +31,7 @@ Write = Callable[[DeploymentRecord], None]
 
 @dataclass(frozen=True)
 class Outputs:
-    """The files that a deployment is written to. `network`: with the nodes, for the option --network."""
+    """The output files of `admin deploy`. The optional network file adds the node URLs, for use with --network."""
 
     deployment: Path
     network: Path | None
@@ -43,14 +43,14 @@ class Outputs:
 
     def __post_init__(self) -> None:
         if (self.network is None) != (self.ipfs_api_url is None):
-            raise click.UsageError("--network-out and --ipfs-api-url need each other")
+            raise click.UsageError("--network-out and --ipfs-api-url must be used together")
         if self.network is None and (self.formats or self.upload_url or self.engines):
             raise click.UsageError("--engine, --format and --upload-url go into the network file: add --network-out")
         if self.network == self.deployment:
-            raise click.UsageError("--out and --network-out name one file")
+            raise click.UsageError("--out and --network-out must be different files")
 
     def reserve(self, stack: ExitStack, *, is_overwriting: bool) -> Write:
-        """Check that all files can be written; return the function that writes them."""
+        """Check that all files are writable before any gas is spent, and return a function that writes them."""
         write_deployment = stack.enter_context(reserve_file(self.deployment, is_overwriting=is_overwriting))
         write_network: WriteFile | None = None
         if self.network is not None:
@@ -68,13 +68,13 @@ class Outputs:
 
 @click.command()
 @click.argument("parameters", type=FILE)
-@click.option("--rpc-url", "rpc_urls", multiple=True, required=True, help="A node of the chain; repeat for others.")
+@click.option("--rpc-url", "rpc_urls", multiple=True, required=True, help="An RPC node's URL. Can be repeated.")
 @click.option(
-    "--chain-id", type=WholeRange(1), required=True, help="The chain that you mean; a node of another one is refused."
+    "--chain-id", type=WholeRange(1), required=True, help="The expected chain id. A node on another chain is rejected."
 )
 @click.option("--out", type=NEW_FILE, required=True, help="The deployment file to write.")
 @click.option("--network-out", type=NEW_FILE, help="Also write a network file, for --network. Needs --ipfs-api-url.")
-@click.option("--ipfs-api-url", help="The IPFS node of the network file.")
+@click.option("--ipfs-api-url", help="The IPFS API URL, for the network file.")
 @click.option(
     "--format",
     "formats",
@@ -97,11 +97,11 @@ class Outputs:
 def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_json: bool, **options: Any) -> None:
     """Deploy all contracts with PARAMETERS (TOML), and write the deployment file.
 
-    `contracts/deployments/example.toml` has all parameters. Your account pays for six or seven transactions and gets
-    no role. Send nothing else with it meanwhile. If the command fails before it writes the file, run it again from
-    the start. It first checks that the chain's randomness and block numbers suit the protocol.
+    `contracts/deployments/example.toml` lists all parameters. The command first checks that the chain's randomness and
+    block numbers suit the protocol. Your account pays for six or seven transactions and gets no role; do not use it for
+    anything else meanwhile. If the command fails before it writes the file, run it again from the start.
 
-    With a table [eigenlayer] in PARAMETERS, it then continues as `zarathustra admin deploy-adapter`.
+    If PARAMETERS has an [eigenlayer] table, the command continues like `zarathustra admin deploy-adapter`.
     """
     outputs = Outputs(
         deployment=options["out"],
@@ -139,7 +139,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
 
 
 def describe_deployment(record: DeploymentRecord) -> dict[str, object]:
-    """Return who may do what in a new deployment."""
+    """Return output rows with a new deployment's block and role holders."""
     return {
         "deployed at": f"block {record.deployed_at} of chain {record.chain_id}",
         **{role.name: format_holders(holders) for role, holders in record.roles.items()},
@@ -149,7 +149,7 @@ def describe_deployment(record: DeploymentRecord) -> dict[str, object]:
 
 
 def _keep(record: DeploymentRecord, write: Write) -> None:
-    """Write the record; print it if that fails now, because it is paid for."""
+    """Write the deployment file. If that fails, print it instead, because the contracts are already paid for."""
     try:
         write(record)
     except OSError as error:

@@ -1,4 +1,4 @@
-"""`zarathustra admin deploy-market` and `admit-market`: a new market beside the old one, for the same operators."""
+"""`zarathustra admin deploy-market` and `admit-market`: add new market contracts that share the same operators."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -25,17 +25,17 @@ number_argument = click.argument("number", type=WholeRange(1, MAX_MARKET))
 
 @click.command("deploy-market")
 @number_argument
-@click.option("--out", type=NEW_FILE, required=True, help="The network file to write: the old one, with the market.")
+@click.option("--out", type=NEW_FILE, required=True, help="Where to write the network file with the new market.")
 @owner_options
 def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_json: bool) -> None:
-    """Deploy market NUMBER, for the operators of the network. The projects of older markets go on where they are.
+    """Deploy an additional market, numbered NUMBER, for the network's operators.
 
-    Your account pays for three transactions and gets no role. Operators start their services with the new file's
-    deployment. Once `zarathustra admin admit-market` has let the market open tasks, everybody else can use the file.
-    The new market supports hidden test sets, even if the older ones do not.
+    Existing projects continue in their own markets. The new market supports hidden test sets, even if the older ones do
+    not. Your account pays for three transactions and gets no role. Operators then restart their services with the new
+    file's deployment. After `zarathustra admin admit-market`, everybody else can use the new file.
     """
     if number in [market.number for market in network.record.markets]:
-        raise Invalid(Reason.BAD_SETTING, "the network file has a market of this number", number=number)
+        raise Invalid(Reason.BAD_SETTING, "the network file already has a market with this number", number=number)
 
     async def run(administrator: Administrator) -> DeploymentRecord:
         await validate_chain(administrator.rpc)
@@ -53,17 +53,17 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
 @number_argument
 @call_options
 def admit(network: NetworkFile, number: int, **options: Any) -> None:
-    """Let market NUMBER of the network file open tasks. It can never be replaced or removed.
+    """Allow market NUMBER of the network file to open tasks. It can never be replaced or removed.
 
-    New projects begin in the newest market. Needs the role PARAMETERS.
+    New projects are created in the newest market. Requires the PARAMETERS role.
     """
     logic = find_market(network.record, number).addresses[abi.AVS_LOGIC]
     make_call(administration.admit_market(number, logic), network=network, **options)
 
 
 def find_market(record: DeploymentRecord, number: int) -> MarketRecord:
-    """Return a later market. Raises Invalid(BAD_SETTING) if the file does not name it."""
+    """Return an additional market by number. Raises Invalid(BAD_SETTING) if the deployment does not have it."""
     for market in record.markets:
         if market.number == number:
             return market
-    raise Invalid(Reason.BAD_SETTING, "the network file has no market of this number", number=number)
+    raise Invalid(Reason.BAD_SETTING, "the network file has no market with this number", number=number)

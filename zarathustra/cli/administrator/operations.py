@@ -1,4 +1,4 @@
-"""`zarathustra admin operations`, `execute` and `cancel`: what waits at the timelock."""
+"""`zarathustra admin operations`, `execute` and `cancel`: manage the timelock's scheduled operations."""
 
 import click
 
@@ -13,11 +13,11 @@ from zarathustra.sdk.operating.administrator import PENDING, build_timelock_read
 
 
 @click.command()
-@click.option("--all", "is_all", is_flag=True, help="Show those that are done or cancelled too.")
+@click.option("--all", "is_all", is_flag=True, help="Also show executed and cancelled operations.")
 @json_option
 @network_file_option
 def operations(network: NetworkFile, is_all: bool, as_json: bool) -> None:
-    """Show the operations that wait at the timelock: what each would call, and from when it can be executed."""
+    """List the timelock's pending operations, with their calls and the time from which they can be executed."""
     every = read_checked(network, lambda rpc: build_timelock_reader(rpc, network.record).fetch_operations())
     shown = [found for found in every if is_all or found.state in PENDING]
     calls = [[describe_call(network.record, call) for call in found.operation.calls] for found in shown]
@@ -35,7 +35,7 @@ def operations(network: NetworkFile, is_all: bool, as_json: bool) -> None:
 @click.argument("operation", type=HASH)
 @owner_options
 def execute(network: NetworkFile, operation: bytes, account: Account, as_json: bool) -> None:
-    """Execute OPERATION, which was scheduled before and whose delay is over. Needs the role EXECUTOR."""
+    """Execute the scheduled OPERATION after its delay. Requires the EXECUTOR role."""
     receipt = administrate(network, account, lambda administrator: execute_operation(administrator, operation))
     echo_receipt(receipt, {"executed": format_data(operation)}, as_json=as_json)
 
@@ -44,7 +44,7 @@ def execute(network: NetworkFile, operation: bytes, account: Account, as_json: b
 @click.argument("operation", type=HASH)
 @owner_options
 def cancel(network: NetworkFile, operation: bytes, account: Account, as_json: bool) -> None:
-    """Cancel OPERATION, which waits at the timelock. Needs the role CANCELLER."""
+    """Cancel the pending timelock OPERATION. Requires the CANCELLER role."""
     receipt = administrate(network, account, lambda administrator: cancel_operation(administrator, operation))
     echo_receipt(receipt, {"cancelled": format_data(operation)}, as_json=as_json)
 

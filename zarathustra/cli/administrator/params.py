@@ -1,4 +1,4 @@
-"""`zarathustra admin params …`: the settings of a deployment."""
+"""`zarathustra admin params`: show and change the contracts' parameters."""
 
 from collections.abc import Mapping
 from dataclasses import asdict, fields, replace
@@ -28,15 +28,15 @@ from zarathustra.sdk.operating.administrator import format_time
 
 @click.group()
 def params() -> None:
-    """Show and change the settings of a deployment."""
+    """Show and change the contracts' parameters."""
 
 
 @params.command()
-@click.option("--token", "tokens", type=ADDRESS, multiple=True, help="Show the least fee of this ERC-20 too.")
+@click.option("--token", "tokens", type=ADDRESS, multiple=True, help="Also show this ERC-20 token's minimum fee.")
 @json_option
 @network_file_option
 def show(network: NetworkFile, tokens: tuple[Address, ...], as_json: bool) -> None:
-    """Show the settings as they are on chain now."""
+    """Show the current on-chain parameters."""
 
     async def fetch(rpc: Rpc) -> tuple[Settings, dict[str, Wei]]:
         fees = {format_data(token): await fetch_min_fee(rpc, network.record, token) for token in tokens}
@@ -48,24 +48,26 @@ def show(network: NetworkFile, tokens: tuple[Address, ...], as_json: bool) -> No
 
 
 @params.command("set")
-@click.option("--min-operators", type=WholeRange(1, 128), help="Operators that a set needs, for later tasks.")
-@click.option("--turn-blocks", type=WholeRange(1, 2**32 - 1), help="Blocks of one operator's turn to post.")
-@click.option("--guilty-slash-bps", type=WholeRange(0, 10_000), help="Slash of a guilty performer, in 1/10,000.")
-@click.option("--conflict-slash-bps", type=WholeRange(0, 10_000), help="Slash for conflicting votes, in 1/10,000.")
+@click.option("--min-operators", type=WholeRange(1, 128), help="Minimum size of the operator set for new tasks.")
+@click.option("--turn-blocks", type=WholeRange(1, 2**32 - 1), help="Length of an operator's turn to post, in blocks.")
+@click.option("--guilty-slash-bps", type=WholeRange(0, 10_000), help="Slash for a rejected proposal, in basis points.")
+@click.option("--conflict-slash-bps", type=WholeRange(0, 10_000), help="Slash for conflicting votes, in basis points.")
 @click.option(
-    "--overturned-slash-bps", type=WholeRange(0, 10_000), help="Slash of an overturned verdict's signers, in 1/10,000."
+    "--overturned-slash-bps",
+    type=WholeRange(0, 10_000),
+    help="Slash for signing an overturned verdict, in basis points.",
 )
 @call_options
 def set_command(network: NetworkFile, **options: Any) -> None:
-    """Change AttestationCenter's parameters; those that you do not name keep their value.
+    """Change AttestationCenter's parameters. Those that you omit keep their value.
 
-    Needs the role PARAMETERS, as `zarathustra admin admit` needs ADMISSION. With `--execute`, name the same values; if
-    another parameter changed meanwhile, run `zarathustra admin execute` with the operation's id.
+    Requires the PARAMETERS role, directly or through the timelock. With `--execute`, pass the same values again. If
+    another parameter has changed meanwhile, run `zarathustra admin execute` with the operation's id instead.
     """
     names = [field.name for field in fields(CenterParameters)]
     changes = {name: value for name in names if (value := options.pop(name)) is not None}
     if not changes:
-        raise click.UsageError("name at least one parameter")
+        raise click.UsageError("pass at least one parameter")
     now = read_checked(network, lambda rpc: fetch_settings(rpc, network.record)).center
     make_call(set_center_parameters(replace(now, **changes)), network=network, **options)
 
@@ -75,16 +77,16 @@ def set_command(network: NetworkFile, **options: Any) -> None:
 @click.argument("min_fee", type=WholeRange(0, 2**96 - 1))
 @call_options
 def set_token_command(token: Address, min_fee: int, **options: Any) -> None:
-    """Set the least fee of new projects in TOKEN, in its smallest unit; 0 forbids the token.
+    """Set the minimum fee of new projects that pay in TOKEN, in its smallest unit. A fee of 0 disallows the token.
 
-    The zero address is the chain's own coin. Never allow a token that rebases, takes a fee on transfers or can freeze
-    the market's balance: credits could then not be paid. Needs the role PARAMETERS.
+    The zero address means ETH. Never allow a token that rebases, charges a fee on transfers, or can freeze the market's
+    balance, because credits might then be impossible to pay. Requires the PARAMETERS role.
     """
     make_call(set_token(token, Wei(min_fee)), **options)
 
 
 def describe_settings(settings: Settings, token_min_fees: Mapping[str, Wei]) -> dict[str, object]:
-    """Return the settings with their units, in the order in which they are shown."""
+    """Return output rows with the parameters and their units, in display order."""
     limits = settings.limits
     return {
         "paused": f"until {format_time(settings.paused_until)}" if settings.is_paused else "no",

@@ -1,4 +1,4 @@
-"""How the commands print what became of a call, and operations at the timelock."""
+"""Output formatting for the admin commands: transaction receipts and timelock operations."""
 
 from collections.abc import Mapping
 from datetime import timedelta
@@ -19,7 +19,7 @@ Result = Receipt | ScheduledOperation
 
 
 def echo_result(result: Result, what: str, *, as_json: bool) -> None:
-    """Print that a call was made, or when it can be."""
+    """Print a call's receipt or, if it was scheduled, when and how to execute it."""
     if isinstance(result, Receipt):
         echo_receipt(result, {"done": what}, as_json=as_json)
     elif as_json:
@@ -31,18 +31,18 @@ def echo_result(result: Result, what: str, *, as_json: bool) -> None:
 
 
 def echo_receipt(receipt: Receipt, what: Mapping[str, str], *, as_json: bool) -> None:
-    """Print that a transaction succeeded."""
+    """Print a successful transaction's hash and block."""
     rows = {**what, "transaction": format_data(receipt.transaction_hash), "block": receipt.block_number}
     echo_answer({**rows, "gas_used": receipt.gas_used}, rows, as_json=as_json)
 
 
 def describe(call: AdminCall, record: DeploymentRecord) -> str:
-    """Return the call as text."""
+    """Format an admin call as text, such as `AvsGovernance.admit(0x…)`."""
     return describe_call(record, call.to_timelock_call(record))
 
 
 def operation_to_document(found: ScheduledOperation) -> dict[str, Any]:
-    """Return what is known of an operation as JSON values, without its calls."""
+    """Return a timelock operation's id, state and timing as JSON values."""
     return {
         "operation": format_data(found.operation_id),
         "state": found.state.value,
@@ -52,7 +52,7 @@ def operation_to_document(found: ScheduledOperation) -> dict[str, Any]:
 
 
 def format_ready(found: ScheduledOperation) -> str:
-    """Return from when an operation can be executed: absolute and relative."""
+    """Format when an operation becomes executable, as a date and as the time left."""
     if found.state is OperationState.READY:
         return "now"
     when = format_time(found.ready_at)

@@ -1,4 +1,4 @@
-"""`zarathustra admin roles` and `check`: who may do what, and whether the contracts are those of the file."""
+"""`zarathustra admin roles` and `check`: show the role holders, and verify the contracts against the network file."""
 
 import click
 
@@ -25,7 +25,7 @@ from zarathustra.sdk.network import NetworkFile
 @json_option
 @network_file_option
 def roles(network: NetworkFile, as_json: bool) -> None:
-    """Show the holders of each role, as the chain says now and as they were at deployment."""
+    """Show who holds each role now, and who held it at deployment."""
     record = network.record
     now = read_checked(network, lambda rpc: fetch_role_holders(rpc, record.addresses, record.deployed_at))
     echo_answer(roles_to_document(record, now), describe_roles(record, now), as_json=as_json)
@@ -35,10 +35,10 @@ def roles(network: NetworkFile, as_json: bool) -> None:
 @json_option
 @network_file_option
 def check(network: NetworkFile, as_json: bool) -> None:
-    """Compare the deployment in the network file with the chain: code, wiring, and all that never changes.
+    """Verify the contracts against the network file: their code, their links to each other, and their fixed values.
 
     Fails with `wrong_deployment` at the first difference, and with `unfit_chain` if the chain's randomness or block
-    numbers do not fit the protocol. Also shows the stake source, and what administrators changed since then.
+    numbers do not suit the protocol. Also shows the stake source, and the parameters that changed since deployment.
     """
     record = network.record
 
@@ -75,7 +75,7 @@ def _describe_source(source: Address, adapter: Adapter | None) -> dict[str, str]
 
 
 def describe_roles(record: DeploymentRecord, now: RoleHolders) -> dict[str, object]:
-    """Return each role's holders as text; those at deployment only if they differ."""
+    """Return output rows with each role's holders, and its holders at deployment if they differ."""
     fixed = {"resolver": record.parameters.resolver, "treasury": record.parameters.treasury}
     if Role.RESOLVER in record.roles:
         del fixed["resolver"]

@@ -1,1 +1,1 @@
-"""Commands of operators."""
+"""CLI commands for operators: `zarathustra operator`, `topics` and `dead-letters`."""

@@ -1,4 +1,4 @@
-"""`zarathustra operator back`, `read-backing` and `slash-backing`: the single steps of restaking."""
+"""`zarathustra operator back`, `read-backing` and `slash-backing`: the individual steps of restaking."""
 
 from typing import Any
 
@@ -8,18 +8,21 @@ from zarathustra.chain.port import Receipt
 from zarathustra.chain.standing import fetch_standing
 from zarathustra.cli.administrator.results import echo_receipt
 from zarathustra.cli.context import HASH, owner_options
+from zarathustra.cli.operator.restaking import describe_restaking
 from zarathustra.cli.operator.stake import operator_argument, run_with_account, send_call
 from zarathustra.core.types import Address, OperatorId, Wei
 from zarathustra.sdk.client import Client
+from zarathustra.sdk.operating.restaking import Restaking, fetch_restaking
 
 
 @click.command()
 @operator_argument
 @owner_options
 def back(operator: Address, **options: Any) -> None:
-    """Let your stake at the network's stake source vote for OPERATOR, and be slashed for it, until it has exited.
+    """Link your stake in the network's stake source to OPERATOR, until the operator has exited.
 
-    The operator still needs the minimum stake here. For EigenLayer, `operator register --restake` does all the steps.
+    The stake adds to the operator's votes, and is slashed with it. The operator still needs the minimum deposit. For
+    EigenLayer, `operator register --restake` does all the steps.
     """
     send_call("backed", operator, lambda client, one: client.governance.back_operator(one), **options)
 
@@ -28,20 +31,21 @@ def back(operator: Address, **options: Any) -> None:
 @operator_argument
 @owner_options
 def read(operator: Address, as_json: bool, **options: Any) -> None:
-    """Read the stake that backs OPERATOR. Any account may.
+    """Update OPERATOR's votes from its restaked stake. Any account can do this, and keepers do it automatically.
 
-    Less stake counts from the next sealed set on. More counts if it is still there when you read again, after the
-    network's activation delay.
+    A decrease applies from the next sealed operator set. An increase applies only if a second reading, after the
+    network's activation delay, confirms it.
     """
 
-    async def work(client: Client) -> tuple[Receipt, Wei]:
+    async def work(client: Client) -> tuple[Receipt, Wei, Restaking | None]:
         reader = client.reader
         one = (await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))).operator
         votes = await client.governance.fetch_backing(one)
-        return await client.governance.read_backing(one), votes
+        return await client.governance.read_backing(one), votes, await fetch_restaking(reader, one)
 
-    receipt, votes = run_with_account(work, **options)
-    echo_receipt(receipt, {"votes of this stake": str(votes)}, as_json=as_json)
+    receipt, votes, restaking = run_with_account(work, **options)
+    rows = {"votes of this stake": str(votes)} | describe_restaking(restaking, options["network"].record.parameters)
+    echo_receipt(receipt, rows, as_json=as_json)
 
 
 @click.command("slash-backing")
@@ -49,7 +53,7 @@ def read(operator: Address, as_json: bool, **options: Any) -> None:
 @click.argument("case", type=HASH)
 @owner_options
 def slash(operator: Address, case: bytes, **options: Any) -> None:
-    """Execute the pending slash of OPERATOR in CASE, which `operator status` shows. Keepers do this by themselves."""
+    """Execute the pending slash of OPERATOR in CASE, which `operator status` shows. Keepers do this automatically."""
     send_call(
         "slashed the backing of", operator, lambda client, one: client.governance.slash_backing(one, case), **options
     )

@@ -1,6 +1,6 @@
-"""What must be right before an operator can earn. Each check says what it found, or raises why the operator cannot.
+"""The health checks of `operator doctor`. Each returns a short status, or raises an error that names the problem.
 
-Kafka's client is an extra, and loaded by the checks that use it.
+The Kafka client is an optional dependency, so only the checks that use it import it.
 """
 
 import shutil
@@ -31,15 +31,15 @@ from zarathustra.sdk.operating.restaking import fetch_restaking
 from zarathustra.store.endpoints import list_endpoints
 from zarathustra.store.fetch import Fetcher
 
-MAX_HEAD_SECONDS: Final = 300  # as the services' MAX_HEAD_SECONDS
-MAX_AHEAD_SECONDS: Final = 120  # blocks decide what is due; only logins and certificates need the clock
-MIN_FREE_BYTES: Final = 1 << 30  # votes of years, and the aggregator's table
+MAX_HEAD_SECONDS: Final = 300  # same as the services' MAX_HEAD_SECONDS
+MAX_AHEAD_SECONDS: Final = 120  # deadlines count blocks; only logins and TLS certificates need the clock
+MIN_FREE_BYTES: Final = 1 << 30  # room for years of votes, and the aggregator's table
 ANSWER_SECONDS: Final = 10.0
 
 
 @dataclass(frozen=True)
 class Setup:
-    """What the operator's services would run with."""
+    """The configuration to check: the keys, network and settings that the operator's services would use."""
 
     keys: KeyFolder
     network: NetworkFile
@@ -54,7 +54,7 @@ class Setup:
 
 @dataclass(frozen=True)
 class Check:
-    """One check, and what helps when it fails. `run` raises Invalid or Retry then."""
+    """A named health check. `run` raises Invalid or Retry on failure, and `cure` tells the user how to fix it."""
 
     name: str
     run: Callable[[Setup], Awaitable[str]]
@@ -67,7 +67,7 @@ async def check_keys(setup: Setup) -> str:
 
 
 async def check_nodes(setup: Setup) -> str:
-    """Ask each node alone: the services use the next one only when one fails."""
+    """Check each RPC node separately, because failover would hide a broken one."""
     heads = []
     for url in setup.network.rpc_urls:
         async with HttpRpc([url], chain_id=setup.network.record.chain_id) as rpc:
@@ -81,7 +81,7 @@ async def check_nodes(setup: Setup) -> str:
 
 
 async def check_clock(setup: Setup) -> str:
-    """Compare with the newest block: it cannot be from the future."""
+    """Check that the local clock is not behind the newest block's timestamp."""
     ahead = (await fetch_head(setup.reader.rpc)).timestamp_s - time.time()
     if ahead > MAX_AHEAD_SECONDS:
         raise Invalid(Reason.WRONG_CLOCK, "the clock is behind the chain", seconds=round(ahead, 1))
@@ -115,12 +115,12 @@ async def check_seat(setup: Setup) -> str:
     standing = await setup.fetch_standing()
     seat = await fetch_seat(setup.reader, standing)
     if seat is None:
-        raise Invalid(Reason.NOT_ACTIVE, "the newest sealed set lacks the operator", version=standing.set_version)
+        raise Invalid(Reason.NOT_ACTIVE, "the operator is not in the newest sealed set", version=standing.set_version)
     if seat.operator_id != setup.keys.operator_id:
         signing_address = format_address(Address(seat.operator_id))
-        raise Invalid(Reason.NOT_ACTIVE, "the sealed set has another signing key", signing_address=signing_address)
+        raise Invalid(Reason.NOT_ACTIVE, "the sealed set has a different signing key", signing_address=signing_address)
     if seat.public_key != setup.keys.voting_key:
-        raise Invalid(Reason.BAD_KEY, "the sealed set has another voting key", public_key=seat.public_key.hex())
+        raise Invalid(Reason.BAD_KEY, "the sealed set has a different voting key", public_key=seat.public_key.hex())
     return f"version {standing.set_version}, slot {seat.slot}"
 
 
@@ -148,7 +148,7 @@ async def check_topics(setup: Setup) -> str:
     missing = await fetch_missing_topics(setup.bus, needed)
     if missing:
         raise Invalid(Reason.BAD_SETTING, "topics are missing", count=len(missing), first=missing[0])
-    return "all there"
+    return "all exist"
 
 
 async def check_store(setup: Setup) -> str:
@@ -190,32 +190,34 @@ async def check_formats(setup: Setup) -> str:
     required = setup.network.network.required_formats
     if missing := [name for name in required if name not in setup.formats]:
         why = f"your performer would skip projects that need {' or '.join(missing)}"
-        raise Invalid(Reason.NOT_ENABLED, f"{why}: the network file calls for FORMATS={','.join(required)}")
+        raise Invalid(Reason.NOT_ENABLED, f"{why}: the network file requires FORMATS={','.join(required)}")
     return ", ".join(setup.formats) or "none needed"
 
 
 async def check_disk(setup: Setup) -> str:
     free = shutil.disk_usage(setup.keys.path).free
     if free < MIN_FREE_BYTES:
-        raise Invalid(Reason.DISK_FULL, "too little space is left", free_bytes=free, needed_bytes=MIN_FREE_BYTES)
+        raise Invalid(Reason.DISK_FULL, "the disk is nearly full", free_bytes=free, needed_bytes=MIN_FREE_BYTES)
     return f"{free >> 30} GiB free"
 
 
 CHECKS: Final = (
-    Check("keys", check_keys, "Restore the folder from your copy; its files need mode 600 and one password."),
+    Check("keys", check_keys, "Restore the folder from a backup. Its files need mode 600 and the same password."),
     Check("nodes", check_nodes, "Wait until the node has caught up, or correct rpc_urls in the network file."),
-    Check("clock", check_clock, "Let a time service such as chrony set the clock."),
-    Check("registration", check_registration, "Run `zarathustra operator register`; a jailed one needs `unjail`."),
+    Check("clock", check_clock, "Synchronize the clock, for example with chrony."),
+    Check("registration", check_registration, "Run `zarathustra operator register`, or `unjail` if it is jailed."),
     Check("stake", check_stake, "Run `zarathustra operator top-up`."),
     Check("restaking", check_restaking, "See docs/guides/restaking.md."),
     Check(
         "sealed set", check_seat, "Run `zarathustra operator seal` when the activation delay and the epoch are over."
     ),
-    Check("gas", check_gas, "Run `zarathustra operator fund`, or send coins to the account."),
-    Check("kafka", check_kafka, "Correct KAFKA_BOOTSTRAP_SERVERS and the settings of the login."),
+    Check("gas", check_gas, "Run `zarathustra operator fund`, or send ETH to the account."),
+    Check("kafka", check_kafka, "Correct KAFKA_BOOTSTRAP_SERVERS and the other KAFKA_… variables."),
     Check("topics", check_topics, "Run `zarathustra topics --operator` with the same folder."),
     Check("store", check_store, "Start your IPFS node, or correct ipfs_api_url in the network file."),
-    Check("evaluator", check_evaluator, "Start or reconfigure the evaluator service, or name it with --evaluator."),
+    Check(
+        "evaluator", check_evaluator, "Start or reconfigure the evaluator service, or pass its address in --evaluator."
+    ),
     Check("formats", check_formats, "Set it for the performer and for this command, once all operators have upgraded."),
     Check("disk", check_disk, "Free some space, or move the folder."),
 )

@@ -1,4 +1,4 @@
-"""`zarathustra dead-letters`: the records that a service gave up, and how it gets them again."""
+"""`zarathustra dead-letters`: list, show and replay the records in a service's dead-letter queue."""
 
 import asyncio
 import json
@@ -23,15 +23,15 @@ from zarathustra.core.reasons import Reason
 
 NAME = re.compile(r"([0-9]{1,9})/([0-9]{1,18})")
 ROW = "{name:<12}  {time:<16}  {reason:<24}  {source}"
-STREAM = "aggregator."  # its group has no retry topic: what it refuses once, it refuses again
+STREAM = "aggregator."  # this consumer group has no retry topic, because it would reject the same record again
 
 
 @click.group("dead-letters")
 def dead_letters() -> None:
-    """Show the records that a service gave up, and let it try them again.
+    """Inspect and replay the Kafka records that a service failed to process.
 
-    GROUP is the service's consumer group, such as `validator.ADDRESS`. A letter's name is PARTITION/OFFSET. The brokers
-    and the login are those of the settings KAFKA_… in docs/reference/settings.md.
+    GROUP is the service's consumer group, such as `validator.ADDRESS`. A dead letter's name is PARTITION/OFFSET. The
+    brokers and credentials come from the KAFKA_… variables in docs/reference/settings.md.
     """
 
 
@@ -39,12 +39,12 @@ def dead_letters() -> None:
 @click.argument("group")
 @json_option
 def list_letters(group: str, as_json: bool) -> None:
-    """List the dead letters of GROUP, the oldest first."""
+    """List the dead letters of GROUP, oldest first."""
     asyncio.run(_list(load_access(), group, as_json=as_json))
 
 
 async def _list(access: BusAccess, group: str, *, as_json: bool) -> None:
-    """Print each letter as it comes: a topic may hold more than the memory does."""
+    """Stream the dead letters to stdout, because the topic may not fit in memory."""
     count = 0
     async for letter in iter_topic(access, group_topics(group).dead_letters):
         count += 1
@@ -81,7 +81,7 @@ def show(group: str, name: str, as_json: bool) -> None:
 @click.argument("names", metavar="NAME...", nargs=-1, required=True)
 @json_option
 def replay(group: str, names: tuple[str, ...], as_json: bool) -> None:
-    """Let the service handle dead letters of GROUP again, once their cause is cured. They stay in the list."""
+    """Send dead letters of GROUP to the service again, after you have fixed their cause. They stay in the list."""
     asyncio.run(_replay(load_access(), group, names))
     if as_json:
         echo_json({"group": group, "replayed": names})
@@ -90,7 +90,7 @@ def replay(group: str, names: tuple[str, ...], as_json: bool) -> None:
 
 
 def describe(letter: Delivery) -> dict[str, str]:
-    """Say what a dead letter is. Its texts quote strangers."""
+    """Return a dead letter's fields for display. They are escaped, because they can contain untrusted text."""
     headers = {name: letter.record.headers.get(name, b"").decode(errors="replace") for name in Header}
     source = f"{headers[Header.SOURCE_TOPIC]} {headers[Header.SOURCE_PARTITION]}/{headers[Header.SOURCE_OFFSET]}"
     described = {
@@ -105,7 +105,7 @@ def describe(letter: Delivery) -> dict[str, str]:
 
 async def _replay(access: BusAccess, group: str, names: tuple[str, ...]) -> None:
     if group.startswith(STREAM):
-        raise Invalid(Reason.BAD_ARGUMENT, "the aggregator's stream takes no record again", group=group)
+        raise Invalid(Reason.BAD_ARGUMENT, "the aggregator's dead letters cannot be replayed", group=group)
     letters = await _find(access, group, names)
     now_ms = int(time.time() * 1_000)
     records = [build_replay(letter, topic=group_topics(group).retry, now_ms=now_ms) for letter in letters]
@@ -114,7 +114,7 @@ async def _replay(access: BusAccess, group: str, names: tuple[str, ...]) -> None
 
 
 async def _find(access: BusAccess, group: str, names: Sequence[str]) -> list[Delivery]:
-    """Return the dead letters with these names, in their order. Raises Invalid(BAD_ARGUMENT) if one is missing."""
+    """Fetch the named dead letters, in the given order. Raises Invalid(BAD_ARGUMENT) if one is missing."""
     places = [(int(found[1]), int(found[2])) for found in filter(None, map(NAME.fullmatch, names))]
     found = await fetch_records(access, group_topics(group).dead_letters, places)
     letters = {_name(letter): letter for letter in found}

@@ -1,4 +1,4 @@
-"""`zarathustra operator doctor`: what keeps an operator from earning, and what helps."""
+"""`zarathustra operator doctor`: run the health checks, and print each problem with its fix."""
 
 import asyncio
 import os
@@ -27,7 +27,7 @@ class DoctorSettings(BusSettings):
 
 @dataclass(frozen=True)
 class Finding:
-    """What one check found."""
+    """The result of one health check. `error` is None if it passed."""
 
     check: Check
     text: str
@@ -35,7 +35,7 @@ class Finding:
 
     @property
     def status(self) -> int:
-        """The exit status that the finding alone would give."""
+        """The command's exit status if this were the only finding."""
         return find_status(self.error) if self.error else 0
 
 
@@ -46,17 +46,17 @@ class Finding:
     envvar="EVALUATOR_URL",
     default="tcp:127.0.0.1:9500",
     show_default=True,
-    help="The evaluator service: tcp:host:port or unix:/path.",
+    help="Address of the evaluator service: tcp:host:port or unix:/path.",
 )
-@click.option("--skip", type=click.Choice([check.name for check in CHECKS]), multiple=True, help="Leave out a check.")
+@click.option("--skip", type=click.Choice([check.name for check in CHECKS]), multiple=True, help="Skip this check.")
 @json_option
 @services_network_option
 def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, ...], as_json: bool) -> None:
-    """Check all that the operator whose keys are in FOLDER needs; say what is wrong and what helps.
+    """Check the setup of the operator whose keys are in FOLDER, and explain how to fix each problem.
 
-    The brokers and the login are those of the settings KAFKA_… in docs/reference/settings.md. Without a network file,
-    ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL count, as for the services, and NETWORK_ENGINES lists the engines
-    that the evaluator must have. FORMATS is read too.
+    The Kafka brokers and credentials come from the KAFKA_… variables in docs/reference/settings.md, and the enabled
+    formats from FORMATS. Without a network file, the command reads ETH_RPC_URLS, DEPLOYMENT_FILE and IPFS_API_URL like
+    the services do, and NETWORK_ENGINES for the engines that the evaluator must support.
     """
     settings = load_settings(DoctorSettings, os.environ)
 
@@ -71,7 +71,7 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     else:
         click.echo("\n".join(map(_format, findings)))
     statuses = {finding.status for finding in findings} - {0}
-    click.get_current_context().exit(min(statuses, default=0))  # what a person must change counts more than waiting
+    click.get_current_context().exit(min(statuses, default=0))  # a permanent error outranks a temporary one
 
 
 async def _run(check: Check, setup: Setup) -> Finding:

@@ -1,4 +1,4 @@
-"""`zarathustra operator init`: from a network file to a registered operator that one more command starts."""
+"""`zarathustra operator init`: create keys, register an operator, and write its Compose or Helm configuration."""
 
 import asyncio
 import os
@@ -48,30 +48,38 @@ POLL_SECONDS: Final = 3.0
 
 def _parse_overrides(_context: click.Context, _parameter: click.Parameter, texts: tuple[str, ...]) -> dict[str, str]:
     if not all(re.fullmatch("[A-Z][A-Z0-9_]+=.*", text) and text.isprintable() for text in texts):
-        raise click.BadParameter("write NAME=VALUE, such as WORKERS=2")
+        raise click.BadParameter("expected NAME=VALUE, such as WORKERS=2")
     return {name: value for name, _, value in (text.partition("=") for text in texts)}
 
 
 def _parse_image(_context: click.Context, _parameter: click.Parameter, text: str) -> tuple[str, str]:
     if not (found := re.fullmatch(r"((?:[\w.:-]+/)*[a-z0-9._-]+)(?::([\w.-]+))?", text)):
-        raise click.BadParameter("write REPOSITORY or REPOSITORY:TAG")
+        raise click.BadParameter("expected REPOSITORY or REPOSITORY:TAG")
     return found[1], found[2] or VERSION
 
 
 @click.command()
 @click.argument("folder", type=FOLDER)
 @click.option(
-    "--for", "platform", type=click.Choice(["compose", "kubernetes"]), required=True, help="What runs the services."
+    "--for", "platform", type=click.Choice(["compose", "kubernetes"]), required=True, help="Where the services run."
 )
 @click.option("--network", envvar="ZARATHUSTRA_NETWORK", type=FILE, help="The network file.")
 @click.option("--kafka", help="The network's brokers, host:port, comma-separated. Default: KAFKA_BOOTSTRAP_SERVERS.")
-@click.option("--stake", type=AMOUNT, help="What you stake, such as '32 ETH'. Default: the network's minimum.")
+@click.option("--stake", type=AMOUNT, help="Your deposit, such as '32 ETH'. Default: the network's minimum.")
 @restake_option
 @click.option(
-    "--gas", type=AMOUNT, default="0.1 ETH", show_default=True, help="For the signing key and the keeper each."
+    "--gas",
+    type=AMOUNT,
+    default="0.1 ETH",
+    show_default=True,
+    help="Gas money for the signing account and the keeper's account, each.",
 )
 @click.option(
-    "--image", default="zarathustra", callback=_parse_image, show_default=True, help="The image, with an optional tag."
+    "--image",
+    default="zarathustra",
+    callback=_parse_image,
+    show_default=True,
+    help="The container image, with an optional tag.",
 )
 @click.option("--namespace", default="zarathustra", show_default=True, help="The Kubernetes namespace.")
 @click.option(
@@ -102,7 +110,7 @@ def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> 
         if as_json or not sys.stdin.isatty():
             raise click.UsageError("cannot ask for confirmation here; nothing is missing, so add --yes to continue")
         click.confirm("continue", abort=True)
-    setup.install()  # first, so that a refusal by Kafka or the cluster costs nothing
+    setup.install()  # before paying, so that an error from Kafka or the cluster costs nothing
     if costs.is_due:
         setup.pay(costs)
     setup.show_next_steps()
@@ -110,7 +118,7 @@ def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> 
 
 @dataclass(frozen=True)
 class Setup:
-    """The steps of `init`. `bus` is the error instead if Kafka's settings are wrong."""
+    """The steps of `operator init`. If the Kafka settings are invalid, `bus` holds the error."""
 
     steps: Steps
     network: NetworkFile
@@ -120,14 +128,14 @@ class Setup:
     settings: ServiceSettings
     stake: Wei
     gas: Wei
-    percent: int | None  # to restake
+    percent: int | None  # share of the delegated EigenLayer stake to allocate; None without --restake
 
     @property
     def keys(self) -> KeyFolder:
         return self.platform.keys
 
     def check(self, *, is_waiting: bool) -> tuple[Costs, str | None]:
-        """Return the costs, and where the keys would be copied. Raises Invalid with everything that is missing."""
+        """Return the costs, and where the keys would be copied. Raises Invalid listing all missing prerequisites."""
         missing, upload = self.settings.find_unreachable() | self._check_kafka(), None
         if "kafka" in missing and isinstance(self.bus, Invalid):
             missing.pop("KAFKA_BOOTSTRAP_SERVERS", None)
@@ -159,11 +167,11 @@ class Setup:
         return costs, await fetch_obstacles(reader, self.network.record, owner, costs)
 
     def _check_single(self, *, is_uploaded: bool) -> dict[str, str]:
-        """Refuse to set the same keys up for a second platform, cluster or namespace."""
+        """Report a problem if these keys were already set up for another platform, cluster or namespace."""
         for file in (self.keys.path / ENV_FILE, self.keys.path / VALUES_FILE):
             if file.exists() and not (file == self.platform.file and is_uploaded):
                 risk = "these keys were set up elsewhere, and two validators with one voting key are slashed"
-                return {"move": f"{risk}. Stop the old one, move its vote log, then delete {file}"}
+                return {"move": f"{risk}. Stop the old one, move its votes (`export-votes`), then delete {file}"}
         return {}
 
     def _check_kafka(self) -> dict[str, str]:
@@ -194,18 +202,18 @@ class Setup:
             self.steps.add("copy keys to", upload)
 
     def install(self) -> None:
-        """Create the topics, and once only the settings: the user may have edited them since."""
+        """Create the Kafka topics, and write the settings file unless it exists: the user may have edited it."""
         from zarathustra.bus.kafka.operator_topics import create_operator_topics
 
         if isinstance(self.bus, BusAccess):
             created = asyncio.run(create_operator_topics(self.bus, self.keys.operator_id))
-            self.steps.add("topics", f"{len(created)} created" if created else "all there", topics=created)
+            self.steps.add("topics", f"{len(created)} created" if created else "all exist", topics=created)
         file = self.platform.file
         if file.exists():
             self.steps.add("settings", f"{file} is kept: to apply other options, delete it first", file=str(file))
             return
         self.platform.install(self.settings)
-        write_file(file, self.platform.format_file(self.settings).encode())  # last: it marks this step as done
+        write_file(file, self.platform.format_file(self.settings).encode())  # written last, to mark the step as done
         self.steps.add("settings", file, file=str(file))
 
     def pay(self, costs: Costs) -> None:
@@ -219,7 +227,7 @@ class Setup:
         async def work(client: Client) -> None:
             for transfer, payment in zip(transfers, payments, strict=True):
                 await client.sender.send_once(transfer, payment)
-            if costs.stake:  # it needs no journal: the contract refuses a second registration
+            if costs.stake:  # needs no payment journal, because the contract rejects a second registration
                 await register_keys(client, self.keys, stake=costs.stake, stake_token=record.parameters.stake_token)
             if costs.restaking:
                 await restake(client, self.keys.operator_id, costs.restaking)
@@ -257,7 +265,7 @@ class Setup:
 
 
 def _open_setup(folder: Path, steps: Steps, options: Mapping[str, Any]) -> Setup:
-    """Load or create the account and the keys."""
+    """Load or create the owner's account and the operator's keys, and collect the command's options."""
     network_file, account = find_or_create_profile(options["network"], options["key_file"], options["password_file"])
     network = load_network_file(network_file)
     try:
@@ -290,7 +298,7 @@ def _open_keys(folder: Path, steps: Steps) -> KeyFolder:
         create_keys(folder)
         write_file(folder / ".gitignore", b"*\n")
     else:
-        keys.validate()  # gas sent to a key that does not open is lost
+        keys.validate()  # gas money sent to a key that cannot be decrypted would be lost
     steps.add("keys", f"{folder} ({'new; ' if is_new else ''}back it up)")
     steps.add("operator", format_address(Address(keys.operator_id)), operator=keys.operator_id)
     return keys

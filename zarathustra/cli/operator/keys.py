@@ -1,4 +1,4 @@
-"""`zarathustra operator keygen`, `fund`, `rotate` and `export-env`: an operator's keys, and what they need."""
+"""`zarathustra operator keygen`, `fund`, `rotate` and `export-env`: create, fund and configure an operator's keys."""
 
 import shlex
 from pathlib import Path
@@ -38,9 +38,9 @@ from zarathustra.signing.keystore import read_address
 @click.argument("folder", type=FOLDER)
 @json_option
 def keygen(folder: Path, as_json: bool) -> None:
-    """Draw the keys of a new operator into FOLDER: signing.json, voting.json, keeper.json, and their password.
+    """Generate a new operator's keys in FOLDER: signing.json, voting.json, keeper.json, and their password.
 
-    Keep a copy in a safe place. Then send coins for gas to the signing and the keeper's address: see `fund`.
+    Back the folder up. Then send ETH for gas to the signing and keeper addresses with `zarathustra operator fund`.
     """
     keys = create_keys(folder)
     signing, keeper = Address(keys.operator_id), keys.keeper_address
@@ -54,9 +54,9 @@ def keygen(folder: Path, as_json: bool) -> None:
 @click.argument("amount", type=AMOUNT)
 @owner_options
 def fund(folder: Path, amount: Wei, as_json: bool, **options: Any) -> None:
-    """Send AMOUNT for gas to the signing account and to the keeper's, whose keys are in FOLDER.
+    """Send AMOUNT for gas to each of the signing and keeper accounts whose keys are in FOLDER.
 
-    Your account pays. What is left there belongs to whoever has the keys.
+    Your account pays. Anyone who has those keys can spend the remaining balance.
     """
     accounts = KeyFolder(folder).gas_accounts
     deployment, payer = options["network"].record.deployment, options["account"].address
@@ -76,10 +76,10 @@ def fund(folder: Path, amount: Wei, as_json: bool, **options: Any) -> None:
 @click.argument("folder", type=FOLDER)
 @owner_options
 def rotate(folder: Path, as_json: bool, **options: Any) -> None:
-    """Replace the signing key of the operator whose keys are in FOLDER, from the next sealed set on.
+    """Replace the signing key of the operator whose keys are in FOLDER, starting with the next sealed set.
 
-    The new key is FOLDER/signing-next.json. Send it coins for gas. Put it in the place of signing.json, and restart the
-    services, when the next set is sealed.
+    The new key is written to FOLDER/signing-next.json. Send it ETH for gas. Once the next set is sealed, rename it to
+    signing.json and restart the services.
     """
     keys = KeyFolder(folder)
     encoded_key = load_backend(FAST).g1_to_eip2537(keys.voting_key)
@@ -100,9 +100,9 @@ def rotate(folder: Path, as_json: bool, **options: Any) -> None:
 @json_option
 @network_file_option
 def export_env(network: NetworkFile, folder: Path, kafka: str, as_json: bool) -> None:
-    """Print the settings of the services of the operator whose keys are in FOLDER, as lines for a shell or a file.
+    """Print the environment variables for the services of the operator whose keys are in FOLDER.
 
-    Writes FOLDER/deployment.json, which they read.
+    It also writes FOLDER/deployment.json, which the services read.
     """
     keys = KeyFolder(folder.absolute())
     deployment_file = keys.path / "deployment.json"

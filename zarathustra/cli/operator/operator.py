@@ -1,4 +1,4 @@
-"""`zarathustra operator …`: keys, stake and state of an operator."""
+"""The `zarathustra operator` command group."""
 
 import click
 
@@ -22,7 +22,7 @@ from zarathustra.cli.operator.votes import export_votes, import_votes
 
 @click.group()
 def operator() -> None:
-    """Run an operator: keys, stake, state, and what is wrong with it."""
+    """Set up and manage an operator: keys, stake, status and health checks."""
 
 
 for command in (

@@ -1,4 +1,4 @@
-"""The option --restake, and how commands print an operator's restaked stake."""
+"""The --restake option, and text and JSON output for an operator's restaked stake."""
 
 import click
 
@@ -13,12 +13,12 @@ restake_option = click.option(
     "percent",
     metavar="PERCENT",
     type=WholeRange(1, 100),
-    help="Also vote with this part of the stake that is delegated to your account in EigenLayer. It becomes slashable.",
+    help="Also vote with this percentage of the stake delegated to your account in EigenLayer. It becomes slashable.",
 )
 
 
 def describe_restaking(restaking: Restaking | None, parameters: DeploymentParameters) -> dict[str, str]:
-    """Return rows with the restaked stake and its votes."""
+    """Return output rows with an operator's restaked stake and the votes that it gives."""
     if restaking is None or restaking.backed is None:
         return {}
     backed, allocation, token = restaking.backed, restaking.allocation, parameters.stake_token
@@ -32,7 +32,7 @@ def describe_restaking(restaking: Restaking | None, parameters: DeploymentParame
 
 
 def build_document(restaking: Restaking | None, parameters: DeploymentParameters) -> dict[str, object] | None:
-    """Return the same as JSON values."""
+    """Return an operator's restaked stake, pending slashes and problems as JSON values."""
     if restaking is None:
         return None
     backed = restaking.backed

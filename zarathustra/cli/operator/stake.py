@@ -1,4 +1,4 @@
-"""`zarathustra operator register`, `status`, and what else the owner of an operator does with its stake."""
+"""`zarathustra operator register`, `status`, `top-up`, `claim` and the other commands that manage stake."""
 
 from collections.abc import Awaitable, Callable, Mapping, Sequence
 from pathlib import Path
@@ -48,7 +48,7 @@ operator_argument = click.argument("operator", type=OPERATOR)
 
 
 def run_with_account(work: Callable[[Client], Awaitable[T]], *, network: NetworkFile, account: Account) -> T:
-    """Run `work` with the account, on contracts that are those of the network file: stakes would go elsewhere."""
+    """Run `work` with the account, after verifying the contracts, so that stake cannot go to a wrong address."""
 
     async def run(client: Client) -> T:
         await validate_deployment(client.reader.rpc, network.record)
@@ -68,8 +68,9 @@ def register(
 ) -> None:
     """Register the operator whose keys are in FOLDER. Your account pays the stake, and only it can withdraw it.
 
-    The operator takes part from the next sealed set on: see `zarathustra operator seal`. With --restake, your account
-    must be an operator in EigenLayer. Finished steps are then skipped, so a registered operator can run it too.
+    The operator starts voting with the first operator set that is sealed after the network's activation delay. With
+    --restake, your account must be an operator in EigenLayer. Finished steps are then skipped, so you can also add
+    restaked stake to a registered operator.
     """
     if stake is None and percent is None:
         raise click.UsageError("Missing option '--stake'.")
@@ -99,7 +100,7 @@ def register(
 
 
 async def _plan(client: Client, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, percent: int) -> Costs:
-    """Return what is left to do to register and restake. Raises Invalid with all obstacles."""
+    """Return the remaining costs of registering and restaking. Raises Invalid listing every obstacle."""
     costs = await fetch_costs(client.reader, record, keys, stake=stake, gas=Wei(0))
     costs = await add_restaking(client.reader, costs, keys, owner=client.address, percent=percent)
     if obstacles := await fetch_obstacles(client.reader, record, client.address, costs):
@@ -151,9 +152,9 @@ def _describe(standing: Standing, seat: Operator | None, stake_token: Address) -
 @click.argument("amount", type=AMOUNT)
 @owner_options
 def top_up(operator: Address, amount: Wei, **options: Any) -> None:
-    """Add AMOUNT to an operator's stake. It counts from the next sealed set on.
+    """Add AMOUNT to an operator's stake.
 
-    Interrupted, the same command goes on: it pays once.
+    If the command is interrupted, run it again: it never pays twice.
     """
     record, account = options["network"].record, options["account"]
     token = record.parameters.stake_token
@@ -171,7 +172,7 @@ def top_up(operator: Address, amount: Wei, **options: Any) -> None:
 @operator_argument
 @owner_options
 def claim(operator: Address, as_json: bool, **options: Any) -> None:
-    """Credit an operator's fees to its rewards receiver, who takes them with `zarathustra account withdraw`."""
+    """Credit an operator's fees to its rewards receiver, which can then run `zarathustra account withdraw`."""
 
     async def work(client: Client) -> tuple[Receipt, Sequence[Credited]]:
         reader = client.reader
@@ -191,7 +192,7 @@ def claim(operator: Address, as_json: bool, **options: Any) -> None:
 @operator_argument
 @owner_options
 def unjail(operator: Address, **options: Any) -> None:
-    """Bring a jailed operator back, once its stake is the minimum or more."""
+    """Reactivate a jailed operator. Its stake must be at least the network's minimum."""
     send_call("unjailed", operator, lambda client, one: client.governance.unjail(one), **options)
 
 
@@ -199,20 +200,20 @@ def unjail(operator: Address, **options: Any) -> None:
 @operator_argument
 @owner_options
 def deregister(operator: Address, **options: Any) -> None:
-    """Take an operator out of all later sets.
+    """Remove an operator from all future operator sets.
 
-    Keep its services running until the tasks of the sets that have it are settled. The unbonding begins when the next
-    set is sealed; after it, `zarathustra operator withdraw-stake` pays the stake.
+    Keep its services running until the tasks of earlier sets have settled. Unbonding starts when the next set is
+    sealed. After that period, `zarathustra operator withdraw-stake` pays out the stake.
     """
     send_call("deregistered", operator, lambda client, one: client.governance.deregister_operator(one), **options)
 
 
 @click.command("withdraw-stake")
 @operator_argument
-@click.option("--to", type=ADDRESS, help="The account that gets the stake. Default: yours.")
+@click.option("--to", type=ADDRESS, help="The account that receives the stake. Default: yours.")
 @owner_options
 def withdraw_stake(operator: Address, to: Address | None, **options: Any) -> None:
-    """Pay the whole stake of an operator that has left, after its unbonding."""
+    """Withdraw the whole stake of a deregistered operator, after its unbonding period."""
     send_call(
         "paid the stake of",
         operator,
@@ -225,9 +226,10 @@ def withdraw_stake(operator: Address, to: Address | None, **options: Any) -> Non
 @operator_argument
 @owner_options
 def release_slot(operator: Address, **options: Any) -> None:
-    """Free the slot of an operator that left and did not take its stake. Any account may, after the unbonding.
+    """Free the slot of an operator that has left without withdrawing its stake.
 
-    The stake becomes its owner's credit: `zarathustra account withdraw` pays it.
+    Any account can do this after the unbonding period. The stake is credited to its owner, who can collect it with
+    `zarathustra account withdraw`.
     """
     send_call("freed the slot of", operator, lambda client, one: client.governance.release_slot(one), **options)
 
@@ -235,9 +237,10 @@ def release_slot(operator: Address, **options: Any) -> None:
 @click.command()
 @owner_options
 def seal(as_json: bool, **options: Any) -> None:
-    """Seal the operators as the next set. Any account may, once an epoch, and at once after an operator left.
+    """Seal the next operator set: a snapshot of the active operators and their votes, used by new tasks.
 
-    Restaked stake that has changed is read first.
+    Any account can do this once per epoch, or right after an operator has left. Changes in restaked stake are read
+    first.
     """
 
     async def work(client: Client) -> SetVersion:
@@ -256,7 +259,7 @@ def send_call(
     as_json: bool,
     **options: Any,
 ) -> None:
-    """Send one transaction about an operator, and print it."""
+    """Send one transaction for an operator, and print its receipt."""
 
     async def work(client: Client) -> Receipt:
         reader = client.reader

@@ -1,4 +1,4 @@
-"""`zarathustra topics`: create the topics of `proto/topics.yaml`, and say or set who may use them."""
+"""`zarathustra topics`: create the Kafka topics in `proto/topics.yaml`, and print or apply their ACLs."""
 
 import asyncio
 import os
@@ -23,7 +23,7 @@ from zarathustra.runtime.settings import load_settings
 
 
 def load_access() -> BusAccess:
-    """The brokers and the credentials that the environment names, as for a service. Raises Invalid(BAD_SETTING)."""
+    """Read the Kafka brokers and credentials from the environment. Raises Invalid(BAD_SETTING)."""
     return load_settings(BusSettings, os.environ).bus_access
 
 
@@ -33,22 +33,27 @@ def load_access() -> BusAccess:
     type=click.Choice([profile.value for profile in Profile]),
     default="production",
     show_default=True,
-    help="How many partitions and copies the topics get.",
+    help="Selects the number of partitions and replicas.",
 )
 @click.option(
-    "--group", "groups", multiple=True, help="A consumer group; the topics that it has for itself are created too."
+    "--group",
+    "groups",
+    multiple=True,
+    help="Also create this consumer group's own topics, such as its dead-letter queue.",
 )
 @click.option(
-    "--operator", type=OPERATOR, help="Also the topics of this operator's services: an address, or its keys' folder."
+    "--operator",
+    type=OPERATOR,
+    help="Also create the topics of this operator's services. Takes an address or a key folder.",
 )
 @json_option
 @click.pass_context
 def topics(
     context: click.Context, profile: str, groups: tuple[str, ...], operator: Address | None, as_json: bool
 ) -> None:
-    """Create the missing topics. Fails if an existing topic has another number of partitions.
+    """Create the missing Kafka topics. Fails if an existing topic has a different number of partitions.
 
-    The brokers and the login are those of the settings KAFKA_… in docs/reference/settings.md.
+    The brokers and credentials come from the KAFKA_… variables in docs/reference/settings.md.
     """
     if context.invoked_subcommand is not None:
         return
@@ -65,14 +70,14 @@ def topics(
 @click.option("--operator", type=OPERATOR, help="The user runs the services of this operator.")
 @click.option("--service", help="The user runs this one service, with the consumer groups of --group.")
 @click.option("--group", "groups", multiple=True, help="A consumer group of that service.")
-@click.option("--apply", "is_applied", is_flag=True, help="Also set the rules at the brokers.")
+@click.option("--apply", "is_applied", is_flag=True, help="Also create the ACLs on the brokers.")
 @json_option
 def acl(
     user: str, operator: Address | None, service: str | None, groups: tuple[str, ...], is_applied: bool, as_json: bool
 ) -> None:
-    """Print what USER needs to be allowed at the brokers, as arguments of `kafka-acls`, and nothing more.
+    """Print the minimal Kafka ACLs that USER needs, as arguments for `kafka-acls`.
 
-    On stderr it adds how to limit what USER may send, as arguments of `kafka-configs`.
+    A suggested producer quota is printed to stderr, as arguments for `kafka-configs`.
     """
     grants = _plan(operator, service, groups)
     if is_applied:
@@ -89,7 +94,7 @@ def _plan(operator: Address | None, service: str | None, groups: tuple[str, ...]
     catalogue = load_catalogue()
     names = {name for topic in catalogue.topics for name in (topic.producer, *topic.consumers)}
     if (operator is None) == (service is None):
-        raise click.UsageError("name either --operator or --service")
+        raise click.UsageError("pass either --operator or --service")
     if operator is not None:
         return plan_operator_grants(catalogue, OperatorId(operator))
     if service not in names:

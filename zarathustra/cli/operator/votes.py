@@ -1,4 +1,4 @@
-"""`zarathustra operator export-votes` and `import-votes`: a validator moves to another machine with its votes."""
+"""`zarathustra operator export-votes` and `import-votes`: move the slashing-protection database to a new machine."""
 
 from pathlib import Path
 from typing import TextIO
@@ -12,12 +12,12 @@ from zarathustra.signing.vote_log import VoteLog
 
 
 def vote_log_option(command: F) -> F:
-    """Add --vote-log, which may not exist yet."""
+    """Add the --vote-log option. The file does not have to exist yet."""
     return click.option(
         "--vote-log",
         envvar="VOTE_LOG_FILE",
         type=NEW_FILE,
-        help="The validator's vote log. Default: votes.sqlite in FOLDER.",
+        help="The validator's slashing-protection database. Default: votes.sqlite in FOLDER.",
     )(command)
 
 
@@ -25,13 +25,14 @@ def vote_log_option(command: F) -> F:
 @click.argument("folder", type=FOLDER)
 @vote_log_option
 def export_votes(folder: Path, vote_log: Path | None) -> None:
-    """Print all votes of the operator whose keys are in FOLDER, for `import-votes` on another machine.
+    """Print the slashing-protection database of the operator whose keys are in FOLDER, for `import-votes`.
 
-    Stop the validator first, and never start it here again: what it signs later would be missing there.
+    Stop the validator first, and never start it on this machine again. Its later votes would be missing on the new
+    machine, which could then sign a conflicting vote.
     """
     voting_key, path = KeyFolder(folder).voting_key, vote_log or folder / "votes.sqlite"
     if not path.exists():
-        raise click.UsageError(f"there is no vote log {path}")
+        raise click.UsageError(f"there is no slashing-protection database at {path}")
     with VoteLog(path, voting_key) as log:
         click.echo(dump_votes(voting_key, log.list_votes()))
 
@@ -41,7 +42,10 @@ def export_votes(folder: Path, vote_log: Path | None) -> None:
 @click.argument("file", type=click.File(encoding="utf-8"))
 @vote_log_option
 def import_votes(folder: Path, file: TextIO, vote_log: Path | None) -> None:
-    """Add the votes in FILE to the vote log of the operator whose keys are in FOLDER. Votes that it has stay."""
+    """Add the votes in FILE to the slashing-protection database of the operator whose keys are in FOLDER.
+
+    Votes that are already in the database are kept.
+    """
     voting_key = KeyFolder(folder).voting_key
     votes = parse_votes(file.read(), voting_key)
     with VoteLog(vote_log or folder / "votes.sqlite", voting_key) as log:

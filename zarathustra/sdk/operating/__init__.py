@@ -1,1 +1,1 @@
-"""What operators and administrators do: keys, stake and votes, and the deployment itself."""
+"""SDK for operators and administrators: keys, registration, stake, restaking, deployment and admin calls."""

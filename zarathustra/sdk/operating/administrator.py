@@ -1,4 +1,4 @@
-"""What administrators do: make a call with their own role, or schedule it at the timelock and execute it later."""
+"""Sends administrators' calls, either directly or by scheduling and later executing them through the timelock."""
 
 from collections.abc import AsyncIterator, Iterable
 from contextlib import asynccontextmanager
@@ -41,13 +41,13 @@ from zarathustra.sdk.network import NetworkFile
 from zarathustra.signing.keys import EcdsaSecretKey
 
 PENDING: Final = frozenset({OperationState.WAITING, OperationState.READY})
-LAST_SHOWN_S: Final = int(datetime(9999, 12, 31, tzinfo=UTC).timestamp())  # no later time has a date
+LAST_SHOWN_S: Final = int(datetime(9999, 12, 31, tzinfo=UTC).timestamp())  # the latest time that datetime can hold
 NEVER: Final = "never"
 
 
 @dataclass(frozen=True)
 class Administrator:
-    """A deployment with an account of an administrator."""
+    """A connection to a deployment, with the account that signs an administrator's transactions."""
 
     rpc: Rpc
     record: DeploymentRecord
@@ -55,18 +55,18 @@ class Administrator:
 
     @property
     def timelock(self) -> Address:
-        """The timelock's address. Raises as `find_timelock`."""
+        """The timelock's address. Raises Invalid(NOT_SCHEDULED) if the deployment has none."""
         return find_timelock(self.record)
 
     @property
     def reader(self) -> TimelockReader:
-        """The reader of the timelock. Raises as `find_timelock`."""
+        """A reader for the timelock's operations. Raises Invalid(NOT_SCHEDULED) if the deployment has no timelock."""
         return build_timelock_reader(self.rpc, self.record)
 
 
 @asynccontextmanager
 async def open_checked(file: NetworkFile) -> AsyncIterator[Rpc]:
-    """Open a network's nodes. Raises Invalid when the chain has not the contracts that the file names."""
+    """Connect to a network's RPC nodes. Raises Invalid if the contracts on chain differ from the network file."""
     async with HttpRpc(file.rpc_urls, chain_id=file.record.chain_id) as rpc:
         await validate_deployment(rpc, file.record)
         yield rpc
@@ -76,7 +76,7 @@ async def open_checked(file: NetworkFile) -> AsyncIterator[Rpc]:
 async def open_administrator(
     file: NetworkFile, key: EcdsaSecretKey, *, poll_seconds: float = DEFAULT_POLL_S
 ) -> AsyncIterator[Administrator]:
-    """Open a network with an administrator's account. As `open_checked`. One administrator per key at a time."""
+    """Connect like `open_checked`, with an administrator's key. Use a key in only one connection at a time."""
     async with open_checked(file) as rpc:
         sender = PersonSender(
             rpc, key.reveal(), chain_id=file.record.chain_id, on_intent=log_intent, poll_s=poll_seconds
@@ -85,9 +85,9 @@ async def open_administrator(
 
 
 async def perform(administrator: Administrator, call: AdminCall) -> Receipt | ScheduledOperation:
-    """Make the call if the account may; else schedule it. A call that waits already is not scheduled again.
+    """Send the call if the account has the role, or else schedule it. A pending call is not scheduled twice.
 
-    Raises Invalid: MISSING_ROLE when the account may do neither, REVERTED when the contract refuses the call.
+    Raises Invalid(MISSING_ROLE) if the account can do neither, and Invalid(REVERTED) if the contract rejects the call.
     """
     rpc, record, account = administrator.rpc, administrator.record, administrator.sender.address
     permission = await fetch_permission(rpc, record, account, call.authority)
@@ -98,14 +98,14 @@ async def perform(administrator: Administrator, call: AdminCall) -> Receipt | Sc
 
 
 async def schedule(administrator: Administrator, calls: tuple[TimelockCall, ...]) -> ScheduledOperation:
-    """Schedule calls with the timelock's least delay, if they do not wait already. Each must be possible today."""
+    """Schedule calls with the timelock's minimum delay, unless they are already pending. Each is simulated first."""
     reader = administrator.reader
     same = [known for known in await reader.fetch_operations() if known.operation.calls == calls]
     pending = find_first_pending(same)
     if pending is not None:
         return pending
 
-    for call in calls:  # two days later would be late to learn that it reverts
+    for call in calls:  # report a revert now, not after the timelock's delay
         await simulate_from(administrator.rpc, administrator.timelock, call)
     operation = Operation(calls, salt=len(same).to_bytes(32, "big"), is_batch=len(calls) > 1)
     contract = TimelockContract(administrator.sender, administrator.timelock)
@@ -114,7 +114,7 @@ async def schedule(administrator: Administrator, calls: tuple[TimelockCall, ...]
 
 
 async def execute_call(administrator: Administrator, call: AdminCall) -> Receipt:
-    """Execute the operation that consists of this call. Raises as `execute_operation`."""
+    """Execute the pending operation that consists of this call. Raises like `execute_operation`."""
     wanted = (call.to_timelock_call(administrator.record),)
     same = [known for known in await administrator.reader.fetch_operations() if known.operation.calls == wanted]
     pending = find_first_pending(same)
@@ -141,7 +141,7 @@ async def cancel_operation(administrator: Administrator, operation_id: bytes) ->
 
 
 def find_timelock(record: DeploymentRecord) -> Address:
-    """Return the timelock's address. Raises Invalid(NOT_SCHEDULED) when the deployment has none."""
+    """Return the timelock's address. Raises Invalid(NOT_SCHEDULED) if the deployment has none."""
     address = record.addresses.get(abi.TIMELOCK)
     if address is None:
         raise Invalid(Reason.NOT_SCHEDULED, "this deployment has no timelock")
@@ -149,18 +149,18 @@ def find_timelock(record: DeploymentRecord) -> Address:
 
 
 def build_timelock_reader(rpc: Rpc, record: DeploymentRecord) -> TimelockReader:
-    """Return the reader of the deployment's timelock. Raises as `find_timelock`."""
+    """Return a reader for the deployment's timelock. Raises Invalid(NOT_SCHEDULED) if it has none."""
     return TimelockReader(rpc, find_timelock(record), record.deployed_at)
 
 
 def find_first_pending(operations: Iterable[ScheduledOperation]) -> ScheduledOperation | None:
-    """Return the operation that can be executed first; None when none waits."""
+    """Return the pending operation that becomes executable first, or None if none is pending."""
     pending = [known for known in operations if known.state in PENDING]
     return min(pending, key=lambda known: known.ready_at, default=None)
 
 
 def format_time(seconds: int) -> str:
-    """Return a time in UTC. A proposer can choose a delay of any length: a date after the year 9999 is NEVER."""
+    """Format a Unix time in UTC. A proposer can choose any delay, so times after the year 9999 become "never"."""
     if seconds > LAST_SHOWN_S:
         return NEVER
     return datetime.fromtimestamp(seconds, UTC).strftime("%Y-%m-%d %H:%M:%S UTC")
@@ -184,7 +184,7 @@ def _require_pending(found: ScheduledOperation) -> None:
     if found.state not in PENDING:
         raise Invalid(
             Reason.NOT_SCHEDULED,
-            "operation does not wait",
+            "operation is not pending",
             operation=format_data(found.operation_id),
             state=found.state.value,
         )

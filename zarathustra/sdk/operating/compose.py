@@ -1,4 +1,4 @@
-"""Sets an operator's folder up for Docker Compose, which mounts it into the containers."""
+"""Prepares an operator's key folder for Docker Compose, which mounts it into the containers."""
 
 import os
 import sys
@@ -18,7 +18,7 @@ HEADER: Final = "# Written by `zarathustra operator init`. Add any setting of do
 
 @dataclass(frozen=True)
 class Compose:
-    """An operator that runs with `deploy/compose/compose.yaml`."""
+    """The Docker Compose target of `operator init`, for `deploy/compose/compose.yaml`."""
 
     keys: KeyFolder
     repository: str
@@ -29,11 +29,11 @@ class Compose:
         return self.keys.path / ENV_FILE
 
     def find_upload(self) -> str | None:
-        """Return where `install` would copy the keys: nowhere."""
+        """Return None: with Compose, `install` does not copy the keys anywhere."""
         return None
 
     def install(self, settings: ServiceSettings) -> None:
-        """Write the deployment and the secrets beside the keys, so that the containers can read them."""
+        """Write the deployment file and the secrets next to the keys, where the containers can read them."""
         contents = {_name_file(name): content for name, content in settings.files.items()}
         for name, content in {**contents, "deployment.json": settings.deployment.encode()}.items():
             replace_file(self.keys.path / name, content, mode=PRIVATE)
@@ -60,14 +60,14 @@ class Compose:
         return HEADER + "".join(f"{name}={_quote(value)}\n" for name, value in variables.items())
 
     def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
-        """Return the commands that start and that check the operator. `deploy` has the compose file."""
+        """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""
         compose = ["docker", "compose", "-f", str(deploy / "compose" / "compose.yaml"), "--env-file", str(self.file)]
         doctor = ["python", "-m", "zarathustra.cli", "operator", "doctor", MOUNT]
         return [*compose, "up", "--detach", "--no-build"], [*compose, "exec", "performer", *doctor]
 
 
 def _find_uid() -> int:
-    """Return the containers' user: the owner of the keys, since nobody else may read them, but never root."""
+    """Return the uid for the containers: the keys' owner, who alone can read them, unless that is root."""
     return (0 if sys.platform == "win32" else os.getuid()) or IMAGE_UID
 
 
@@ -76,5 +76,5 @@ def _name_file(setting: str) -> str:
 
 
 def _quote(value: str) -> str:
-    """Single quotes keep compose from expanding `$`."""
+    """Single-quote a value for the env file, so that Compose does not expand `$`."""
     return "'" + value.replace("'", "\\'") + "'"

@@ -23,7 +23,7 @@ from zarathustra.sdk.files import WriteFile, reserve_file
 from zarathustra.sdk.operating.administrator import PENDING, Administrator
 from zarathustra.signing.keys import EcdsaSecretKey
 
-__all__ = ["WriteFile", "deploy_contracts", "provide_adapter", "reserve_file"]  # the last was here in the first release
+__all__ = ["WriteFile", "deploy_contracts", "provide_adapter", "reserve_file"]  # 0.1.0 exported the last one here
 
 
 async def deploy_contracts(
@@ -36,11 +36,11 @@ async def deploy_contracts(
     poll_seconds: float = DEFAULT_POLL_S,
     eigenlayer: AdapterParameters | None = None,
 ) -> DeploymentRecord:
-    """Deploy all contracts and compare them with the chain. Raises as `chain.deployments.deploy.deploy`.
+    """Deploy all contracts and verify them on chain. Raises like `chain.deployments.deploy.deploy`.
 
-    Before anything is sent, it raises Invalid(BAD_SETTING) if the node is of another chain than `chain_id`, and
-    Invalid(UNFIT_CHAIN) if that chain cannot supply seeds. A new chain with too few blocks is tested again at the end.
-    `eigenlayer` is only validated, also before anything is sent: `provide_adapter` deploys the adapter.
+    Before sending anything, it raises Invalid(BAD_SETTING) if the node is not on `chain_id`, and Invalid(UNFIT_CHAIN)
+    if the chain cannot supply seeds. A new chain with too few blocks is tested again at the end. `eigenlayer` is only
+    validated here, also up front; `provide_adapter` deploys the adapter.
     """
     async with HttpRpc(rpc_urls, chain_id=chain_id) as rpc:
         await validate_chain_id(rpc, chain_id)
@@ -55,9 +55,10 @@ async def deploy_contracts(
 
 
 async def provide_adapter(administrator: Administrator, chosen: AdapterParameters) -> tuple[Address, bool]:
-    """Return an adapter with these parameters, and whether it is the stake source already.
+    """Find or deploy an EigenLayer adapter with these parameters. Returns it, and whether it is the stake source.
 
-    One is deployed unless it is in use or scheduled. Raises Invalid(BAD_SETTING) if the network has another source.
+    An adapter that is already in use or scheduled is reused. Raises Invalid(BAD_SETTING) if the network has a different
+    stake source.
     """
     rpc, record = administrator.rpc, administrator.record
     set_stake_source(ZERO_ADDRESS).to_timelock_call(record)  # raises for the contracts of 0.1.0

@@ -1,4 +1,4 @@
-"""Funding and registering a new operator. What is left to do is read from the chain, so repeating it is safe."""
+"""Funds and registers a new operator. Progress is read from the chain, so every step is safe to repeat."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, replace
@@ -25,7 +25,7 @@ from zarathustra.sdk.operating.operators import consent_to_owner, register_opera
 from zarathustra.sdk.operating.restaking import RESTAKE_GAS, RestakePlan, plan_restaking
 from zarathustra.signing.backends import FAST, load_backend
 
-REGISTER_GAS: Final = 600_000  # with a token's approval; `contracts/snapshots` has what is measured
+REGISTER_GAS: Final = 600_000  # includes an ERC-20 approval; `contracts/snapshots` has the measurements
 TRANSFER_GAS: Final = 21_000
 CENT: Final = WEI_PER_ETHER // 100
 
@@ -45,10 +45,10 @@ class Costs:
 
 
 async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, gas: Wei) -> Costs:
-    """Return what it costs to register with `stake`, and to have `gas` in each account that sends transactions.
+    """Return the cost of registering with `stake`, and of topping up each gas-paying account to `gas`.
 
-    Once the operator is registered, only empty accounts are funded. Raises Invalid if the stake is too small, or if
-    the operator is jailed or has left.
+    Once the operator is registered, only empty accounts are funded. Raises Invalid if the stake is too small, or if the
+    operator is jailed or has left.
     """
     await validate_deployment(reader.rpc, record)
     status = (await fetch_standing(reader.rpc, reader.deployment, keys.operator_id)).record.status
@@ -67,14 +67,14 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
 
 
 async def add_restaking(reader: Reader, costs: Costs, keys: KeyFolder, *, owner: Address, percent: int) -> Costs:
-    """Return the costs with a plan to restake, and its fees. Raises as `plan_restaking`."""
+    """Return `costs` with a restaking plan and its transaction fees added. Raises like `plan_restaking`."""
     plan = await plan_restaking(reader, keys.operator_id, owner, percent=percent)
     fees = await AccountView(reader.rpc, owner).fetch_fees()
     return replace(costs, max_fees=Wei(costs.max_fees + fees.max_fee * RESTAKE_GAS * plan.is_due), restaking=plan)
 
 
 async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Address, costs: Costs) -> dict[str, str]:
-    """Return what keeps `owner` from paying now, as advice by name, such as `admission` or `funds`."""
+    """Return advice for each obstacle that stops `owner` from joining, keyed by a name such as `funds`."""
     obstacles = await _fetch_closures(reader, record, owner) if costs.stake else {}
     obstacles |= costs.restaking.obstacles if costs.restaking else {}
     token, address = record.parameters.stake_token, format_address(owner)

@@ -1,4 +1,4 @@
-"""The folder of an operator's keys. The guide, compose and the chart expect its files by these names."""
+"""An operator's key folder. The guide, the Compose file and the Helm chart rely on its file names."""
 
 import secrets
 from dataclasses import dataclass
@@ -27,7 +27,7 @@ PASSWORD_BYTES: Final = 32
 
 @dataclass(frozen=True)
 class KeyFolder:
-    """The files of one operator: three keystores with one password. Reading them raises Invalid(BAD_SETTING)."""
+    """An operator's three keystores and their shared password. An unreadable file raises Invalid(BAD_SETTING)."""
 
     path: Path
 
@@ -37,7 +37,7 @@ class KeyFolder:
 
     @property
     def next_signing_file(self) -> Path:
-        """The key that replaces the signing key from the next sealed set on."""
+        """The keystore that will replace the signing key after `operator rotate`."""
         return self.path / "signing-next.json"
 
     @property
@@ -54,29 +54,29 @@ class KeyFolder:
 
     @property
     def operator_id(self) -> OperatorId:
-        """The signing address."""
+        """The operator's id, which is the address of its signing key."""
         return OperatorId(self._find_address(self.signing_file))
 
     @property
     def keeper_address(self) -> Address:
-        """The keeper's address."""
+        """The address of the keeper's account."""
         return self._find_address(self.keeper_file)
 
     @property
     def gas_accounts(self) -> list[Address]:
-        """The accounts that pay gas: the signing key's posts certificates, the keeper's moves projects on."""
+        """The accounts that need ETH for gas: the signing account and, if there is one, the keeper's."""
         return [Address(self.operator_id), *([self.keeper_address] if self.keeper_file.exists() else [])]
 
     @property
     def voting_key(self) -> BlsPublicKey:
-        """The public voting key. EIP-2335 lets a keystore name none: then it takes a second, too."""
+        """The public BLS key. EIP-2335 makes that field optional; without it, decrypting takes about a second."""
         try:
             return read_bls_public_key(self.voting_file)
-        except Invalid:  # whatever else is wrong with the file is found here
+        except Invalid:  # decrypting also reports any other problem with the file
             return load_backend(FAST).public_key(self.load_voting_key())
 
     def validate(self) -> None:
-        """Raise Invalid unless the password opens every key."""
+        """Raise Invalid unless the password decrypts every keystore."""
         self.load_signing_key()
         self.load_voting_key()
         if self.keeper_file.exists():
@@ -92,7 +92,7 @@ class KeyFolder:
         return load_ecdsa_keystore(self.keeper_file, read_password_file(self.password_file))
 
     def load_next_signing_key(self) -> EcdsaSecretKey:
-        """Return the next signing key. It is drawn once: an interrupted rotation goes on with the same key."""
+        """Load the next signing key, generating it on first use, so that an interrupted rotation reuses it."""
         password = read_password_file(self.password_file)
         if self.next_signing_file.exists():
             return load_ecdsa_keystore(self.next_signing_file, password)
@@ -104,17 +104,17 @@ class KeyFolder:
         return key
 
     def _find_address(self, keystore: Path) -> Address:
-        """Return the address that a keystore names, or that of its key: Foundry's name none. That takes a second."""
+        """Return a keystore's address. Foundry's keystores omit it, so they are decrypted, which takes a second."""
         return find_address(keystore) or compute_address(
             load_ecdsa_keystore(keystore, read_password_file(self.password_file))
         )
 
 
 def create_keys(path: Path) -> KeyFolder:
-    """Draw an operator's keys and their password, and keep them in a folder that only this user may read.
+    """Generate an operator's keys and their password, in a folder that only the current user can read.
 
-    Raises Invalid: FILE_EXISTS when the folder has anything in it, BAD_SETTING when it cannot be written. What was
-    written until then is removed, so that the same call works once there is room.
+    Raises Invalid(FILE_EXISTS) if the folder is not empty, and Invalid(BAD_SETTING) if it cannot be written. Partly
+    written keys are removed, so the call can be repeated.
     """
     folder = KeyFolder(path)
     try:
@@ -128,7 +128,7 @@ def create_keys(path: Path) -> KeyFolder:
 
 
 def _fill(folder: KeyFolder) -> None:
-    """Write all files or none. A file that another process wrote meanwhile stays."""
+    """Write all key files or none. A file that another process created meanwhile is left alone."""
     password = secrets.token_urlsafe(PASSWORD_BYTES)
     written: list[Path] = []
     try:

@@ -1,4 +1,4 @@
-"""Creates an operator's Secrets and ConfigMap with the user's kubectl, and the Helm values that name them."""
+"""Creates an operator's Secrets and ConfigMap with kubectl, and the Helm values that refer to them."""
 
 import base64
 import json
@@ -15,7 +15,7 @@ from zarathustra.sdk.operating.key_folder import KeyFolder
 from zarathustra.sdk.operating.service_settings import ServiceSettings
 
 VALUES_FILE: Final = "values.yaml"
-KEYS: Final = "operator-main"  # the names of `values-operator.yaml`
+KEYS: Final = "operator-main"  # these names match `values-operator.yaml`
 DEPLOYMENT: Final = "zarathustra-deployment"
 SETTINGS: Final = "operator-settings"
 RELEASE: Final = "operator"
@@ -25,7 +25,7 @@ HEADER: Final = "# Written by `zarathustra operator init`. Add any value of the 
 
 @dataclass(frozen=True)
 class Kubernetes:
-    """An operator that runs with the Helm chart. Methods raise Invalid(BAD_SETTING) when kubectl fails."""
+    """The Kubernetes target of `operator init`. Methods raise Invalid(BAD_SETTING) when kubectl fails."""
 
     keys: KeyFolder
     repository: str
@@ -38,11 +38,14 @@ class Kubernetes:
 
     @cached_property
     def context(self) -> str:
-        """kubectl's context when it was first asked. The user may switch to another while we wait for funds."""
+        """kubectl's current context, cached because the user may switch contexts while we wait for funds."""
         return _run_kubectl("config", "current-context").strip()
 
     def find_upload(self) -> str | None:
-        """Return where `install` would copy the keys, or None if they are there. Raises if other keys are."""
+        """Return where `install` would copy the keys, or None if they are already there.
+
+        Raises Invalid if that Secret holds another operator's keys.
+        """
         place = f"Secret {KEYS} in namespace {self.namespace} of context {self.context}"
         found = self._kubectl("get", "secret", KEYS, "--ignore-not-found", "--output=json")
         if not found.strip():
@@ -52,7 +55,7 @@ class Kubernetes:
         return None
 
     def install(self, settings: ServiceSettings) -> None:
-        """Create the namespace and the keys' Secret if they are missing, and update the settings' objects."""
+        """Create the namespace and the keys' Secret if they are missing, and update the settings and the deployment."""
         if self.find_upload():
             self._create_namespace()
             self._send("create", _build_object("Secret", KEYS, self._encode_keys()))  # `create` never overwrites
@@ -61,7 +64,7 @@ class Kubernetes:
 
     def format_file(self, settings: ServiceSettings) -> str:
         """Return the chart's values. They have no secrets, only the names of Secrets."""
-        import yaml  # of the extra `services`
+        import yaml  # installed by the `services` extra
 
         evaluator = settings.get_evaluator_repository(self.repository)
         values: dict[str, Any] = {
@@ -85,7 +88,7 @@ class Kubernetes:
         return HEADER + yaml.safe_dump(values, sort_keys=False)
 
     def list_commands(self, deploy: Path) -> tuple[list[str], list[str]]:
-        """Return the commands that start and that check the operator. `deploy` has the chart."""
+        """Return the commands that start and check the operator. `deploy` is the repository's `deploy` folder."""
         chart, helm = deploy / "k8s" / "charts" / "zarathustra", ["helm", "-n", self.namespace]
         install = [*helm, "upgrade", "--install", RELEASE, str(chart), "-f", str(self.file), "--wait"]
         return install, [*helm, "test", RELEASE]
@@ -99,12 +102,12 @@ class Kubernetes:
         metadata = {"name": self.namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}
         try:
             self._send("create", {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
-        except Invalid as error:  # on a shared cluster, its administrators have created it
+        except Invalid as error:  # on a shared cluster, the administrators have already created it
             if "AlreadyExists" not in error.message and "Forbidden" not in error.message:
                 raise
 
     def _send(self, verb: str, manifest: Mapping[str, Any]) -> None:
-        """Send an object on standard input. Client-side `apply` would copy it into an annotation, and into errors."""
+        """Pass a manifest to kubectl on stdin. `apply` is server-side, or secrets would leak into an annotation."""
         flags = ("--server-side", "--force-conflicts", "--field-manager=zarathustra") if verb == "apply" else ()
         self._kubectl(verb, *flags, "--filename=-", text=json.dumps(manifest))
 
@@ -119,7 +122,7 @@ def _run_kubectl(*arguments: str, text: str = "") -> str:
     except FileNotFoundError as error:
         raise Invalid(Reason.BAD_SETTING, "kubectl is not installed") from error
     except subprocess.TimeoutExpired as error:
-        raise Invalid(Reason.BAD_SETTING, f"kubectl got no answer in {KUBECTL_SECONDS} seconds") from error
+        raise Invalid(Reason.BAD_SETTING, f"kubectl timed out after {KUBECTL_SECONDS} seconds") from error
     if done.returncode != 0:
         raise Invalid(Reason.BAD_SETTING, "kubectl failed: " + done.stderr.strip().rpartition("\n")[2])
     return done.stdout

@@ -1,4 +1,4 @@
-"""What operators do on chain: register with stake and a proof of possession, seal the operator set, claim fees."""
+"""Operators' transactions: register with a BLS proof of possession, add stake, rotate keys, seal and claim fees."""
 
 from dataclasses import dataclass
 
@@ -19,7 +19,7 @@ from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
 
 @dataclass(frozen=True)
 class SigningConsent:
-    """A signing key's consent to serve an owner with a BLS key. The signing key's host makes it."""
+    """A signing key's signed consent to being registered by a given owner, with a given BLS key."""
 
     signing_address: OperatorId
     signature: EcdsaSignature
@@ -28,7 +28,7 @@ class SigningConsent:
 def consent_to_owner(
     deployment: Deployment, signing_key: EcdsaSecretKey, *, owner: Address, bls_key_eip2537: bytes
 ) -> SigningConsent:
-    """Sign the consent of a signing key. `bls_key_eip2537`: the operator's public BLS key in 128 bytes."""
+    """Sign the consent for `owner` to register this signing key. `bls_key_eip2537` is the 128-byte public key."""
     domain = Domain(deployment.chain_id, deployment.governance)
     digest = consent_digest(domain, owner, key_hash(bls_key_eip2537))
     return SigningConsent(OperatorId(compute_address(signing_key)), sign_digest(signing_key, digest))
@@ -44,7 +44,7 @@ async def register_operator(
     stake: Wei,
     stake_token: Address = COIN,
 ) -> Slot:
-    """Register an operator. The client's account pays the stake and becomes its owner. Raises as `prepare_payment`."""
+    """Register an operator. The client's account pays the stake and owns it. Raises like `prepare_payment`."""
     deployment = client.reader.deployment
     encoded_key = backend.g1_to_eip2537(backend.public_key(bls_key))
     domain = Domain(deployment.chain_id, deployment.governance)
@@ -65,9 +65,9 @@ async def register_operator(
 async def top_up_stake(
     client: Client, operator: OperatorId, amount: Wei, *, stake_token: Address, payment: Payment | None = None
 ) -> Receipt:
-    """Add to an operator's stake; it counts from the next sealed set. Any account may pay.
+    """Add to an operator's stake. Any account can pay.
 
-    With a `payment`, whoever repeats the call gets what an interrupted one has paid.
+    With a `payment` journal the call is idempotent: repeating an interrupted call returns the first receipt.
     """
     if payment is not None and (mined := await client.sender.find_mined(payment)):
         return mined.receipt
@@ -78,7 +78,7 @@ async def top_up_stake(
 async def rotate_signing_key(
     client: Client, signing_address: OperatorId, new_key: EcdsaSecretKey, *, bls_key_eip2537: bytes
 ) -> Receipt:
-    """Let `new_key` act for the operator with `signing_address`, from the next sealed set on. Its owner only."""
+    """Replace an operator's signing key with `new_key`, from the next sealed set on. Only its owner can do this."""
     reader = client.reader
     standing = await fetch_standing(reader.rpc, reader.deployment, signing_address)
     consent = consent_to_owner(reader.deployment, new_key, owner=client.address, bls_key_eip2537=bls_key_eip2537)
@@ -88,9 +88,9 @@ async def rotate_signing_key(
 
 
 async def fetch_seat(reader: Reader, standing: Standing) -> Operator | None:
-    """Return the operator's entry in the newest sealed set; None when it has none.
+    """Return the operator's entry in the newest sealed set, or None if it is not in that set.
 
-    Its slot names it there, also after a rotation: no other operator gets the slot before it has its stake back.
+    The entry is found by slot, which survives a key rotation. A slot is not reused until its stake is withdrawn.
     """
     if standing.set_version == 0 or standing.record.status in {OperatorStatus.NONE, OperatorStatus.EXITED}:
         return None
@@ -99,10 +99,10 @@ async def fetch_seat(reader: Reader, standing: Standing) -> Operator | None:
 
 
 async def seal_operator_set(client: Client) -> SetVersion:
-    """Seal the active operators as the next version of the set. Any account may do this, and pays the gas."""
+    """Seal the active operators as the next version of the operator set. Any account can do this."""
     return await client.governance.seal_operator_set()
 
 
 async def claim_fees(client: Client, operator: OperatorId) -> Receipt:
-    """Credit the operator's unclaimed attester fees to its rewards receiver. Any account may do this."""
+    """Credit the operator's unclaimed attester fees to its rewards receiver. Any account can do this."""
     return await client.center.claim(operator, await client.reader.market.fetch_settlement_count())

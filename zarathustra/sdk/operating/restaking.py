@@ -21,11 +21,11 @@ RESTAKE_GAS: Final = 900_000  # all transactions of `restake`; they use about 68
 
 @dataclass(frozen=True)
 class RestakePlan:
-    """What is left to do before an account's restaked stake votes. `obstacles` holds advice, by name."""
+    """The remaining steps before an account's restaked stake has votes. `obstacles` maps a name to advice."""
 
     adapter: Adapter
     allocation: Allocation
-    magnitude: int  # to have allocated in the end
+    magnitude: int  # the target allocation, in EigenLayer's unit
     is_backing: bool
     obstacles: Mapping[str, str]
 
@@ -51,9 +51,7 @@ async def plan_restaking(reader: Reader, operator: OperatorId, account: Address,
     backings = await BackingTracker(reader.rpc, reader.deployment).fetch()
     adapter = await fetch_adapter(reader.rpc, backings.source)
     if adapter is None or adapter.governance != reader.deployment.governance:
-        raise Invalid(
-            Reason.BAD_SETTING, "this network takes no restaked stake: its stake source is no EigenLayer adapter"
-        )
+        raise Invalid(Reason.BAD_SETTING, "this network takes no restaked stake: it has no EigenLayer adapter")
     standing = await fetch_standing(reader.rpc, reader.deployment, operator)
     _validate_account(standing, backings, account)
     allocation = await fetch_allocation(reader.rpc, adapter, account)
@@ -101,7 +99,10 @@ def _find_obstacles(allocation: Allocation, increase: int, adapter: Adapter, acc
 
 
 async def restake(client: Client, signing_address: OperatorId, plan: RestakePlan) -> None:
-    """Carry out a plan without obstacles for a registered operator, and have the stake read."""
+    """Allocate the stake, join EigenLayer's operator set, link the stake to the operator, and have it read.
+
+    The operator must be registered, and the plan must have no obstacles. Finished steps are skipped.
+    """
     reader = client.reader
     operator = (await fetch_standing(reader.rpc, reader.deployment, signing_address)).operator
     if plan.needs_allocation:
@@ -141,7 +142,7 @@ class Restaking:
         return BlockNumber(max(block, self.backed.record.active_from))
 
     def list_problems(self) -> list[str]:
-        """Return what costs the operator votes, or will."""
+        """Return a message for each problem that costs the operator votes, now or later."""
         problems = [_describe_slash(slash) for slash in self.pending_slashes]
         backed, allocation = self.backed, self.allocation
         if backed is None:

@@ -1,4 +1,4 @@
-"""The settings of an operator's containers, from the network file and the Kafka login, with secrets kept apart."""
+"""Builds the settings of an operator's containers from the network file and Kafka login, separating secrets."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -15,12 +15,12 @@ from zarathustra.store.endpoints import is_loopback
 
 SECRETS: Final = frozenset({"ETH_RPC_URLS", "KAFKA_SASL_PASSWORD"})  # a node's URL can contain an API key
 ADDRESSES: Final = ("ETH_RPC_URLS", "IPFS_API_URL", "KAFKA_BOOTSTRAP_SERVERS")
-MAX_FILE_BYTES: Final = 512 * 1024  # a bundle of certificates; a Kubernetes Secret holds 1 MiB
+MAX_FILE_BYTES: Final = 512 * 1024  # enough for a certificate bundle; a Kubernetes Secret holds 1 MiB
 
 
 @dataclass(frozen=True)
 class ServiceSettings:
-    """Settings by variable name. `files` has the contents of those that services read from private files."""
+    """The services' settings by variable name. `files` holds those that are passed as private files."""
 
     plain: Mapping[str, str]
     files: Mapping[str, bytes] = field(repr=False)
@@ -28,11 +28,11 @@ class ServiceSettings:
     engines: tuple[str, ...]
 
     def get_evaluator_repository(self, repository: str) -> str:
-        """Return the evaluator's image, given that of the other services. Only `cpu` and `cuda` need torch."""
+        """Return the evaluator's image repository. It differs from the other services' only if torch is needed."""
         return f"{repository}-evaluator" if {CPU, CUDA}.intersection(self.engines) else repository
 
     def find_unreachable(self) -> dict[str, str]:
-        """Return advice for each address that is missing, or that would lead a container to itself."""
+        """Return advice for each address that is missing, or is a loopback address that containers cannot reach."""
         values = {**self.plain, **{name: self.files[name].decode() for name in SECRETS.intersection(self.files)}}
         advice = {}
         for name in ADDRESSES:
@@ -44,7 +44,7 @@ class ServiceSettings:
 
 
 def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mapping[str, str]) -> ServiceSettings:
-    """Return the services' settings. An override NAME_FILE names a local file to copy. Raises as `read_file`."""
+    """Return the services' settings. An override NAME_FILE names a local file to copy. Raises like `read_file`."""
     values = {
         "ETH_RPC_URLS": ",".join(network.rpc_urls),
         "IPFS_API_URL": network.ipfs_api_url,
@@ -79,5 +79,5 @@ def _list_bus_settings(bus: BusAccess) -> dict[str, object]:
 def _parse_host(url: str) -> str:
     try:
         return urlsplit(url if "://" in url else f"//{url}").hostname or ""
-    except ValueError:  # the services say what is wrong with it
+    except ValueError:  # the services will report the malformed URL
         return ""

@@ -1,4 +1,4 @@
-"""An operator's votes as text, to take them to another machine: what EIP-3076 is for validators of Ethereum.
+"""JSON interchange format for the slashing-protection database, similar to EIP-3076 for Ethereum validators.
 
 {"format": "votes/1", "voting_key": "0x…", "votes": [
   {"task_id": "0x…", "attempt": 0, "input_hash": "0x…", "evaluation_hash": "0x…", "approved": true}, …]}
@@ -19,7 +19,7 @@ FORMAT: Final = "votes/1"
 
 
 def dump_votes(voting_key: BlsPublicKey, votes: Iterable[tuple[Vote, bytes]]) -> str:
-    """Return the votes, each with its input hash, as text."""
+    """Serialize votes and their input hashes in the `votes/1` format."""
     entries = [
         {
             "task_id": format_data(vote.task_id),
@@ -34,20 +34,20 @@ def dump_votes(voting_key: BlsPublicKey, votes: Iterable[tuple[Vote, bytes]]) ->
 
 
 def parse_votes(text: str, voting_key: BlsPublicKey) -> list[tuple[Vote, bytes]]:
-    """Return the votes of this key, each with its input hash.
+    """Parse an exported vote file into pairs of a vote and its input hash.
 
-    Raises Invalid: UNPARSABLE if anything is damaged, because a vote that is left out could be contradicted, and
-    BAD_KEY if the votes are another key's.
+    Raises Invalid(UNPARSABLE) if any entry is damaged, because skipping it could allow a conflicting vote, and
+    Invalid(BAD_KEY) if the votes belong to another key.
     """
     try:
         document = json.loads(text)
         if document["format"] != FORMAT:
-            raise Invalid(Reason.UNPARSABLE, "the file has no votes", expected=FORMAT)
+            raise Invalid(Reason.UNPARSABLE, "the file is not an export of votes", expected=FORMAT)
         owner, votes = document["voting_key"], [_parse_vote(entry) for entry in document["votes"]]
     except (ValueError, KeyError, TypeError, AttributeError) as error:
         raise Invalid(Reason.UNPARSABLE, "read votes", error=repr(error)[:80]) from error
     if owner != format_data(voting_key):
-        raise Invalid(Reason.BAD_KEY, "the votes are another key's", voting_key=owner)
+        raise Invalid(Reason.BAD_KEY, "the votes belong to another voting key", voting_key=owner)
     return votes
 
 

@@ -123,7 +123,7 @@ def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, star
         (("roles", "PROPOSER"), [], "without proposers"),
         (("roles", "ADMISSION"), ["0x" + "12" * 20], "roles are not those that the constructors grant"),
         (("roles", "GUARDIAN"), ["0x" + "00" * 20], "GUARDIAN must not be the zero address"),
-        (("timelock_delay_s",), None, "timelock_delay_s is a number of seconds exactly when"),
+        (("timelock_delay_s",), None, "timelock_delay_s must be a number if"),
         (("timelock_delay_s",), "60", "timelock_delay_s must be a whole number"),
         (("parameters", "turn_time_s"), "1 day", "turn_time_s must be a whole number"),
         (("makets",), [], "unknown name 'makets': write 'markets'"),

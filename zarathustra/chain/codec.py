@@ -1,11 +1,15 @@
 """ABI encoding and decoding with eth_abi, which is imported on first use so that offline commands start quickly."""
 
+# mypy: allow-untyped-calls
+
 from collections.abc import Sequence
-from functools import cache
-from typing import TYPE_CHECKING, Any
+from functools import cache, lru_cache
+from typing import TYPE_CHECKING, Any, Final
 
 if TYPE_CHECKING:
     from eth_abi.codec import ABICodec
+
+MAX_CACHED_BYTES: Final = 2_048
 
 
 class CodecError(ValueError):
@@ -24,12 +28,20 @@ def encode(types: Sequence[str], values: Sequence[Any]) -> bytes:
 
 def decode(types: Sequence[str], data: bytes) -> tuple[Any, ...]:
     """Decode ABI data. Addresses become hex strings; structs and arrays become tuples. Raises CodecError."""
+    return (_decode_cached if len(data) <= MAX_CACHED_BYTES else _decode)(tuple(types), bytes(data))
+
+
+def _decode(types: tuple[str, ...], data: bytes) -> tuple[Any, ...]:
     from eth_abi.exceptions import DecodingError
 
     try:
         return _build_codec().decode(types, data)
     except (DecodingError, OverflowError) as error:  # OverflowError: a length that no buffer can have
         raise CodecError(str(error)) from error
+
+
+# A call's result is decoded to validate it and again to use it, and services poll the same views at every block.
+_decode_cached = lru_cache(maxsize=256)(_decode)
 
 
 @cache

@@ -1,1 +1,1 @@
-"""Indexer: publishes the contracts' events, and retracts those that a reorganisation removes."""
+"""Indexer service: publishes contract events to Kafka, and retracts those that a reorg removes."""

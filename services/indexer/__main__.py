@@ -1,4 +1,4 @@
-"""`python -m services.indexer`."""
+"""Entry point of the indexer: `python -m services.indexer`."""
 
 from services.indexer.settings import Settings
 from services.indexer.wiring import start

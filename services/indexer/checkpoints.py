@@ -1,9 +1,9 @@
-"""The indexer's progress as records of `indexer-checkpoint.v1`, each of which stays small.
+"""Stores the indexer's checkpoint in the compacted topic `indexer-checkpoint.v1`, split into parts if large.
 
-    chain id        → the checkpoint, or the keys of its parts
-    chain id ‖ key  → one part
+      chain id        → the checkpoint, or the keys of its parts
+      chain id ‖ key  → one part
 
-The record of the chain id goes last, so it never names a part that is not there. The topic is compacted.
+The main record is written after its parts, so it never refers to a missing part.
 """
 
 from collections.abc import Mapping
@@ -21,16 +21,16 @@ MAX_VALUE_BYTES: Final = 60 * 1024
 
 
 class CheckpointRecords:
-    """Builds the records of one chain's checkpoints. It knows which parts the topic has, and sends only others."""
+    """Converts a chain's checkpoint to and from Kafka records. Parts that the topic already has are not resent."""
 
     def __init__(self, chain_id: int) -> None:
         self._key = checkpoint_key(chain_id)
         self._stored: set[bytes] = set()
 
     def restore(self, state: Mapping[bytes, bytes]) -> Checkpoint | None:
-        """Return the checkpoint in the topic's newest values by key; None if there is none.
+        """Rebuild the checkpoint from the topic's latest value for each key. Return None if there is none.
 
-        Raises Invalid(UNPARSABLE).
+        Raises Invalid(UNPARSABLE) if it is malformed or a part is missing.
         """
         self._stored = {key for key in state if key.startswith(self._key) and key != self._key}
         value = state.get(self._key)
@@ -38,11 +38,14 @@ class CheckpointRecords:
             return None
         keys = [self._key + part for part in list_part_keys(value)]
         if not self._stored.issuperset(keys):
-            raise Invalid(Reason.UNPARSABLE, "checkpoint lacks a part")
+            raise Invalid(Reason.UNPARSABLE, "a part of the checkpoint is missing")
         return decode_checkpoint(b"".join(state[key] for key in keys) if keys else value)
 
     def build(self, checkpoint: Checkpoint) -> list[Record]:
-        """Build the records that store a checkpoint. Send all of them, in order, or call `restore` before the next."""
+        """Build the records that store a checkpoint.
+
+        Send them all in order, or call `restore` before building again.
+        """
         value, parts = encode_checkpoint(checkpoint), dict[bytes, bytes]()
         if len(value) > MAX_VALUE_BYTES:
             value, parts = split_checkpoint(value, part_bytes=MAX_VALUE_BYTES)
@@ -55,7 +58,7 @@ class CheckpointRecords:
 
 
 def checkpoint_key(chain_id: int) -> bytes:
-    """Return the record key of a chain: its id in eight bytes, big-endian."""
+    """Return the Kafka key of a chain's checkpoint: the chain id as eight big-endian bytes."""
     return chain_id.to_bytes(8, "big")
 
 

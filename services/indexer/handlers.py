@@ -1,4 +1,4 @@
-"""Build records from what the chain follower finds, and send them."""
+"""Turns the chain follower's events and checkpoints into Kafka records, and publishes them."""
 
 from collections import Counter
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -16,32 +16,32 @@ from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.codec import encode, record_type
 
 Send = Callable[[Sequence[Record]], Awaitable[None]]
-"""Sends records as `bus.port.Producer.send`, for the replica that indexes and for no other."""
+"""Sends records like `bus.port.Producer.send`, but only while this replica holds the lease."""
 
 
 class BusSink:
-    """See `chain.events.follow.EventSink`: `chain-events.v1` and `indexer-checkpoint.v1`."""
+    """The chain follower's `EventSink`, which writes to the topics `chain-events.v1` and `indexer-checkpoint.v1`."""
 
     def __init__(self, send: Send, metrics: Metrics, *, chain_id: int) -> None:
         self._send = send
         self._checkpoints = CheckpointRecords(chain_id)
         self._log = get_logger(component="indexer")
         self._records = metrics.counter("records", "Records published", ["type"])
-        self._tip = metrics.gauge("tip_block", "The newest block taken in")
+        self._tip = metrics.gauge("tip_block", "Number of the newest processed block")
 
     def restore(self, state: Mapping[bytes, bytes]) -> Checkpoint | None:
-        """Return the checkpoint in the topic's newest values by key.
+        """Rebuild the checkpoint from the topic's latest value for each key.
 
-        One that cannot be read counts as none: everything is published again, with the same ids. Raises
-        Invalid(BAD_SETTING) for one in a later release's format.
+        A corrupt checkpoint is ignored, so all events are published again with the same ids. Raises
+        Invalid(BAD_SETTING) if a newer release wrote it in an unknown format.
         """
         try:
             return self._checkpoints.restore(state)
         except Unknown as error:
             raise Invalid(
                 Reason.BAD_SETTING,
-                "a later release saved the indexer's checkpoint. Start that release again; or delete the topic"
-                " indexer-checkpoint.v1 and create it with `zarathustra topics`, and this one publishes all again",
+                "a later release saved the indexer's checkpoint. Run that release again, or delete the topic"
+                " indexer-checkpoint.v1 and create it with `zarathustra topics` to index from the start",
                 cause=error.message,
             ) from error
         except Invalid as error:
@@ -49,7 +49,7 @@ class BusSink:
             return None
 
     async def publish(self, records: Sequence[TimedRecord]) -> None:
-        """Send the records in order; return once every in-sync replica has them."""
+        """Publish event records in order, and return once every in-sync Kafka replica has them."""
         await self._send([build_event_record(timed) for timed in records])
         for kind, count in Counter(record_type(timed.record) for timed in records).items():
             self._records.labels(type=kind).inc(count)
@@ -57,18 +57,18 @@ class BusSink:
         self._log.info("Published chain events", events=len(records) - retracted, retracted=retracted)
 
     async def save(self, checkpoint: Checkpoint) -> None:
-        """Send the checkpoint; return once every in-sync replica has it."""
+        """Publish the checkpoint, and return once every in-sync Kafka replica has it."""
         await self._send(self._checkpoints.build(checkpoint))
         self._tip.set(checkpoint.view.tip.number)
 
 
 def build_event_record(timed: TimedRecord) -> Record:
-    """Build the record of an event or retraction for `chain-events.v1`. Every indexer builds the same bytes for it."""
+    """Build the `chain-events.v1` record of an event or retraction. Every indexer produces identical bytes."""
     record = timed.record
     event = record.event if isinstance(record, Retracted) else record
     headers: dict[str, bytes] = {
         Header.ID: str(chain_record_id(record)).encode(),
         Header.TYPE: record_type(record).encode(),
-        Header.TIME: str(timed.timestamp_s * 1_000).encode(),  # the block's, in milliseconds since the epoch
+        Header.TIME: str(timed.timestamp_s * 1_000).encode(),  # the block's time, in Unix milliseconds
     }
     return Record(Topic.CHAIN_EVENTS, project_key(event.project_id), encode(record), headers)

@@ -1,4 +1,4 @@
-"""One replica indexes: the one that holds the lease on the checkpoint topic. The others stand by; `/readyz` says so."""
+"""Active/standby replication: only the replica that holds the lease on the checkpoint topic indexes."""
 
 from typing import Final
 
@@ -14,22 +14,22 @@ CATCH_UP: Final = "catch-up"
 
 
 class Replica:
-    """One replica of one chain's indexer. `sink` sends through `lease`."""
+    """One indexer replica, which is either active or on standby. `sink` must send through `lease`."""
 
     def __init__(self, lease: Lease, sink: BusSink, follower: ChainFollower) -> None:
         self._lease = lease
         self._sink = sink
         self._follower = follower
         self._log = get_logger(component="indexer")
-        self._restored: Term | None = None  # the term in which the follower continues
+        self._restored: Term | None = None  # the lease term for which the checkpoint was restored
 
     @property
     def is_active(self) -> bool:
-        """Whether this replica indexes."""
+        """Whether this replica holds the lease and is therefore indexing."""
         return self._lease.term is not None
 
     async def run(self, runtime: Runtime, *, poll_s: float) -> None:
-        """Index or stand by until stopped; not ready while node or bus fails. Raises Invalid when it must stop."""
+        """Index or stand by until stopped. Reports not ready while the node or Kafka fails. Raises Invalid if fatal."""
         health = runtime.health
         health.wait_for(CATCH_UP, "starting")
         wait_s = 0.0
@@ -49,7 +49,7 @@ class Replica:
             health.take_role("indexer", "active" if self.is_active else "standby")
 
     async def run_once(self, *, wait_s: float) -> bool:
-        """Renew the lease, then publish what is new if this replica holds it. Return False when there is more to do."""
+        """Renew the lease and, if this replica holds it, publish new events. Return whether it has caught up."""
         term = await self._lease.renew(wait_s=wait_s)
         if term is None:
             return True

@@ -1,4 +1,4 @@
-"""Joins the indexer's parts."""
+"""Builds the indexer from its settings: RPC client, Kafka lease and chain follower."""
 
 from services.indexer.handlers import BusSink
 from services.indexer.settings import Settings
@@ -16,7 +16,7 @@ from zarathustra.runtime.rpc_nodes import open_nodes
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Connect to the chain and to Kafka, and run the indexer until it is stopped."""
     record = load_record(settings.deployment_file)
     group = group_of(record.deployment)
     consumer = KafkaConsumer(
@@ -44,7 +44,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 def build_lease(deployment: Deployment, consumer: Consumer, open_fenced: OpenFenced) -> Lease:
-    """Build the lease of one chain's indexer over a consumer of the checkpoint topic. See `Lease` for `open_fenced`."""
+    """Build the lease that elects the active indexer, on the checkpoint topic. See `Lease` for `open_fenced`."""
     return Lease(group_of(deployment), Topic.INDEXER_CHECKPOINT, consumer, open_fenced)
 
 
@@ -54,7 +54,7 @@ def group_of(deployment: Deployment) -> str:
 
 
 def build_jobs(settings: Settings, runtime: Runtime, source: BlockSource, lease: Lease) -> dict[str, Job]:
-    """Build the service's jobs over open adapters, real or fake."""
+    """Build the indexer's long-running jobs from an open block source and lease, which tests can fake."""
     sink = BusSink(lease.send, runtime.metrics, chain_id=source.deployment.chain_id)
     replica = Replica(lease, sink, ChainFollower(source, sink, confirmations=settings.confirmations))
     poll_s = settings.poll_interval_ms / 1_000

@@ -1,1 +1,1 @@
-"""Access to the chain: JSON-RPC, log scan, task reader, transactions."""
+"""Ethereum access: the RPC client, contract calls and events, transactions, and deployment."""

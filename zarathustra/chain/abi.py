@@ -1,15 +1,15 @@
-"""Encode calls of the contracts, and decode their results, events and errors, by name.
+"""Loads the contracts' ABIs, and maps calls, results, events and errors to and from our dataclasses.
 
-The ABI's camel-case names are snake-case names in Python: the event `TaskOpened(taskId, …)` is the fact
-`core.events.TaskOpened(task_id, …)`. So one decoder works for every event and struct; a golden test compares both
-lists.
+The ABI's camelCase names become snake_case fields: the event `TaskOpened(taskId, …)` is the dataclass
+`core.facts.events.TaskOpened(task_id, …)`. One decoder therefore handles every event and struct, and a golden test
+checks that the names match. Such an event dataclass is called a *fact*. eth_abi does the encoding itself.
 """
 
 import dataclasses
 import json
 import re
 from collections.abc import Iterable, Mapping, Sequence
-from functools import cache
+from functools import cache, cached_property
 from importlib import resources
 from itertools import product
 from typing import Any, Final, TypeVar, get_args, get_type_hints
@@ -29,7 +29,7 @@ HOLDOUT: Final = "Holdout"  # releases before 0.3.0 do not have it
 ADMINISTRATION: Final = "Administration"
 TIMELOCK: Final = "Timelock"
 EIGENLAYER_ADAPTER: Final = "EigenLayerAdapter"  # optional, and not in the deployment file
-PROJECT_DESK: Final = "ProjectDesk"  # ModelSubmission creates it, and runs its code
+PROJECT_DESK: Final = "ProjectDesk"  # created by ModelSubmission, which runs its code
 CONTRACTS: Final = (
     GOVERNANCE,
     ATTESTATION_CENTER,
@@ -40,7 +40,7 @@ CONTRACTS: Final = (
     HOLDOUT,
 )
 
-NEWEST: Final = ""  # the folder of the contracts that this version deploys; `releases` names those before them
+NEWEST: Final = ""  # ABI subfolder of the current contracts; see `contract_releases` for older ones
 _FOLDER: Final = resources.files("zarathustra.chain").joinpath("abi")
 
 SELECTOR_LENGTH: Final = 4
@@ -52,16 +52,16 @@ T = TypeVar("T")
 
 @dataclasses.dataclass(frozen=True)
 class Parameter:
-    """One input or output; `components` are a struct's fields, in the order of the ABI."""
+    """An input or output in an ABI entry. For a struct, `components` are its fields in order."""
 
     name: str
     type: str
     components: tuple["Parameter", ...] = ()
     is_indexed: bool = False
 
-    @property
+    @cached_property
     def canonical_type(self) -> str:
-        """The type as signatures write it: a struct is the tuple of its components."""
+        """The type as it appears in a function signature, where a struct is a tuple of its field types."""
         if not self.type.startswith("tuple"):
             return self.type
         return _tuple_type(self.components) + self.type.removeprefix("tuple")
@@ -69,15 +69,15 @@ class Parameter:
 
 @dataclasses.dataclass(frozen=True)
 class Entry:
-    """A function, event or error."""
+    """An ABI entry: a function, event or error with its parameters."""
 
     name: str
     inputs: tuple[Parameter, ...]
     outputs: tuple[Parameter, ...] = ()
 
-    @property
+    @cached_property
     def hash(self) -> bytes:
-        """Keccak of the signature. It is an event's first topic; its first four bytes select a function or error."""
+        """The Keccak hash of the signature: an event's first topic. Its first four bytes are the selector."""
         return keccak(f"{self.name}{_tuple_type(self.inputs)}".encode())
 
     @property
@@ -87,22 +87,22 @@ class Entry:
 
 @dataclasses.dataclass(frozen=True)
 class CodeTemplate:
-    """The code that a constructor leaves on the chain, with zeros where it writes the values of immutables."""
+    """A contract's runtime bytecode, with zeros where the constructor fills in immutable values."""
 
     code: bytes
-    immutables: Mapping[str, Sequence[int]]  # by name: where its words start
+    immutables: Mapping[str, Sequence[int]]  # byte offsets of each immutable, by name
 
 
 @dataclasses.dataclass(frozen=True)
 class Abi:
-    """One contract: functions by name, events by first topic, errors by selector, and its code."""
+    """A contract's ABI and bytecode. Functions are keyed by name, events by topic, and errors by selector."""
 
     name: str
     functions: Mapping[str, Entry]
     events: Mapping[bytes, Entry]
     errors: Mapping[bytes, Entry]
     constructor_inputs: tuple[Parameter, ...]
-    bytecode: bytes  # the constructor's
+    bytecode: bytes  # creation code
     template: CodeTemplate
 
     def get_event(self, name: str) -> Entry:
@@ -128,13 +128,13 @@ class ContractError:
 
 @cache
 def load_abi(name: str, folder: str = NEWEST) -> Abi:
-    """Load the committed ABI of a contract; cached. Raises FileNotFoundError for a name that is not in CONTRACTS."""
+    """Load a contract's bundled ABI file, with caching. Raises FileNotFoundError for an unknown contract."""
     source = _FOLDER.joinpath(folder, f"{name}.json")
     return parse_abi(name, json.loads(source.read_text(encoding="utf-8")))
 
 
 def parse_abi(name: str, document: Mapping[str, Any]) -> Abi:
-    """Parse the ABI in a document `{"abi": […], "bytecode": "0x…", "deployed": {…}}`; code may be missing."""
+    """Parse a JSON document `{"abi": […], "bytecode": "0x…", "deployed": {…}}`. Only `abi` is required."""
     entries = document["abi"]
     bytecode = bytes.fromhex(document.get("bytecode", "").removeprefix("0x"))
     constructors = [entry for entry in entries if entry["type"] == "constructor"]
@@ -150,24 +150,26 @@ def parse_abi(name: str, document: Mapping[str, Any]) -> Abi:
 
 
 def encode_call(abi: Abi, function: str, *arguments: object) -> bytes:
-    """Encode the call data of a function. A struct argument is a dataclass with the struct's field names.
+    """Encode the calldata of a function. Pass a struct as a dataclass with the same field names.
 
-    Raises Invalid(EARLIER_CONTRACTS) for a function that only later releases have.
+    Raises Invalid(EARLIER_CONTRACTS) if this release of the contract does not have the function.
     """
     entry = abi.functions.get(function)
     if entry is None:
-        raise Invalid(Reason.EARLIER_CONTRACTS, "call a function that the contract lacks", function=function)
+        raise Invalid(
+            Reason.EARLIER_CONTRACTS, "this release of the contract does not have the function", function=function
+        )
     return entry.selector + encode_arguments(entry.inputs, arguments)
 
 
 def encode_arguments(parameters: Sequence[Parameter], arguments: Sequence[object]) -> bytes:
-    """Encode the arguments of a function or constructor. Raises ValueError for a wrong number of them."""
+    """ABI-encode the arguments of a function or constructor. Raises ValueError if their number is wrong."""
     values = [_to_abi(parameter, argument) for parameter, argument in zip(parameters, arguments, strict=True)]
     return encode([parameter.canonical_type for parameter in parameters], values)
 
 
 def decode_result(abi: Abi, function: str, data: bytes) -> tuple[Any, ...]:
-    """Decode the outputs of a function; structs are tuples in the ABI's order. Raises Retry(RPC_ERROR)."""
+    """Decode a function's return values, with structs as tuples. Raises Retry(RPC_ERROR) if they are malformed."""
     outputs = abi.functions[function].outputs
     return tuple(
         _from_abi(parameter, value, None) for parameter, value in zip(outputs, _decode(outputs, data), strict=True)
@@ -175,33 +177,33 @@ def decode_result(abi: Abi, function: str, data: bytes) -> tuple[Any, ...]:
 
 
 def decode_struct(abi: Abi, function: str, data: bytes, value_class: type[T]) -> T:
-    """Decode the only struct that a function returns into a dataclass of its fields. Raises Retry(RPC_ERROR)."""
+    """Decode a function's single struct result into the dataclass `value_class`. Raises Retry(RPC_ERROR)."""
     outputs = abi.functions[function].outputs
     value: T = _from_abi(outputs[0], _decode(outputs, data)[0], value_class)
     return value
 
 
 def decode_structs(abi: Abi, function: str, data: bytes, value_class: type[T]) -> tuple[T, ...]:
-    """As `decode_struct`, for a function that returns a list of structs."""
+    """Decode a function's array of structs into instances of `value_class`. Raises Retry(RPC_ERROR)."""
     outputs = abi.functions[function].outputs
     return tuple(_build(value_class, outputs[0].components, value) for value in _decode(outputs, data)[0])
 
 
 def decode_fact(entry: Entry, topics: Sequence[bytes], data: bytes) -> Fact:
-    """Decode the fact in a log whose first topic is `entry`'s. Raises Retry(RPC_ERROR) if the rest does not fit."""
+    """Decode a log of the event `entry` into the dataclass of the same name. Raises Retry(RPC_ERROR)."""
     fact: Fact = decode_fact_of(FACT_CLASSES[entry.name], entry, topics, data)
     return fact
 
 
 def decode_fact_of(fact_class: type[T], entry: Entry, topics: Sequence[bytes], data: bytes) -> T:
-    """As `decode_fact`, where the class of `entry`'s facts is known."""
+    """Decode a log of the event `entry` into the dataclass `fact_class`. Raises Retry(RPC_ERROR)."""
     values = decode_event(entry, topics, data)
     fact: T = _build(fact_class, entry.inputs, list(values.values()))
     return fact
 
 
 def decode_event(entry: Entry, topics: Sequence[bytes], data: bytes) -> dict[str, Any]:
-    """Decode a log's values by name, in the order of the ABI. As `decode_fact`, for events that are no facts."""
+    """Decode a log of the event `entry` into a dict of its values, in ABI order. Raises Retry(RPC_ERROR)."""
     indexed = [parameter for parameter in entry.inputs if parameter.is_indexed]
     plain = [parameter for parameter in entry.inputs if not parameter.is_indexed]
     if len(topics) != len(indexed) + 1:
@@ -213,7 +215,7 @@ def decode_event(entry: Entry, topics: Sequence[bytes], data: bytes) -> dict[str
 
 
 def decode_call(abi: Abi, data: bytes) -> tuple[str, tuple[Any, ...]] | None:
-    """Return the function and the arguments of a call's data; None if the contract has no such function."""
+    """Decode calldata into a function name and arguments. Return None if it matches no function of the contract."""
     selected = [entry for entry in abi.functions.values() if entry.selector == data[:SELECTOR_LENGTH]]
     if not selected:
         return None
@@ -224,7 +226,7 @@ def decode_call(abi: Abi, data: bytes) -> tuple[str, tuple[Any, ...]] | None:
 
 
 def describe_revert(data: bytes) -> ContractError:
-    """Decode the error in a revert's data, with the ABI of all contracts. Never raises: a revert must be readable."""
+    """Decode revert data into an error name and arguments, using the ABIs of all our contracts. Never raises."""
     entry = _error_entries().get(data[:SELECTOR_LENGTH])
     if entry is None:
         return ContractError("UnknownError" if data else "EmptyRevert", "0x" + data[:36].hex() if data else "")
@@ -244,7 +246,7 @@ def to_snake_case(name: str) -> str:
 
 
 def _parse_template(bytecode: bytes, deployed: Mapping[str, Any]) -> CodeTemplate:
-    """Cut the template out of the creation code, which contains it."""
+    """Extract the runtime bytecode from the creation code."""
     return CodeTemplate(bytecode[deployed["start"] : deployed["end"]], deployed["immutables"])
 
 
@@ -274,7 +276,7 @@ def _tuple_type(parameters: Iterable[Parameter]) -> str:
 
 @cache
 def _error_entries() -> Mapping[bytes, Entry]:
-    """Return the errors of all contracts of all releases, and Solidity's own two."""
+    """Return the errors of every contract and release by selector, plus Solidity's `Error` and `Panic`."""
     builtin = (
         Entry("Error", (Parameter("message", "string"),)),
         Entry("Panic", (Parameter("code", "uint256"),)),
@@ -302,7 +304,9 @@ def _decode(parameters: Sequence[Parameter], data: bytes) -> tuple[Any, ...]:
     try:
         return decode([parameter.canonical_type for parameter in parameters], data)
     except CodecError as error:
-        raise Retry(Reason.RPC_ERROR, "decode ABI data", types=_tuple_type(parameters), error=str(error)) from error
+        raise Retry(
+            Reason.RPC_ERROR, "the node returned invalid ABI data", types=_tuple_type(parameters), error=str(error)
+        ) from error
 
 
 def _from_abi(parameter: Parameter, value: Any, hint: Any) -> Any:
@@ -314,11 +318,13 @@ def _from_abi(parameter: Parameter, value: Any, hint: Any) -> Any:
 
 
 def _to_member(kind: type, value: Any) -> Any:
-    """Return the enum's member, or the value itself: every other type gives it back."""
+    """Convert a decoded value to a field's type, such as an enum. Raises Retry(RPC_ERROR) for an unknown member."""
     try:
         return kind(value)
     except ValueError as error:
-        raise Retry(Reason.RPC_ERROR, "answer names no member", of=kind.__name__, value=value) from error
+        raise Retry(
+            Reason.RPC_ERROR, "the node returned an unknown enum value", of=kind.__name__, value=value
+        ) from error
 
 
 def _build(value_class: Any, parameters: Sequence[Parameter], values: Sequence[Any]) -> Any:
@@ -332,7 +338,7 @@ def _build(value_class: Any, parameters: Sequence[Parameter], values: Sequence[A
 
 @cache
 def get_plain_hints(value_class: type) -> Mapping[str, Any]:
-    """Return the type of each field of a dataclass, without NewTypes."""
+    """Return the field types of a dataclass, with each NewType replaced by its base type."""
     return {name: _plain_type(hint) for name, hint in get_type_hints(value_class).items()}
 
 

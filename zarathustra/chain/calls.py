@@ -1,4 +1,7 @@
-"""View calls: several in one round trip and all at one block, so that their answers are consistent."""
+"""Read-only contract calls through web3.py, and block header queries.
+
+Several calls can be batched and pinned to one block hash, so that their results are consistent.
+"""
 
 from collections.abc import Iterator, Sequence
 from contextlib import contextmanager
@@ -23,7 +26,7 @@ T = TypeVar("T")
 
 
 class ViewCall(NamedTuple):
-    """One view call that is not made yet."""
+    """A prepared call to a contract's view function: the contract, the function name and the arguments."""
 
     contract: Contract
     function: str
@@ -40,26 +43,26 @@ class ViewCall(NamedTuple):
         return Call("eth_call", (request, LATEST if block is None else pin_block(block)), self.check)
 
     def check(self, answer: Any) -> Any:
-        """Return the answer as it is. Raises Retry(RPC_ERROR) when it is not the function's outputs."""
+        """Validate a raw `eth_call` result and return it unchanged. Raises Retry(RPC_ERROR) if it does not decode."""
         self.parse(answer)
         return answer
 
     def parse(self, answer: Any) -> tuple[Any, ...]:
-        """Decode the outputs in a node's answer."""
+        """Decode a raw `eth_call` result into a tuple of the function's return values."""
         return decode_result(self.contract.abi, self.function, parse_data(answer))
 
     def parse_struct(self, answer: Any, value_class: type[T]) -> T:
-        """Decode the only struct in a node's answer."""
+        """Decode a raw `eth_call` result that is a single struct into a dataclass."""
         return decode_struct(self.contract.abi, self.function, parse_data(answer), value_class)
 
     def parse_structs(self, answer: Any, value_class: type[T]) -> tuple[T, ...]:
-        """Decode the list of structs in a node's answer."""
+        """Decode a raw `eth_call` result that is an array of structs into dataclasses."""
         return decode_structs(self.contract.abi, self.function, parse_data(answer), value_class)
 
 
 async def fetch_view(rpc: Rpc, view: ViewCall) -> Any:
     """Call a view function at the latest block; return its result for `ViewCall.parse`. Raises as `fetch_views`."""
-    with explain_reverts("read contract"), validate_results(view.check):
+    with explain_reverts("the contract call reverted"), validate_results(view.check):
         return format_data(await rpc.w3.eth.call(view.to_transaction(), LATEST))
 
 
@@ -71,7 +74,7 @@ async def fetch_views(rpc: Rpc, block: BlockHash, views: Sequence[ViewCall], *, 
     """
     transactions = [view.to_transaction() for view in views]
     validators = [view.check if must_decode else parse_data for view in views]
-    with explain_reverts("read contract"), validate_results(*validators):
+    with explain_reverts("the contract call reverted"), validate_results(*validators):
         async with rpc.w3.batch_requests() as batch:
             for transaction in transactions:
                 batch.add(rpc.w3.eth.call(transaction, pin_block(block)))
@@ -96,32 +99,32 @@ def pin_block(block: BlockHash) -> "BlockIdentifier":
 
 
 async def fetch_header(rpc: Rpc, number: BlockNumber | str) -> Header | None:
-    """Return the header of the block that is canonical now at a number or tag; None when the node has none."""
+    """Fetch the header of the canonical block with this number or tag, or None if the node has no such block."""
     (header,) = await rpc.call_many([build_header_call(number)])
     return header  # type: ignore[no-any-return]
 
 
 def build_header_call(number: BlockNumber | str) -> Call:
-    """Build the call for a block's header; its result is None when the node has no such block."""
+    """Build the JSON-RPC call for a block header. Its result is None if the node has no such block."""
     name = number if isinstance(number, str) else format_quantity(number)
 
     def parse(answer: Any) -> Header | None:
         header = None if answer is None else parse_header(answer)
         if header is not None and not isinstance(number, str) and header.number != number:
-            raise Retry(Reason.RPC_ERROR, "node answered another block", number=number, answered=header.number)
+            raise Retry(Reason.RPC_ERROR, "the node returned the wrong block", number=number, answered=header.number)
         return header
 
     return Call("eth_getBlockByNumber", (name, False), parse)
 
 
 async def fetch_head(rpc: Rpc) -> Header:
-    """Return the newest block's header. A read of several values uses this one block for all of them."""
+    """Fetch the header of the latest block."""
     head: Header = await rpc.call("eth_getBlockByNumber", LATEST, False, parse=parse_header)
     return head
 
 
 def parse_header(answer: Any) -> Header:
-    """Parse the header in a node's answer to eth_getBlockBy…. Raises Retry(RPC_ERROR)."""
+    """Parse the header fields of a JSON-RPC block object. Raises Retry(RPC_ERROR) if they are malformed."""
     return Header(
         number=BlockNumber(parse_quantity(parse_field(answer, "number"), bits=64)),
         block_hash=BlockHash(parse_data(parse_field(answer, "hash"), length=32)),
@@ -140,6 +143,6 @@ def explain_reverts(action: str) -> Iterator[None]:
 
 
 def explain_revert(error: CallReverted, action: str) -> Invalid:
-    """Convert a revert into Invalid(REVERTED) with the facts `error` (the error's name) and `arguments`."""
+    """Convert a revert into Invalid(REVERTED), with the contract error's name and arguments as details."""
     described = describe_revert(error.data)
     return Invalid(Reason.REVERTED, action, error=described.name, arguments=described.arguments)

@@ -16,21 +16,21 @@ class Release:
     """One release of the contracts: their ABI and bytecode, and the rules that differ from those of other releases."""
 
     name: str
-    folder: str  # of its ABI and bytecode, below `zarathustra/chain/abi`
-    has_resolver_role: bool  # the timelock can replace who rules on disputes
-    reveals_in_turn: bool  # a model is revealed by the call that opens its task, and not before
-    takes_unfinished: bool  # operators can certify that nobody finished a task
-    has_exact_operators: bool = True  # every operator that can serve it has the engine `exact`
+    folder: str  # its ABI and bytecode folder, under `zarathustra/chain/abi`
+    has_resolver_role: bool  # the timelock can replace the dispute resolver
+    reveals_in_turn: bool  # a model is revealed only when it is first in the queue, which opens its task
+    takes_unfinished: bool  # operators can certify that a task could not be finished
+    has_exact_operators: bool = True  # all operators that can serve this release have the `exact` engine
     has_holdout: bool = False  # each market has a Holdout, for competitions on a hidden test set
     protects_contributors: bool = False  # overtaken submissions risk one fee; its market has `forfeit` and `extend`
 
     @property
     def contracts(self) -> tuple[str, ...]:
-        """The names of its contracts."""
+        """The names of the contracts in this release."""
         return tuple(name for name in abi.CONTRACTS if self.has_holdout or name != abi.HOLDOUT)
 
     def load_abi(self, contract: str) -> Abi:
-        """Load the ABI of one of its contracts; cached."""
+        """Load this release's ABI of a contract, with caching."""
         return load_abi(contract, self.folder)
 
 
@@ -49,9 +49,9 @@ SECOND: Final = Release(
     reveals_in_turn=True,
     takes_unfinished=True,
 )
-# What `deploy` deploys.
+# The release that new deployments use.
 NEWEST: Final = replace(SECOND, name="0.3.0", folder=abi.NEWEST, has_holdout=True, protects_contributors=True)
 
 RELEASES: Final = (FIRST, SECOND, NEWEST)
-# Each market has its own; all else is shared. In the order of deployment.
+# The contracts that each market has its own instance of, in deployment order. All others are shared.
 MARKET_CONTRACTS: Final = (abi.AVS_LOGIC, abi.HOLDOUT, abi.MODEL_SUBMISSION)

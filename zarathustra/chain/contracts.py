@@ -1,8 +1,8 @@
-"""The calls of owners, contributors and operators: one typed method per contract call.
+"""Typed wrappers for the transactions that project owners, contributors and operators send.
 
-Each method builds the call, sends it and returns the receipt or a value from the contract's event. All raise
-Invalid(REVERTED), with the name of the contract's error as the fact `error`, and Retry when no node accepts the
-transaction.
+Each method sends one contract call, waits until it is mined, and returns the receipt or a value from an event. If the
+call reverts, it raises Invalid(REVERTED) with the contract error's name in the detail `error`. If no node accepts the
+transaction, it raises Retry.
 """
 
 from collections.abc import Iterable
@@ -42,8 +42,9 @@ from zarathustra.core.types import (
     validate_length,
 )
 
-COIN: Final = ZERO_ADDRESS  # the token address that stands for the chain's own coin
-# Of calls that open a task if it can be opened in their block; `contracts/snapshots/settlement.json` has what they use.
+COIN: Final = ZERO_ADDRESS  # the token address that stands for ETH
+# Minimum gas limits for calls that may open a task by the time they are mined. For their measured gas use, see
+# `contracts/snapshots/settlement.json`.
 OPENING_GAS: Final = {
     "createProject": 500_000,
     "createGatedProject": 550_000,
@@ -61,9 +62,9 @@ F = TypeVar("F")
 
 @dataclass(frozen=True)
 class Registration:
-    """The argument of `registerOperator`. Key and possession proof are in EIP-2537 form, as `signing` gives them.
+    """The argument of `registerOperator`. The BLS key and its proof of possession are in EIP-2537 encoding.
 
-    `consent`: the signing key's ECDSA signature of the consent digest.
+    `consent` is the signing key's ECDSA signature of the consent digest.
     """
 
     bls_key: bytes  # 128 bytes, G1
@@ -82,7 +83,7 @@ class Registration:
 
 @dataclass(frozen=True)
 class SignedVote:
-    """One aggregate signature over one vote, as evidence: the argument of `proveConflict`. EIP-2537 form, 256 bytes."""
+    """A vote with its aggregate BLS signature in EIP-2537 encoding, as evidence for `proveConflict`."""
 
     evaluation: Evaluation
     approved: bool
@@ -91,7 +92,7 @@ class SignedVote:
 
 
 class SendingContract:
-    """One contract, with the sender that calls it."""
+    """A contract bound to a transaction sender, for sending and simulating calls by function name."""
 
     def __init__(self, sender: Sender, contract: Contract) -> None:
         self._sender = sender
@@ -107,9 +108,9 @@ class SendingContract:
         journal: Journal | None = None,
         least_gas: int = 0,
     ) -> "Executed":
-        """Call the function in a transaction; return once it is mined.
+        """Call a contract function in a transaction, and return once it is mined.
 
-        `may_restart`: see `Sender.send`. With a `journal`, see `Sender.send_once`. `least_gas`: see `Transaction`.
+        See `Sender.send` for `may_restart`, `Sender.send_once` for `journal`, and `Transaction` for `least_gas`.
         """
         data = encode_call(self._abi, function, *arguments)
         transaction = Transaction(self._address, data, value, least_gas or OPENING_GAS.get(function, 0))
@@ -120,7 +121,7 @@ class SendingContract:
         return Executed(mined.receipt, self._read_facts(mined.logs))
 
     async def simulate(self, function: str, *arguments: object, value: Wei = NO_VALUE) -> tuple[Any, ...]:
-        """Return what the function would return to the sender at the head."""
+        """Simulate a function call from the sender at the latest block, and return its decoded results."""
         data = encode_call(self._abi, function, *arguments)
         return decode_result(self._abi, function, await self._sender.simulate(Transaction(self._address, data, value)))
 
@@ -136,14 +137,14 @@ class SendingContract:
 
 @dataclass(frozen=True)
 class Executed:
-    """A transaction that succeeded, with the facts that the contract emitted in it."""
+    """A successful transaction's receipt, with the decoded events that the called contract emitted."""
 
     receipt: Receipt
     facts: tuple[Fact, ...]
 
 
 def find_fact(executed: Executed, fact_class: type[F]) -> F:
-    """Return the first fact of a class. Raises LookupError when there is none: the contract emits it or reverts."""
+    """Return a transaction's first event of the given type. Raises LookupError if it emitted none."""
     for fact in executed.facts:
         if isinstance(fact, fact_class):
             return fact
@@ -153,7 +154,7 @@ def find_fact(executed: Executed, fact_class: type[F]) -> F:
 async def _send_where_due(
     nothing: str, calls: Iterable[tuple[SendingContract, str, tuple[object, ...]]]
 ) -> list[Executed]:
-    """Make each call that does not revert with the error `nothing`. Raises it if all of them do."""
+    """Send each call, skipping those that revert with the error named `nothing`. Raises that error if all do."""
     done, refusals = [], []
     for contract, function, arguments in calls:
         try:
@@ -168,20 +169,20 @@ async def _send_where_due(
 
 
 class GovernanceContract:
-    """AvsGovernance, with one caller's key: usually that of an operator's owner."""
+    """Sends transactions to AvsGovernance, the operator registry. The sender is usually an operator's owner."""
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
         self._contract = SendingContract(sender, deployment.get_contract(abi.GOVERNANCE))
 
     async def register_operator(self, registration: Registration, *, value: Wei) -> Slot:
-        """Register an operator; the sender becomes its owner. `value`: the stake when it is paid in coin, else 0."""
+        """Register an operator, owned by the sender. `value` is the stake if it is paid in ETH, else 0."""
         mined = await self._contract.send("registerOperator", registration, value=value)
         return find_fact(mined, OperatorRegistered).slot
 
     async def increase_stake(
         self, operator: OperatorId, amount: Wei, *, value: Wei, journal: Journal | None = None
     ) -> Receipt:
-        """Add stake; it counts from the next sealed set. `value`: the amount when it is paid in coin, else 0."""
+        """Add stake, which counts from the next sealed operator set. `value` is the amount if in ETH, else 0."""
         terms = operator, amount
         return (
             await self._contract.send("increaseStake", *terms, value=value, may_restart=False, journal=journal)
@@ -192,65 +193,65 @@ class GovernanceContract:
         return find_fact(await self._contract.send("sealOperatorSet"), OperatorSetSealed).version
 
     async def deregister_operator(self, operator: OperatorId) -> Receipt:
-        """Start an operator's exit. The operator's owner only."""
+        """Start an operator's exit and unbonding period. Only the operator's owner may call."""
         return (await self._contract.send("deregisterOperator", operator)).receipt
 
     async def complete_deregistration(self, operator: OperatorId, to: Address) -> Receipt:
-        """Pay the stake to `to` once unbonding is over. The operator's owner only."""
+        """Pay an operator's stake to `to` after the unbonding period. Only the operator's owner may call."""
         return (await self._contract.send("completeDeregistration", operator, to)).receipt
 
     async def eject(self, operator: OperatorId) -> Receipt:
-        """Remove an operator from later sets. ADMISSION_ROLE only."""
+        """Remove an operator from future operator sets. Requires ADMISSION_ROLE."""
         return (await self._contract.send("eject", operator)).receipt
 
     async def admit(self, owner: Address) -> Receipt:
-        """Allow an account to register one operator. ADMISSION_ROLE only."""
+        """Allow an account to register one operator. Requires ADMISSION_ROLE."""
         return (await self._contract.send("admit", owner)).receipt
 
     async def rotate_signing_key(
         self, operator: OperatorId, signing_key: OperatorId, bls_key: bytes, consent: EcdsaSignature
     ) -> Receipt:
-        """Replace an operator's signing address, from the next set on. The operator's owner only."""
+        """Replace an operator's signing address, starting with the next operator set. Only its owner may call."""
         return (await self._contract.send("rotateSigningKey", operator, signing_key, bls_key, consent)).receipt
 
     async def unjail(self, operator: OperatorId) -> Receipt:
-        """Bring a jailed operator back once its stake is large enough. The operator's owner only."""
+        """Reactivate a jailed operator that has enough stake again. Only the operator's owner may call."""
         return (await self._contract.send("unjail", operator)).receipt
 
     async def back_operator(self, operator: OperatorId) -> Receipt:
-        """Let the sender's stake at the stake source give an operator votes, for good. Its owner only."""
+        """Permanently count the sender's restaked funds toward an operator's voting power. Only its owner may call."""
         return (await self._contract.send("backOperator", operator)).receipt
 
     async def read_backing(self, operator: OperatorId) -> Receipt:
-        """Read the stake that backs an operator. Anyone may call; its votes count from the next sealed set on."""
+        """Refresh an operator's restaked amount on chain, for the next operator set. Anyone may call."""
         return (await self._contract.send("readBacking", operator)).receipt
 
     async def fetch_backing(self, operator: OperatorId) -> Wei:
-        """Return the votes that `read_backing` would give now. Nothing is sent."""
+        """Return the voting power that `read_backing` would record now, without sending a transaction."""
         return Wei((await self._contract.simulate("readBacking", operator))[0])
 
     async def slash_backing(self, operator: OperatorId, case_id: bytes) -> Receipt:
-        """Have the stake source carry out a slash. Anyone may call."""
+        """Execute a pending slash of an operator's restaked funds at the stake source. Anyone may call."""
         return (await self._contract.send("slashBacking", operator, case_id)).receipt
 
     async def release_slot(self, operator: OperatorId) -> Receipt:
-        """Free the slot of an operator whose unbonding is over; its owner gets a credit. Anyone may call."""
+        """Free the slot of an operator whose unbonding is over, and credit its stake to its owner. Anyone may call."""
         return (await self._contract.send("releaseSlot", operator)).receipt
 
     async def withdraw(self, to: Address) -> Receipt:
-        """Pay the sender's credit of slashed or released stake to `to`."""
+        """Withdraw the sender's credit, which comes from slashes or released stake, to the address `to`."""
         return (await self._contract.send("withdraw", to)).receipt
 
 
 class CenterContract:
-    """AttestationCenter, for all calls except certificates (see `operator_sender`)."""
+    """Sends transactions to AttestationCenter. Certificates are posted by `operator_sender` instead."""
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
         self._contract = SendingContract(sender, deployment.get_contract(abi.ATTESTATION_CENTER))
         self._later_markets = [market.number for market in deployment.later_markets]
 
     async def fix_seed(self, task_id: TaskId, header: SeedHeader) -> Receipt:
-        """Store the task's seed, proven by the header of its seed block."""
+        """Store a task's random seed on chain, proven by the header of its seed block."""
         return (await self._contract.send("fixSeed", task_id, header.encoded)).receipt
 
     async def dispute(self, task_id: TaskId, *, bond: Wei) -> Receipt:
@@ -258,7 +259,7 @@ class CenterContract:
         return (await self._contract.send("dispute", task_id, value=bond)).receipt
 
     async def resolve(self, task_id: TaskId, *, is_overturned: bool) -> Receipt:
-        """Rule on a dispute. The resolver only."""
+        """Rule on a dispute, by upholding or overturning the verdict. Only the resolver may call."""
         return (await self._contract.send("resolve", task_id, is_overturned)).receipt
 
     async def expire_task(self, task_id: TaskId) -> Receipt:
@@ -266,13 +267,13 @@ class CenterContract:
         return (await self._contract.send("expireTask", task_id)).receipt
 
     async def prove_conflict(self, first: SignedVote, second: SignedVote, header: SeedHeader) -> Receipt:
-        """Slash all operators that signed both votes, for a fixed reward. `header` is that of the seed block."""
+        """Slash every operator that signed both conflicting votes, for a fixed reward. `header` is the seed block's."""
         return (await self._contract.send("proveConflict", first, second, header.encoded)).receipt
 
     async def claim(self, operator: OperatorId, up_to: int) -> Receipt:
-        """Credit an operator's rewards receiver with its fees for the settlements below `up_to`, in every market.
+        """Claim an operator's fees for settlements below `up_to` in every market, as credit for its rewards receiver.
 
-        Returns the last receipt: there is one for each market with unclaimed settlements.
+        Sends one transaction per market with unclaimed fees, and returns the last receipt.
         """
         calls: list[tuple[SendingContract, str, tuple[object, ...]]] = [(self._contract, "claim", (operator, up_to))]
         calls += [(self._contract, "claimIn", (number, operator, up_to)) for number in self._later_markets]
@@ -280,10 +281,11 @@ class CenterContract:
 
 
 class MarketContract:
-    """ModelSubmission of every market, with the key of a project owner, a contributor or a keeper.
+    """Sends transactions to the markets (ModelSubmission) for a project owner, contributor or keeper.
 
-    What pays is sent with one nonce: `create_project`, `top_up`, `commit` and `extend` raise Retry with the fact
-    `is_nonce_taken` when another transaction took it. Look first whether an earlier process made the same payment.
+    Payments are never resent with a new nonce. If another transaction took the nonce, `create_project`, `top_up`,
+    `commit` and `extend` raise Retry with the detail `is_nonce_taken`. Before retrying, check whether an earlier
+    process already made the payment.
     """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
@@ -291,15 +293,16 @@ class MarketContract:
         self._deployment = deployment
 
     def _of(self, project_id: ProjectId) -> SendingContract:
-        """Return the market of a project. Raises Invalid(NOT_FOUND)."""
+        """Return the market contract that holds a project. Raises Invalid(NOT_FOUND)."""
         return SendingContract(self._sender, self._deployment.get_market(project_id))
 
     async def create_project(
         self, params: ProjectParams, *, gate: Address | None = None, journal: Journal | None = None
     ) -> ProjectId:
-        """Publish a project in the newest market, and escrow pool and budget. An ERC-20 must be approved first.
+        """Create a project in the newest market, and put its reward pool and fee budget in escrow.
 
-        A `gate` is named in the same transaction, until the project closes; that needs contracts 0.3.0.
+        An ERC-20 token must be approved first. A `gate` contract is set in the same transaction and applies until the
+        project closes; this needs contracts 0.3.0.
         """
         newest = SendingContract(self._sender, self._deployment.markets[self._deployment.newest_market])
         value = Wei(params.pool + params.budget) if params.token == COIN else NO_VALUE
@@ -310,13 +313,13 @@ class MarketContract:
     async def top_up(
         self, project_id: ProjectId, *, pool: Wei, budget: Wei, value: Wei, journal: Journal | None = None
     ) -> Receipt:
-        """Add to pool and budget. `value`: their sum when the project's token is the coin, else 0."""
+        """Add funds to a project's reward pool and fee budget. `value` is their sum if it pays in ETH, else 0."""
         amounts = project_id, pool, budget
         market = self._of(project_id)
         return (await market.send("topUp", *amounts, value=value, may_restart=False, journal=journal)).receipt
 
     async def close_project(self, project_id: ProjectId) -> Receipt:
-        """Refuse new commits; pending submissions finish and are paid."""
+        """Close a project to new submissions. Pending submissions are still evaluated and paid."""
         return (await self._of(project_id).send("closeProject", project_id)).receipt
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt:
@@ -326,7 +329,7 @@ class MarketContract:
     async def commit(
         self, project_id: ProjectId, commitment: bytes, *, value: Wei, journal: Journal | None = None
     ) -> SubmissionIndex:
-        """Enter a hidden challenger. `value`: the bond when the project's token is the coin, else 0."""
+        """Commit to a model without revealing it, and return the submission's index. `value` is the bond if in ETH."""
         market, gas = self._of(project_id), await self._fetch_commit_gas(project_id)
         mined = await market.send(
             "commit", project_id, commitment, value=value, may_restart=False, journal=journal, least_gas=gas
@@ -336,9 +339,9 @@ class MarketContract:
     async def commit_for(
         self, project_id: ProjectId, commitment: bytes, author: Address, signature: bytes, *, value: Wei
     ) -> SubmissionIndex:
-        """Enter an author's hidden challenger and pay for it. `signature`: the author's consent, which serves once.
+        """Commit to a model on its author's behalf, and pay the bond. Needs contracts 0.2.0.
 
-        `value`: as for `commit`. Not in the first release.
+        `signature` is the author's single-use consent. `value` is the bond if the project pays in ETH, else 0.
         """
         market, gas = self._of(project_id), await self._fetch_commit_gas(project_id)
         mined = await market.send("commitFor", project_id, commitment, author, signature, value=value, least_gas=gas)
@@ -350,11 +353,11 @@ class MarketContract:
         return COMMIT_GAS + PENDING_GAS * min(int(max_pending), MAX_COUNTED_PENDING)
 
     async def validate_commit(self, project_id: ProjectId, *, value: Wei) -> None:
-        """Raise as `commit` if the market would refuse one now. Nothing is sent."""
+        """Simulate `commit` and raise the same errors, without sending a transaction."""
         await self._of(project_id).simulate("commit", project_id, bytes(32), value=value)
 
     async def reveal(self, project_id: ProjectId, index: SubmissionIndex, parameters_cid: Cid, salt: bytes) -> Receipt:
-        """Show the parameters and the salt that were committed."""
+        """Reveal the model CID and the salt behind a submission's commitment."""
         return (await self._of(project_id).send("reveal", project_id, index, parameters_cid, salt)).receipt
 
     async def validate_reveal(
@@ -366,9 +369,9 @@ class MarketContract:
         *,
         signature: EcdsaSignature | None = None,
     ) -> None:
-        """Raise as `reveal`, or with a `signature` as `reveal_for`, if the market would refuse it now.
+        """Simulate `reveal`, or `reveal_for` if a `signature` is given, and raise the same errors.
 
-        The node sees the arguments, and nothing is sent.
+        No transaction is sent, but the RPC node sees the arguments.
         """
         function, consent = ("reveal", ()) if signature is None else ("revealFor", (signature,))
         await self._of(project_id).simulate(function, project_id, index, parameters_cid, salt, *consent)
@@ -381,7 +384,7 @@ class MarketContract:
         salt: bytes,
         signature: EcdsaSignature,
     ) -> Receipt:
-        """Reveal another account's submission; `signature`: its consent. Not in the first release."""
+        """Reveal another account's submission, with `signature` as its consent. Needs contracts 0.2.0."""
         return (
             await self._of(project_id).send("revealFor", project_id, index, parameters_cid, salt, signature)
         ).receipt
@@ -402,11 +405,11 @@ class MarketContract:
         return (await market.send("extend", project_id, index, tasks, value=value, may_restart=False)).receipt
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt:
-        """Do the steps that are due at the head of the project, at most `max_steps`."""
+        """Run up to `max_steps` of the steps that are due in a project's submission queue."""
         return (await self._of(project_id).send("advance", project_id, max_steps)).receipt
 
     async def advance_if_due(self, project_id: ProjectId) -> None:
-        """Do one step at the head of the project, but send nothing if none is due."""
+        """Run one step of a project's submission queue if one is due. Otherwise send nothing."""
         if (await self._of(project_id).simulate("advance", project_id, 1))[0]:
             await self.advance(project_id, 1)
 
@@ -415,19 +418,19 @@ class MarketContract:
         return (await self._of(project_id).send("release", project_id, index)).receipt
 
     async def set_metadata(self, project_id: ProjectId, metadata_cid: Cid) -> Receipt:
-        """Change what the project says about itself. The project's owner only."""
+        """Replace a project's metadata, such as its description. Only the project's owner may call."""
         return (await self._of(project_id).send("setMetadata", project_id, metadata_cid)).receipt
 
     async def set_gate(self, project_id: ProjectId, gate: Address, until: BlockNumber) -> Receipt:
-        """Name the project's gate, once, before its baseline is settled. The owner only. Not in the first release."""
+        """Set a project's gate contract, once and before the baseline is settled. Owner only; needs contracts 0.2.0."""
         return (await self._of(project_id).send("setGate", project_id, gate, until)).receipt
 
     async def set_sponsor(self, project_id: ProjectId, sponsor: Address, places: int) -> Receipt:
-        """Let an account pay for so many pending submissions. The project's owner only. Not in the first release."""
+        """Let a sponsor pay for up to `places` pending submissions. Owner only; needs contracts 0.2.0."""
         return (await self._of(project_id).send("setSponsor", project_id, sponsor, places)).receipt
 
     async def withdraw(self, token: Address, to: Address) -> Wei:
-        """Pay the sender's credit in all markets to `to`; return the amount."""
+        """Withdraw the sender's credit in a token from all markets to the address `to`, and return the amount."""
         markets = [SendingContract(self._sender, market) for market in self._deployment.markets.values()]
         paid = await _send_where_due("NothingToWithdraw", [(market, "withdraw", (token, to)) for market in markets])
         return Wei(sum(find_fact(mined, Withdrawn).amount for mined in paid))

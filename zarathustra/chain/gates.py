@@ -1,6 +1,7 @@
-"""A project's gate: the contract that its owner named, which says when submissions are shown, and on which data.
+"""Reads project gates: owner-chosen contracts that decide when a submission is revealed and on which data.
 
-The market keeps the gate's first answer for each submission. No view has gates or answers, but their events do.
+The market stores the gate's first response for each submission. No view function exposes gates or their responses, so
+we read them from events.
 """
 
 from dataclasses import dataclass
@@ -19,7 +20,7 @@ from zarathustra.core.types import BlockNumber, ProjectId, SubmissionIndex
 
 __all__ = ["DataNamed", "GateNamed", "GateReader"]
 
-MAX_REMEMBERED_GATES: Final = 1_000  # an attacker pays for each project; beyond this the oldest are read again
+MAX_REMEMBERED_GATES: Final = 1_000  # the oldest are evicted; flooding the cache costs a project each
 WORD: Final = 32
 
 T = TypeVar("T")
@@ -27,7 +28,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class DataNamed:
-    """The event: what the gate answered for a submission."""
+    """The `DataNamed` event: the evaluation data that a project's gate chose for a submission."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -35,7 +36,7 @@ class DataNamed:
 
 
 class GateReader:
-    """Reads the gates of a deployment. All methods raise Retry when no node answers."""
+    """Reads projects' gate contracts, and the data they chose, from events. Raises Retry if no node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -44,7 +45,7 @@ class GateReader:
         self._gates = BoundedDict[ProjectId, GateNamed | None](MAX_REMEMBERED_GATES)
 
     async def find_gate(self, project_id: ProjectId, project: StoredProject) -> GateNamed | None:
-        """Return a project's gate; None if it has none. It is kept once the project is open, and so the gate fixed."""
+        """Return a project's gate, or None. It is cached once the baseline is settled, when it can no longer change."""
         if project_id in self._gates:
             return self._gates[project_id]
         head = await fetch_head(self._rpc)
@@ -56,16 +57,16 @@ class GateReader:
     async def find_data(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber, last: BlockNumber
     ) -> bytes:
-        """Return what the gate named for a submission in the blocks first … last; empty if it named nothing."""
+        """Return the data that the gate chose for a submission in blocks `first` to `last`, or b"" if none."""
         found = await self._find(DataNamed, first, last, project_id, index)
         return b"" if found is None else found.data
 
     async def _find(
         self, event_class: type[T], first: BlockNumber, last: BlockNumber, project_id: ProjectId, *subject: int
     ) -> T | None:
-        """Return the only event of a kind about a project, or a subject in it.
+        """Return a project's first event of one type, optionally filtered by further topics.
 
-        One that the market's release lacks never happened.
+        Returns None if there is none, or if the market's release does not have this event.
         """
         market = self._deployment.get_market(project_id)
         event = next((one for one in market.abi.events.values() if one.name == event_class.__name__), None)

@@ -26,7 +26,7 @@ def require_holdout(deployment: Deployment, project_id: ProjectId) -> Contract:
 
 
 class HoldoutReader:
-    """Reads competitions at the head of the chain. All methods raise Retry when no node answers."""
+    """Reads competitions from the Holdout contract at the latest block. Raises Retry if no node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -63,7 +63,7 @@ class HoldoutReader:
         return Registration(*view.parse(await fetch_view(self._rpc, view)))
 
     async def fetch_periods(self, project_id: ProjectId) -> Periods:
-        """Return the waiting times in the market that a project id belongs to."""
+        """Return the competition time limits of the market that holds a project."""
         view = self._build_view(project_id, "periods")
         return Periods(*view.parse(await fetch_view(self._rpc, view)))
 
@@ -72,9 +72,9 @@ class HoldoutReader:
 
 
 class HoldoutContract:
-    """The calls of owners and entrants. Errors are as in `chain.contracts`.
+    """Sends competition transactions to the Holdout contract. Methods raise as described in `chain.contracts`.
 
-    The contract refuses each of these calls the second time, so repeating one never pays twice.
+    The contract rejects a repeat of any of these calls, so retrying never pays twice.
     """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
@@ -82,11 +82,11 @@ class HoldoutContract:
         self._deployment = deployment
 
     async def open(self, project_id: ProjectId, seal: bytes, deadline: int) -> Receipt:
-        """Fix the test set's seal and the deadline. Only the project's owner may call."""
+        """Open a competition by storing the test set's hash (its seal) and the deadline. Only the owner may call."""
         return (await self._of(project_id).send("open", project_id, seal, deadline)).receipt
 
     async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
-        """Name the test set by the digest in its CID, which starts the claim period."""
+        """Release the hidden test set by publishing the digest from its CID. This starts the claim period."""
         return (await self._of(project_id).send("release", project_id, data)).receipt
 
     async def validate_release(self, project_id: ProjectId, data: bytes) -> None:

@@ -1,4 +1,4 @@
-"""The SDK's reads: projects, submissions, operators and credits."""
+"""Read-only queries for projects, submissions, operators and account credits."""
 
 import asyncio
 from collections.abc import Sequence
@@ -52,7 +52,7 @@ from zarathustra.core.types import (
     Wei,
 )
 
-# Of what an owner publishes, what storage holds unchanged. Closing a project changes its `open_until`.
+# Project parameters that storage holds unchanged. `open_until` is not among them, because closing changes it.
 STORED_FIELDS: Final = (
     "token",
     "reward_rule",
@@ -71,12 +71,12 @@ STORED_FIELDS: Final = (
     "owner_pays_misses",
 )
 BASELINE_INDEX: Final = SubmissionIndex(0)
-# In blocks. A reward can be released only after its time, and keepers must still find it then.
+# Extra blocks to search for withheld rewards, so that keepers still find them after their dispute period.
 RELEASE_MARGIN: Final = 10_000
 
 
 class MarketReader:
-    """Reads the market at the head. Raises Retry when no node answers, Invalid(REVERTED) for unknown ids."""
+    """Reads market state at the latest block. Raises Retry if no node responds, Invalid(REVERTED) for a bad id."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -88,7 +88,7 @@ class MarketReader:
         self._gates = GateReader(rpc, deployment)
 
     async def fetch_project_ids(self) -> list[ProjectId]:
-        """Return all projects of all markets, the latest last."""
+        """Return the ids of all projects in all markets, oldest first."""
         counts = {
             number: int(await self._fetch_value(market, "projectCount"))
             for number, market in self._deployment.markets.items()
@@ -100,7 +100,7 @@ class MarketReader:
         ]
 
     async def fetch_project(self, project_id: ProjectId) -> Project:
-        """Return one project with what its owner published."""
+        """Return a project's current state together with the parameters that its owner published."""
         stored = await self.fetch_stored_project(project_id)
         params = await self._history.fetch_params(
             project_id, stored.created_at, lambda params: _is_stored(params, stored)
@@ -121,21 +121,21 @@ class MarketReader:
         )
 
     async def validate_newest_market(self) -> None:
-        """Raise Invalid(BAD_SETTING) if the market of new projects is not admitted yet: no task opens there."""
+        """Raise Invalid(BAD_SETTING) if AttestationCenter has not admitted the newest market, so no task can open."""
         newest = self._deployment.newest_market
         if newest == FIRST_MARKET:
             return
         if await self._fetch_value(self._center, "marketOf", newest * PROJECTS_OF_MARKET) == ZERO_ADDRESS:
-            message = "the network file's newest market is not admitted yet: publish with the file before it, or later"
+            message = "the network file's newest market is not admitted yet: wait, or publish with the previous file"
             raise Invalid(Reason.BAD_SETTING, message, market=newest)
 
     async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject:
-        """Return one project as the contract stores it."""
+        """Return a project's raw contract storage, without the CIDs and terms that are only in events."""
         view = ViewCall(self._deployment.get_market(project_id), "getProject", (project_id,))
         return view.parse_struct(await self._fetch(view), StoredProject)
 
     async def fetch_submission(self, project_id: ProjectId, index: SubmissionIndex) -> Submission:
-        """Return one submission with its CID, if it is revealed, and its scores, if it is final."""
+        """Return a submission, including its model CID once revealed and its scores once settled."""
         stored = await self.fetch_stored_submission(project_id, index)
         settled = None
         if stored.status is SubmissionStatus.FINAL:
@@ -156,12 +156,12 @@ class MarketReader:
         )
 
     async def fetch_stored_submission(self, project_id: ProjectId, index: SubmissionIndex) -> StoredSubmission:
-        """Return one submission as the contract stores it; index 0 is the project owner's baseline."""
+        """Return a submission's raw contract storage. Index 0 is the project owner's baseline model."""
         view = ViewCall(self._deployment.get_market(project_id), "getSubmission", (project_id, index))
         return view.parse_struct(await self._fetch(view), StoredSubmission)
 
     async def fetch_can_reveal(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
-        """Return whether the market takes the reveal of a hidden submission now."""
+        """Return whether the market would accept the reveal of a committed submission now."""
         if not self._release.reveals_in_turn:
             return True
         project = await self.fetch_stored_project(project_id)
@@ -171,7 +171,7 @@ class MarketReader:
             return False
         if await self._gates.find_gate(project_id, project) is None:
             return True
-        # Once the time to reveal runs, the market keeps the gate's answer. Until then it may name other data.
+        # The gate can still change its data until the reveal period starts, when the market stores it.
         return await self.fetch_reveal_end(project_id, index) is not None
 
     async def fetch_is_overtaken(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
@@ -203,25 +203,25 @@ class MarketReader:
         return project.status is not ProjectStatus.SUSPENDED and head.number + 1 < project.params.open_until
 
     async def fetch_covered_entries(self, project_id: ProjectId) -> int | None:
-        """Return how many more submissions pool and budget can pay; None if the contracts are too old to tell."""
+        """Return how many more submissions a project's funds can pay for, or None if its contract cannot tell."""
         market = self._deployment.get_market(project_id)
         if "coveredEntries" not in market.abi.functions:
             return None
         return int(await self._fetch_value(market, "coveredEntries", project_id))
 
     async def find_gate(self, project_id: ProjectId) -> GateNamed | None:
-        """Return a project's gate, for whose data its submissions wait; None if it has none."""
+        """Return the gate contract that controls when a project's submissions are revealed, or None."""
         return await self._gates.find_gate(project_id, await self.fetch_stored_project(project_id))
 
     async def find_data(self, project_id: ProjectId, index: SubmissionIndex) -> bytes:
-        """Return what the project's gate named for a submission; empty without a gate, and before it has."""
+        """Return the evaluation data that the project's gate chose for a submission, or b"" if there is none yet."""
         if await self.find_gate(project_id) is None:
             return b""
         stored, head = await asyncio.gather(self.fetch_stored_submission(project_id, index), fetch_head(self._rpc))
         return await self._gates.find_data(project_id, index, stored.since, head.number)
 
     async def fetch_reveal_end(self, project_id: ProjectId, index: SubmissionIndex) -> BlockNumber | None:
-        """Return the last block in which a hidden submission can be revealed; None while its time does not run."""
+        """Return the last block in which a submission can be revealed, or None if its reveal period is not running."""
         if not self._release.reveals_in_turn:
             project = await self.fetch_stored_project(project_id)
             return BlockNumber((await self.fetch_stored_submission(project_id, index)).since + project.reveal_blocks)
@@ -230,25 +230,25 @@ class MarketReader:
         return BlockNumber(until) if head == index and need == Need.REVEAL else None
 
     async def fetch_withheld(self, project_id: ProjectId, index: SubmissionIndex) -> WithheldReward:
-        """Return a submission's reward while it can be disputed; status NONE when there is none (any longer)."""
+        """Return a submission's reward that is withheld for the dispute period. Its status is NONE if there is none."""
         view = ViewCall(self._deployment.get_market(project_id), "withheldReward", (project_id, index))
         return view.parse_struct(await self._fetch(view), WithheldReward)
 
     async def fetch_limits(self, project_id: ProjectId | None = None) -> MarketLimits:
-        """Return what was decided at deployment about a project, or about new ones."""
+        """Return the limits fixed at deployment for a project's market, or by default for the newest market."""
         newest = self._deployment.newest_market
         return await self._fetch_limits_of(newest if project_id is None else market_of(project_id))
 
     async def find_submission(
         self, project_id: ProjectId, commitment: bytes, first: BlockNumber
     ) -> SubmissionIndex | None:
-        """Return the submission that `commitment` entered in block `first` or later; None if it is not on the chain."""
+        """Return the index of the submission with this commitment, searching from block `first`, or None."""
         head = await fetch_head(self._rpc)
         committed = await self._history.find_committed(project_id, commitment, first, head.number)
         return None if committed is None else committed.index
 
     async def fetch_withheld_rewards(self) -> Sequence[WithheldPlace]:
-        """Return all rewards that are withheld now."""
+        """Return all rewards that are currently withheld for their dispute period."""
         limits = [await self._fetch_limits_of(market) for market in self._deployment.markets]
         head = await fetch_head(self._rpc)
         longest = max(one.max_dispute_blocks + one.resolve_blocks for one in limits) + RELEASE_MARGIN
@@ -262,15 +262,15 @@ class MarketReader:
         ]
 
     async def fetch_moved_projects(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
-        """Return the projects that `advance` may move on after what happened in the blocks first … last."""
+        """Return the projects whose queue may need `advance` because of events in blocks `first` to `last`."""
         return await self._history.fetch_moved_between(first, last)
 
     async def fetch_parameters_cid(self, project_id: ProjectId, index: SubmissionIndex) -> Cid:
-        """Return the CID of a revealed submission's parameters."""
+        """Return the CID of a revealed submission's weights."""
         return await self._fetch_cid(project_id, index, await self.fetch_stored_submission(project_id, index))
 
     async def fetch_champion_cid(self, project_id: ProjectId) -> Cid:
-        """Return the CID of the parameters that a challenger has to beat now."""
+        """Return the CID of the current champion's weights."""
         stored = await self.fetch_stored_project(project_id)
         return await self.fetch_parameters_cid(project_id, stored.champion_index)
 
@@ -280,25 +280,25 @@ class MarketReader:
         return await self._history.fetch_revealed(project_id, index, stored.since, stored.content)
 
     async def fetch_credit(self, account: Address, token: Address) -> Wei:
-        """Return what the account can withdraw of the token, from all markets."""
+        """Return the amount of a token that an account can withdraw, summed over all markets."""
         markets = self._deployment.markets.values()
         return Wei(sum([await self._fetch_value(market, "creditOf", account, token) for market in markets]))
 
     async def fetch_stake_credit(self, account: Address) -> Wei:
-        """Return what the account can withdraw of the stake token."""
+        """Return the amount of the stake token that an account can withdraw from AvsGovernance."""
         return Wei(await self._fetch_value(self._governance, "creditOf", account))
 
     async def fetch_stake_token(self) -> Address:
-        """Return the token of all stake; zero: the chain's own coin."""
+        """Return the address of the token that operators stake. The zero address means ETH."""
         return Address(await self._fetch_value(self._governance, "stakeToken"))
 
     async def fetch_min_fee(self, token: Address) -> Wei:
-        """Return a token's least fee; zero: new projects may not use it."""
+        """Return the minimum evaluation fee in a token. Zero means that new projects cannot use the token."""
         newest = self._deployment.markets[self._deployment.newest_market]
         return Wei(await self._fetch_value(newest, "minFeeOf", token))
 
     async def fetch_operator(self, operator: OperatorId) -> OperatorRecord:
-        """Return one operator."""
+        """Return an operator's registration: its status, stake, owner and keys."""
         view = ViewCall(self._governance, "getOperator", (operator,))
         return view.parse_struct(await self._fetch(view), OperatorRecord)
 
@@ -307,11 +307,11 @@ class MarketReader:
         return SetVersion(await self._fetch_value(self._governance, "latestVersion"))
 
     async def fetch_settlement_count(self) -> int:
-        """Return how many settlements there are; an operator claims up to this number."""
+        """Return the total number of settlements, which is the upper bound for an operator's fee claim."""
         return int(await self._fetch_value(self._center, "settlementCount"))
 
     async def fetch_balance(self, account: Address) -> Wei:
-        """Return the account's balance of the chain's own coin."""
+        """Return an account's ETH balance, in wei."""
         return Wei(await self._rpc.w3.eth.get_balance(cast("Any", account), LATEST))
 
     async def _fetch_limits_of(self, market: int) -> MarketLimits:
@@ -327,14 +327,14 @@ class MarketReader:
 
 
 def _is_stored(params: ProjectParams, stored: StoredProject) -> bool:
-    """Return whether the contract stores these parameters: their terms' hash, and the fields that it stores as such."""
+    """Return whether project parameters match the contract's storage, in both the terms hash and the plain fields."""
     return terms_hash(params) == stored.terms_hash and all(
         getattr(params, name) == getattr(stored, name) for name in STORED_FIELDS
     )
 
 
 def _is_revealed(stored: StoredSubmission) -> bool:
-    """Return whether the contributor revealed: a hidden submission can only become UNREVEALED or CANCELLED."""
+    """Return whether a submission was revealed. An unrevealed one can only end as UNREVEALED or CANCELLED."""
     if stored.status is not SubmissionStatus.FINAL:
         return stored.status is not SubmissionStatus.COMMITTED
     return stored.opening > 0 or stored.outcome not in {Outcome.UNREVEALED, Outcome.CANCELLED}

@@ -1,6 +1,6 @@
-"""Which tasks are open, by the contract's events: each look reads the blocks since the one before, and no task.
+"""Tracks the open tasks incrementally from contract events.
 
-Whoever opens tasks decides how many there are, and operators look again and again.
+Operators poll often, and an attacker can open many tasks, so each poll reads only recent logs and no task state.
 """
 
 from collections.abc import Sequence
@@ -15,22 +15,22 @@ from zarathustra.core.types import BlockNumber, TaskId
 
 OPENS: Final = "TaskOpened"
 ENDS: Final = ("TaskSubmitted", "TaskExpired")
-EXPIRY_MARGIN: Final = 1_000  # in blocks: a task can be expired only after its deadline, and keepers must find it then
-# In blocks. What is deeper is remembered; newer blocks may be reorganised, and are read again.
+EXPIRY_MARGIN: Final = 1_000  # extra blocks to search, so that keepers still find tasks that are due to expire
+# Results for blocks deeper than this are cached. Newer blocks can be reorged, so they are read again.
 REORG_DEPTH: Final = 64
 
 OpenedAt = dict[TaskId, BlockNumber]
 
 
 class _Seen(NamedTuple):
-    """The tasks that were open before the block `next`, in their order."""
+    """Cached state: the tasks that were open before block `next`, in opening order."""
 
     next: BlockNumber
     tasks: OpenedAt
 
 
 class OpenTasks:
-    """Remembers the open tasks. Safe for concurrent use."""
+    """An incrementally updated list of the open evaluation tasks. Safe for concurrent use."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         center = deployment.get_contract(abi.ATTESTATION_CENTER)
@@ -41,7 +41,7 @@ class OpenTasks:
         self._seen = _Seen(deployment.deployed_at, {})
 
     async def fetch(self, head: BlockNumber) -> Sequence[TaskId]:
-        """Return the tasks that are open at the head, in the order in which they were opened."""
+        """Return the tasks that are open at block `head`, oldest first."""
         seen, oldest = self._seen, BlockNumber(max(0, head - MAX_TASK_BLOCKS - EXPIRY_MARGIN))
         first = max(seen.next, oldest)
         spans = [span async for span in scan_spans(self._rpc, self._filter, first, head, pace=self._pace)]
@@ -53,7 +53,7 @@ class OpenTasks:
         return list(self._follow(known, [log for log in logs if log.block_number >= deep]))
 
     def _follow(self, tasks: OpenedAt, logs: Sequence[Log]) -> OpenedAt:
-        """Return the tasks that are open after the logs."""
+        """Apply task open and close logs to a set of open tasks, and return the new set."""
         tasks = dict(tasks)
         for log in logs:
             task_id = TaskId(log.topics[1])

@@ -1,4 +1,4 @@
-"""An operator's transactions: certificates, proofs of conflicts, and a keeper's calls. Implements `port.TaskSender`."""
+"""Sends an operator's transactions: certificates, conflict proofs and keeper calls."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -29,16 +29,16 @@ from zarathustra.core.types import (
     TaskId,
 )
 
-TASK_DEFINITION_ID: Final = 0  # a kind of task, as AVS contracts number them; this network has one
+TASK_DEFINITION_ID: Final = 0  # the task type in the AVS interface; this network has only one
 EVALUATION_TYPE: Final = "(bytes32,uint8,address,bytes32,uint8,int64,int64,int64,bytes32)"
-MAX_TOGETHER: Final = 8  # certificates of one transaction: 16 cost as much each as 4 do
-# For a keeper's calls that run a project's gate or token. Opening a task takes about half of it. Posting a certificate
-# and the keeper's other calls run only the protocol's own code.
+MAX_TOGETHER: Final = 8  # certificates per transaction; 16 cost as much each as 4 do
+# Gas cap for keeper calls that run a project's untrusted gate or token contract. Opening a task takes about half of it.
+# Certificates and the other keeper calls run only the protocol's own code, and need no cap.
 MAX_KEEPER_GAS: Final = 320_000
 
 
 class Curve(Protocol):
-    """The part of `signing.bls.BlsBackend` that a sender needs."""
+    """The BLS operations that are needed to post certificates: a subset of `signing.bls.BlsBackend`."""
 
     def aggregate_signatures(self, signatures: Sequence[BlsSignature]) -> BlsSignature: ...
 
@@ -47,7 +47,7 @@ class Curve(Protocol):
 
 @dataclass(frozen=True)
 class TaskInfo:
-    """The first argument of `submitTask`, with the ABI's field names."""
+    """The Solidity struct `TaskInfo`, the first argument of `submitTask`: an evaluation and its performer."""
 
     proof_of_task: str
     data: bytes
@@ -57,7 +57,7 @@ class TaskInfo:
 
 @dataclass(frozen=True)
 class Certificate:
-    """The second argument of `submitTask`, with the ABI's field names."""
+    """The Solidity struct `Certificate`, the second argument of `submitTask`: an aggregated vote and its proofs."""
 
     bitmap: int
     approved: bool
@@ -69,14 +69,14 @@ class Certificate:
 
 @dataclass(frozen=True)
 class CertifiedTask:
-    """One task of `submitTasks`, with the ABI's field names."""
+    """One element of the `submitTasks` array: a task's evaluation together with its certificate."""
 
     info: TaskInfo
     certificate: Certificate
 
 
 class _Ready(NamedTuple):
-    """A certificate with what its transaction needs besides."""
+    """A certificate that is ready to post, with the poster's slot and the seed block's header."""
 
     certificate: CertificateIssued
     slot: Slot
@@ -84,7 +84,7 @@ class _Ready(NamedTuple):
 
 
 class HoldoutCall(NamedTuple):
-    """A call that anybody may make on a market's Holdout: `skip`, `settle`, `refund` or `sweep`."""
+    """A permissionless call to a market's Holdout contract: `skip`, `settle`, `refund` or `sweep`."""
 
     market: int
     function: str
@@ -92,14 +92,14 @@ class HoldoutCall(NamedTuple):
 
 
 class HoldoutSender:
-    """A keeper's calls on Holdout. None of them runs an entrant's code, but all except `skip` may call a token."""
+    """Sends keeper calls to Holdout. They run no entrant's code, but all except `skip` may call a token contract."""
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
         self._sender = sender
         self._holdouts = deployment.holdouts
 
     async def is_due(self, call: HoldoutCall) -> bool:
-        """Return whether the call would do something now. `sweep` returns 0 if not, and the others revert."""
+        """Simulate a keeper call, and return whether it would have any effect now."""
         holdout = SendingContract(self._sender, self._holdouts[call.market])
         try:
             return await holdout.simulate(call.function, *call.arguments) != (0,)
@@ -117,7 +117,7 @@ class HoldoutSender:
 
 
 class ChainTaskSender:
-    """See `port.TaskSender`."""
+    """The production `port.TaskSender`: posts certificates and makes keeper calls from an operator's account."""
 
     def __init__(self, sender: Sender, deployment: Deployment, *, curve: Curve) -> None:
         center = deployment.get_contract(abi.ATTESTATION_CENTER)
@@ -131,27 +131,31 @@ class ChainTaskSender:
 
     @property
     def operator_id(self) -> OperatorId:
-        """See `port.TaskSender`."""
+        """The operator's id, which is the address that sends its transactions."""
         return OperatorId(self._sender.address)
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
-        """See `port.TaskSender`."""
+        """Post a certificate, possibly batched with others, and return its receipt. See `port.TaskSender`."""
         return await self._certificates.send(_Ready(certificate, slot, header))
 
     async def prove_conflict(self, found: ConflictFound, slot: Slot, header: SeedHeader) -> Receipt | None:
-        """See `port.TaskSender`. Raises Invalid(REVERTED, error=WrongInputHash) for votes on another input."""
+        """Slash an operator for two conflicting votes. Return None if there is nothing to slash.
+
+        Raises Invalid(REVERTED, error=WrongInputHash) if the votes are for a different task input.
+        """
         votes = [self._build_vote(vote, slot) for vote in (found.first, found.second)]
         return await _send_unless(self._center, "NothingToSlash", "proveConflict", *votes, header.encoded)
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
-        """See `port.TaskSender`. Takes fewer steps if all of them need more than MAX_KEEPER_GAS.
+        """Advance a project's submission queue within the keeper's gas cap. Return None if no step is due.
 
-        Raises Invalid(GAS_CAP) if even one does, and Invalid(NO_EFFECT) if the transaction achieved nothing.
+        Takes fewer steps if necessary. Raises Invalid(GAS_CAP) if even one exceeds MAX_KEEPER_GAS, and
+        Invalid(NO_EFFECT) if the transaction achieved nothing.
         """
         market = self._market_of(project_id)
         try:
             (steps,) = await market.simulate("advance", project_id, max_steps)
-        except (Invalid, Refused):  # on contracts of 0.2.0, a gate that burns its gas leaves enough for one step
+        except (Invalid, Refused):  # in contracts 0.2.0, a gas-burning gate leaves enough for only one step
             max_steps = 1
             (steps,) = await market.simulate("advance", project_id, max_steps)
         if steps == 0:
@@ -168,19 +172,19 @@ class ChainTaskSender:
         return mined.receipt
 
     async def expire_task(self, task_id: TaskId) -> Receipt | None:
-        """See `port.TaskSender`. Raises Invalid(REVERTED, error=DeadlineNotPassed) when it is too early."""
+        """Expire an overdue task. Return None if it is already final. Raises Invalid(REVERTED) before its deadline."""
         return await _send_unless(self._center, "TaskNotOpen", "expireTask", task_id)
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
-        """See `port.TaskSender`. Raises Invalid(REVERTED, error=WithheldUntil) when it is too early."""
+        """Release a withheld reward. Return None if already released. Raises Invalid(REVERTED) if it is too early."""
         return await _send_unless(self._market_of(project_id), "NothingWithheld", "release", project_id, index)
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:
-        """See `port.TaskSender`. Raises Invalid(REVERTED, error=NotProjectOwner) when it is too early."""
+        """Close an expired project. Return None if already closed. Raises Invalid(REVERTED) if it is too early."""
         return await _send_unless(self._market_of(project_id), "ProjectNotOpen", "closeProject", project_id)
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt | None:
-        """See `port.TaskSender`."""
+        """Credit a closed project's escrow to its absent owner. Return None if it is empty or it is too early."""
         try:
             market = self._market_of(project_id)
             return await _send_unless(market, "NothingToWithdraw", "withdrawEscrow", project_id)
@@ -190,7 +194,7 @@ class ChainTaskSender:
             return None
 
     async def seal_operator_set(self) -> Receipt | None:
-        """See `port.TaskSender`."""
+        """Seal a new operator set. Return None if the last one was sealed too recently."""
         return await _send_unless(self._governance, "SealedTooRecently", "sealOperatorSet")
 
     async def send_capped(self, contract: abi.Contract, function: str, args: Sequence[object], gas: int) -> Receipt:
@@ -201,10 +205,10 @@ class ChainTaskSender:
         return SendingContract(self._sender, self._deployment.get_market(project_id))
 
     async def _post(self, ready: Sequence[_Ready]) -> Receipt:
-        """Post certificates in one transaction. Contracts refuse those of two markets; the first release's take one.
+        """Post certificates in one transaction. All must be for one market, and contracts 0.1.0 accept only one.
 
-        Each keeps its own signature, which the contract does not read beside others: so each verdict can be verified,
-        and each vote be held against its signers, by what the chain has of it.
+        For a batch, the contract verifies only the sum of the signatures. We still include each one, so that anyone can
+        verify a single verdict, or prove a vote against its signers, from the calldata.
         """
         tasks = [CertifiedTask(build_task_info(one.certificate), self._build_certificate(*one)) for one in ready]
         if len(tasks) == 1:
@@ -229,10 +233,10 @@ class ChainTaskSender:
 async def _send_capped(
     sender: Sender, contract: abi.Contract, function: str, *arguments: object, gas: int = MAX_KEEPER_GAS
 ) -> Mined:
-    """Send a call that worked in a simulation. Untrusted code can tell one from a transaction, and behave differently.
+    """Send a call that runs untrusted code, with a fixed gas limit.
 
-    It gets all of `gas`, in case it needs more than its estimate. Raises Invalid(GAS_CAP) if the estimate is
-    higher, and Invalid(NO_EFFECT) if it reverts.
+    Such code can detect a simulation and behave differently, so the call gets all of `gas` regardless of its estimate.
+    Raises Invalid(GAS_CAP) if the estimate is higher, and Invalid(NO_EFFECT) if it reverts.
     """
     data = abi.encode_call(contract.abi, function, *arguments)
     try:
@@ -244,7 +248,7 @@ async def _send_capped(
 
 
 async def _send_unless(contract: SendingContract, done: str, function: str, *arguments: object) -> Receipt | None:
-    """Send; return None when the contract's error `done` says that another account did it."""
+    """Send a call. Return None if it reverts with the error named `done`, meaning that there is nothing to do."""
     try:
         return (await contract.send(function, *arguments)).receipt
     except Invalid as error:
@@ -254,7 +258,7 @@ async def _send_unless(contract: SendingContract, done: str, function: str, *arg
 
 
 def build_task_info(certificate: CertificateIssued) -> TaskInfo:
-    """Build the `TaskInfo` of a certificate; its `data` is the whole evaluation."""
+    """Build the `TaskInfo` argument of `submitTask` from a certificate. Its `data` is the encoded evaluation."""
     evaluation = certificate.proposal.evaluation
     return TaskInfo(
         proof_of_task=certificate.proposal.proof_of_task,
@@ -297,4 +301,4 @@ def decode_evaluation(data: bytes) -> Evaluation:
             report_hash=report_hash,
         )
     except (ValueError, Invalid) as error:
-        raise Invalid(Reason.UNPARSABLE, "decode evaluation", error=error) from error
+        raise Invalid(Reason.UNPARSABLE, "the evaluation is not valid ABI data", error=error) from error

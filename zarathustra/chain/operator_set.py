@@ -1,9 +1,11 @@
-"""Parse a sealed operator set. AvsGovernance stores it as the code of a data contract.
+"""Parses a sealed operator set, which AvsGovernance stores as the bytecode of a data contract.
 
-0x00 ‖ sealedAt 5 ‖ count 1 ‖ occupied 16 ‖ totalStake 12 ‖ sum of all keys 96 ‖ slot 0 ‖ … ‖ slot n − 1
-slot = address 20 ‖ stake 12 ‖ x 48 ‖ y 48      all zero: empty
+The layout, with lengths in bytes:
 
-The last slot is the highest that is occupied. The contract needs what precedes the slots; operators do not.
+      0x00 ‖ sealedAt 5 ‖ count 1 ‖ occupied 16 ‖ totalStake 12 ‖ sum of all keys 96 ‖ slot 0 ‖ … ‖ slot n − 1
+      slot = address 20 ‖ stake 12 ‖ x 48 ‖ y 48      (all zero if empty)
+
+The data ends with the highest occupied slot. Only the contract uses the header before the slots.
 """
 
 from typing import Final
@@ -18,7 +20,7 @@ HEADER_LENGTH: Final = 131
 MAX_LENGTH: Final = HEADER_LENGTH + MAX_OPERATORS * SLOT_LENGTH
 EMPTY_SLOT: Final = bytes(SLOT_LENGTH)
 
-# The base field of BLS12-381. A flag of a compressed point says which of the two square roots its y is.
+# The base field modulus of BLS12-381. A flag bit in a compressed point selects one of the two square roots for y.
 FIELD_MODULUS: Final = int(
     "1a0111ea397fe69a4b1ba7b6434bacd764774b84f38512bf6730d2a0f6b0f6241eabfffeb153ffffb9feffffffffaaab", 16
 )
@@ -27,10 +29,10 @@ LARGER_ROOT_FLAG: Final = 0x20
 
 
 def parse_operator_set(version: SetVersion, blob: bytes) -> OperatorSet:
-    """Parse the occupied slots, in slot order. Raises Retry(RPC_ERROR) when the code does not have a set's shape."""
+    """Parse a sealed operator set from its data contract's code. Raises Retry(RPC_ERROR) if it is malformed."""
     is_whole = len(blob) >= HEADER_LENGTH and (len(blob) - HEADER_LENGTH) % SLOT_LENGTH == 0
     if not is_whole or len(blob) > MAX_LENGTH or blob[0] != 0:
-        raise Retry(Reason.RPC_ERROR, "sealed operator set has the wrong shape", version=version, length=len(blob))
+        raise Retry(Reason.RPC_ERROR, "the sealed operator set is malformed", version=version, length=len(blob))
 
     entries = [blob[start : start + SLOT_LENGTH] for start in range(HEADER_LENGTH, len(blob), SLOT_LENGTH)]
     operators = [_parse_slot(slot, entry) for slot, entry in enumerate(entries) if entry != EMPTY_SLOT]
@@ -38,7 +40,7 @@ def parse_operator_set(version: SetVersion, blob: bytes) -> OperatorSet:
 
 
 def compress_g1(x: bytes, y: bytes) -> BlsPublicKey:
-    """Compress a G1 point to 48 bytes: x, with flags in its three unused top bits. The contract checked the point."""
+    """Compress a BLS12-381 G1 point to 48 bytes. The point is not validated, because the contract already did so."""
     flags = COMPRESSED_FLAG
     if int.from_bytes(y, "big") > FIELD_MODULUS // 2:
         flags |= LARGER_ROOT_FLAG

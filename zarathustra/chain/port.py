@@ -1,4 +1,4 @@
-"""The chain as services use it. In production the operator's own node answers; tests use a fake."""
+"""The interfaces and data types through which services use the chain. Tests replace them with fakes."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -30,7 +30,7 @@ from zarathustra.core.vote import Vote
 
 @dataclass(frozen=True)
 class LaterMarket:
-    """A market that was admitted beside the first one, for the same operators."""
+    """An additional market contract that was added after the first one and shares its operators."""
 
     number: int
     model_submission: Address
@@ -41,7 +41,7 @@ class LaterMarket:
 
 @dataclass(frozen=True)
 class Deployment:
-    """The chain and its contracts; everything else is read from them."""
+    """A deployment's chain id and contract addresses. Everything else is read from those contracts."""
 
     chain_id: int
     administration: Address
@@ -51,12 +51,12 @@ class Deployment:
     model_submission: Address  # the first market
     deployed_at: BlockNumber
     release: Release = NEWEST  # of the contracts
-    later_markets: tuple[LaterMarket, ...] = ()  # by their numbers
+    later_markets: tuple[LaterMarket, ...] = ()  # sorted by number
     holdout: Address | None = None  # of the first market; None before release 0.3.0
 
     @cached_property
     def markets(self) -> Mapping[int, Contract]:
-        """Every ModelSubmission by its market's number, the newest last. New projects begin in that one."""
+        """The ModelSubmission contract of every market, by market number, with the newest last."""
         later = {
             market.number: Contract(market.release.load_abi(abi.MODEL_SUBMISSION), market.model_submission)
             for market in self.later_markets
@@ -76,14 +76,14 @@ class Deployment:
 
     @property
     def newest_market(self) -> int:
-        """The number of the market in which new projects begin."""
+        """The number of the newest market, in which new projects are created."""
         return max(self.markets)
 
     def get_market(self, project_id: ProjectId) -> Contract:
-        """Return the ModelSubmission that has a project. Raises Invalid(NOT_FOUND) if no market has that number."""
+        """Return the market contract that holds a project. Raises Invalid(NOT_FOUND) if its market is unknown."""
         market = self.markets.get(market_of(project_id))
         if market is None:
-            raise Invalid(Reason.NOT_FOUND, "the deployment file names no market with this project", project=project_id)
+            raise Invalid(Reason.NOT_FOUND, "no market in the deployment file has this project", project=project_id)
         return market
 
     def get_release(self, project_id: ProjectId) -> Release:
@@ -96,12 +96,12 @@ class Deployment:
         return self.holdouts.get(market_of(project_id))
 
     def has_project(self, chain_id: int, market: Address, project_id: ProjectId) -> bool:
-        """Return whether a project is one of this deployment; `market`: the address of its ModelSubmission."""
+        """Return whether a chain id, market address and project id refer to a market of this deployment."""
         found = self.markets.get(market_of(project_id))
         return chain_id == self.chain_id and found is not None and found.address == market
 
     def derive_seed(self, task: Task, header: "SeedHeader") -> Seed:
-        """Return the seed that a task gets from the header of its seed block."""
+        """Derive a task's random seed from the PREVRANDAO in its seed block's header."""
         return seed(header.prev_randao, self.chain_id, self.get_market(task.project_id).address, task.task_id)
 
     def get_contract(self, name: str) -> Contract:
@@ -118,7 +118,7 @@ class Deployment:
 
 @dataclass(frozen=True)
 class Receipt:
-    """The result of a transaction that succeeded. `gas_used`: of a certificate among others, its part."""
+    """A successful transaction. If it posted several certificates, `gas_used` is one certificate's share."""
 
     transaction_hash: bytes
     block_number: BlockNumber
@@ -135,79 +135,81 @@ class Posting:
 
 @dataclass(frozen=True)
 class SeedHeader:
-    """A block's header in RLP, as its hash covers it, and its PREVRANDAO (32 bytes)."""
+    """The RLP-encoded header of a task's seed block, and its 32-byte PREVRANDAO value."""
 
     encoded: bytes
     prev_randao: bytes
 
 
 class TaskReader(Protocol):
-    """Reads tasks and operator sets from the operator's own node. All methods raise Retry when no node answers."""
+    """Interface for reading tasks and operator sets from the chain. Methods raise Retry if no node responds."""
 
     async def fetch_block_number(self) -> BlockNumber:
-        """Return the head's number."""
+        """Return the number of the latest block."""
         ...
 
     async def fetch_head_time(self) -> int:
-        """Return the head's time, in seconds since the epoch: what happened later, this node cannot know yet."""
+        """Return the latest block's Unix timestamp. The node cannot know about anything that happened after it."""
         ...
 
     async def fetch_seed_header(self, number: BlockNumber) -> SeedHeader:
-        """Return the header of the block that is canonical now. Retry(NO_SEED) while the node does not have it.
+        """Return the header of the canonical block with this number, for deriving a task's seed.
 
-        Raises Invalid(NO_RANDOMNESS) for a block from which no seed can be derived.
+        Raises Retry(NO_SEED) if the node does not have the block yet, and Invalid(NO_RANDOMNESS) if it has no
+        PREVRANDAO.
         """
         ...
 
     async def fetch_task(self, task_id: TaskId) -> Task:
-        """Return the task at the head. Raises Invalid(UNKNOWN_TASK) when the contract does not know it."""
+        """Return a task's state at the latest block. Raises Invalid(UNKNOWN_TASK) if it does not exist."""
         ...
 
     async def fetch_operator_set(self, version: SetVersion) -> OperatorSet:
-        """Return a sealed set; it never changes, so implementations cache it. The chain checked the keys' subgroup."""
+        """Return a sealed operator set. Sets are immutable, and the contract has subgroup-checked their BLS keys."""
         ...
 
     async def fetch_latest_version(self) -> SetVersion:
-        """Return the newest sealed set's version; 0 while none is sealed."""
+        """Return the version of the newest sealed operator set, or 0 if there is none."""
         ...
 
     async def fetch_open_tasks(self) -> Sequence[TaskId]:
-        """Return the open tasks among those opened within the longest life of a task. Needs no bus."""
+        """Return the open tasks, searching back as far as a task's maximum lifetime. Works without Kafka."""
         ...
 
     async def fetch_posting(self, task: Task, vote: Vote) -> Posting | None:
-        """Return the transaction that settled or rejected by exactly this vote, or None."""
+        """Return the transaction that posted a certificate for exactly this vote, or None."""
         ...
 
     async def fetch_turn_blocks(self) -> int:
-        """Return how many blocks one operator's turn to post lasts."""
+        """Return the length, in blocks, of each operator's turn to post a certificate."""
         ...
 
     async def fetch_min_operators(self) -> int:
-        """Return how many operators a sealed set needs so that tasks open."""
+        """Return the minimum number of operators that a sealed set needs before tasks can open."""
         ...
 
 
 class TaskSender(Protocol):
-    """An operator's transactions. Nothing else may use the key's nonces: create one per key."""
+    """Interface for sending an operator's transactions. It manages the nonces, so create only one per key."""
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
-        """Simulate, send, raise the fees until mined. Invalid(REVERTED) with the error's name if it reverts.
+        """Post a certificate and wait until it is mined. Raises Invalid(REVERTED) with the contract error's name.
 
-        `slot` is our place in the task's operator set, `header` that of its seed block. Certificates that come in the
-        same moment may share a transaction: the receipt's gas is this one's part.
+        `slot` is our slot in the task's operator set, and `header` is its seed block's. Concurrent certificates may
+        share a transaction, in which case the receipt has this certificate's share of the gas.
         """
         ...
 
     async def prove_conflict(self, found: ConflictFound, slot: Slot, header: SeedHeader) -> Receipt | None:
-        """Call `proveConflict`; return None if the operator has no stake, or was slashed for this task or recently.
+        """Call `proveConflict` to slash an operator that signed two conflicting votes.
 
-        `slot` is the operator's place in the task's operator set, `header` that of its seed block.
+        Returns None if the operator has no stake, or was already slashed for this task or recently. `slot` is the
+        offender's slot in the task's operator set, and `header` is the seed block's.
         """
         ...
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
-        """Call `ModelSubmission.advance` if a simulation says that it does something; return None otherwise."""
+        """Call `advance` on a project's submission queue. Return None if a simulation shows that no step is due."""
         ...
 
     async def expire_task(self, task_id: TaskId) -> Receipt | None:
@@ -219,21 +221,21 @@ class TaskSender(Protocol):
         ...
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:
-        """Call `closeProject` for a project that takes no more commits; return None when it is closed already."""
+        """Call `closeProject` for a project that no longer accepts commits. Return None if it is already closed."""
         ...
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt | None:
-        """Call `withdrawEscrow` for a project of an absent owner.
+        """Call `withdrawEscrow` on behalf of a project owner who has not done so.
 
-        Returns None when nothing is left, and when its owner still has time to do it.
+        Returns None if the escrow is empty, or if it is still too early for anyone but the owner to call.
         """
         ...
 
     async def seal_operator_set(self) -> Receipt | None:
-        """Call `sealOperatorSet`; return None when the last seal is too recent."""
+        """Call `sealOperatorSet`. Return None if the last operator set was sealed too recently."""
         ...
 
     @property
     def operator_id(self) -> OperatorId:
-        """The sending address."""
+        """The operator's id, which is the address that sends its transactions."""
         ...

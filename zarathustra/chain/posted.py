@@ -1,4 +1,4 @@
-"""Read a certificate back from the transaction that posted it, alone or with others."""
+"""Recovers a certificate from the calldata of the transaction that posted it."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ from zarathustra.core.types import BlockNumber, Cid, Evaluation, TaskId
 
 @dataclass(frozen=True)
 class PostedCertificate:
-    """What a transaction told AttestationCenter. `signature`: the votes' aggregate, as EIP-2537 encodes it."""
+    """A certificate as it was posted on chain. `signature` is the aggregate BLS signature in EIP-2537 encoding."""
 
     evaluation: Evaluation
     report_cid: Cid
@@ -28,12 +28,12 @@ class PostedCertificate:
 async def fetch_posted(
     rpc: Rpc, transaction_hash: bytes, task_id: TaskId, block: BlockNumber | None = None
 ) -> PostedCertificate:
-    """Return a task's certificate from its transaction. Name the block: nodes forget old transactions' hashes.
+    """Decode a task's certificate from the calldata of the transaction that posted it.
 
-    geth keeps its index of hashes for 2,350,000 blocks, and answers null for an older one.
+    Pass `block` if you can: geth only indexes transaction hashes for the last 2,350,000 blocks.
 
-    Raises Invalid(UNPARSABLE) if it calls the contract through another one: then its data is in no standard place. Also
-    for a certificate that was posted beside others without its own signature, and Retry(RPC_ERROR) if no node finds it.
+    Raises Invalid(UNPARSABLE) if the transaction went through another contract, or if it batched the certificate
+    without its own signature. Raises Retry(RPC_ERROR) if no node finds the transaction.
     """
     if block is None:
         data: bytes = await rpc.call("eth_getTransactionByHash", format_data(transaction_hash), parse=_parse_input)
@@ -47,18 +47,18 @@ async def fetch_posted(
 
 
 def _list_certified(data: bytes) -> Sequence[Any]:
-    """Return the structs `TaskInfo` and `Certificate` of each task that a transaction's data names."""
+    """Decode `submitTask` or `submitTasks` calldata into a (`TaskInfo`, `Certificate`) pair for each task."""
     match decode_call(load_abi(abi.ATTESTATION_CENTER), data):
         case "submitTask", certified:
             return [certified]
         case "submitTasks", (tasks, _signature):
             return tasks  # type: ignore[no-any-return]
         case _:
-            raise Invalid(Reason.UNPARSABLE, "the transaction does not call submitTask itself")
+            raise Invalid(Reason.UNPARSABLE, "the transaction does not call submitTask directly")
 
 
 async def _fetch_input(rpc: Rpc, transaction_hash: bytes, block: BlockNumber) -> bytes:
-    """Return a transaction's data by its place in the block, which every node with the block knows."""
+    """Fetch a transaction's calldata by block and position, which works without a transaction hash index."""
     number = format_quantity(block)
 
     def parse_index(answer: Any) -> int:
@@ -69,7 +69,7 @@ async def _fetch_input(rpc: Rpc, transaction_hash: bytes, block: BlockNumber) ->
 
     def parse(answer: Any) -> bytes:
         if parse_data(parse_field(answer, "hash"), length=32) != transaction_hash:
-            raise Retry(Reason.RPC_ERROR, "node answered another transaction", block=block)
+            raise Retry(Reason.RPC_ERROR, "the node returned the wrong transaction", block=block)
         return _parse_input(answer)
 
     index: int = await rpc.call("eth_getBlockByNumber", number, False, parse=parse_index)

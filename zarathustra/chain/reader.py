@@ -1,6 +1,6 @@
-"""Read what an operator must know about a task, from its own node. Implements the port `TaskReader`.
+"""Reads tasks and operator sets from an operator's own RPC node.
 
-The views of one answer are read at one block, named by its hash, so that values of two branches are never mixed.
+Related values are read at one block hash, or checked against an on-chain hash, so that a reorg cannot mix two forks.
 """
 
 from collections.abc import Sequence
@@ -42,16 +42,15 @@ from zarathustra.core.types import (
 )
 from zarathustra.core.vote import Vote
 
-# In blocks. A sealed version never changes, but the block that sealed it may still be reorganised: a set younger than
-# this is read again each time.
+# An operator set is cached once it is this many blocks old. Until then, a reorg could still replace it.
 CACHE_DEPTH: Final = 64
 CONCLUDING: Final = frozenset({"TaskSubmitted", "TaskRejected", "TaskUnfinished"})  # each certificate emits one
-MAX_REMEMBERED_INPUTS: Final = 1_000  # an attacker pays for each task; beyond this the oldest are read again
+MAX_REMEMBERED_INPUTS: Final = 1_000  # the oldest are evicted; flooding the cache costs a task each
 
 
 @dataclass(frozen=True)
 class CenterParameters:
-    """AttestationCenter's struct `Parameters`, with its field names."""
+    """AttestationCenter's `Parameters` struct: minimum operator count, turn length and slashing rates."""
 
     min_operators: int
     turn_blocks: int
@@ -62,17 +61,17 @@ class CenterParameters:
 
 @dataclass(frozen=True)
 class SealedSet:
-    """AvsGovernance's struct `SealedSet`, with its field names."""
+    """AvsGovernance's `SealedSet` struct: a summary of an operator set, and the address of its data contract."""
 
     pointer: Address
     sealed_at: BlockNumber
     count: int
-    occupied: int  # bit i: slot i has an operator
+    occupied: int  # bitmap of occupied slots
     total_stake: Wei
 
 
 class ChainTaskReader:
-    """See `port.TaskReader`. Safe for concurrent use."""
+    """The production `port.TaskReader`: reads tasks and operator sets over JSON-RPC. Safe for concurrent use."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -85,22 +84,22 @@ class ChainTaskReader:
         self._open_tasks = OpenTasks(rpc, deployment)
         self._pace = Pace()
         self._sets: dict[SetVersion, OperatorSet] = {}  # one per sealed version: hundreds a year
-        self._inputs = BoundedDict[bytes, TaskInput](MAX_REMEMBERED_INPUTS)  # by root, which commits to all of an input
+        self._inputs = BoundedDict[bytes, TaskInput](MAX_REMEMBERED_INPUTS)  # keyed by the input's root hash
 
     async def fetch_block_number(self) -> BlockNumber:
-        """See `port.TaskReader`."""
+        """Return the number of the latest block."""
         return (await fetch_head(self._rpc)).number
 
     async def fetch_head_time(self) -> int:
-        """See `port.TaskReader`."""
+        """Return the Unix timestamp of the latest block."""
         return (await fetch_head(self._rpc)).timestamp_s
 
     async def fetch_seed_header(self, number: BlockNumber) -> SeedHeader:
-        """See `port.TaskReader`."""
+        """Return the header of a task's seed block. See `port.TaskReader` for errors."""
         return await fetch_seed_header(self._rpc, number)
 
     async def fetch_task(self, task_id: TaskId) -> Task:
-        """See `port.TaskReader`. Raises Retry(RPC_ERROR) when the node's events do not hash to the task's root."""
+        """Return a task with its input. Raises Retry(RPC_ERROR) if the node's events do not match the input root."""
         stored = await self._fetch_stored(task_id)
         task_input = self._inputs.get(stored.input_root)
         if task_input is None:
@@ -108,14 +107,14 @@ class ChainTaskReader:
         return _build_task(task_id, stored, task_input)
 
     async def fetch_set_versions(self, task_ids: Sequence[TaskId]) -> list[SetVersion]:
-        """Return the operator set of each task, in one round trip; 0 for a task that the node does not know."""
+        """Return each task's operator set version, in one batch. The version is 0 for an unknown task."""
         head = await fetch_head(self._rpc)
         views = [ViewCall(self._center, "getTask", (task_id,)) for task_id in task_ids]
         answers = await fetch_views(self._rpc, head.block_hash, views)
         return [view.parse_struct(one, StoredTask).set_version for view, one in zip(views, answers, strict=True)]
 
     async def fetch_operator_set(self, version: SetVersion) -> OperatorSet:
-        """See `port.TaskReader`. Raises Retry when the node does not have the version, or not yet."""
+        """Return a sealed operator set, with caching. Raises Retry if the node does not have that version."""
         known = self._sets.get(version)
         if known is not None:
             return known
@@ -129,16 +128,16 @@ class ChainTaskReader:
         return operators
 
     async def fetch_latest_version(self) -> SetVersion:
-        """See `port.TaskReader`."""
+        """Return the version of the newest sealed operator set, or 0 if there is none."""
         view = ViewCall(self._governance, "latestVersion")
         return SetVersion(view.parse(await fetch_view(self._rpc, view))[0])
 
     async def fetch_open_tasks(self) -> Sequence[TaskId]:
-        """See `port.TaskReader`. In the order in which they were opened."""
+        """Return the ids of the open tasks, oldest first."""
         return await self._open_tasks.fetch((await fetch_head(self._rpc)).number)
 
     async def fetch_posting(self, task: Task, vote: Vote) -> Posting | None:
-        """See `port.TaskReader`."""
+        """Return the transaction that posted a certificate for exactly this vote, or None."""
         head = await fetch_head(self._rpc)
         fact_class: type[TaskSubmitted | TaskRejected] = TaskSubmitted if vote.approved else TaskRejected
         event = self._center.abi.get_event(fact_class.__name__)
@@ -164,11 +163,11 @@ class ChainTaskReader:
         return posting
 
     async def fetch_turn_blocks(self) -> int:
-        """See `port.TaskReader`."""
+        """Return the length, in blocks, of each operator's turn to post a certificate."""
         return (await self._fetch_parameters()).turn_blocks
 
     async def fetch_min_operators(self) -> int:
-        """See `port.TaskReader`."""
+        """Return the minimum number of operators that a sealed set needs before tasks can open."""
         return (await self._fetch_parameters()).min_operators
 
     async def _fetch_parameters(self) -> CenterParameters:
@@ -179,11 +178,11 @@ class ChainTaskReader:
         view = ViewCall(self._center, "getTask", (task_id,))
         stored = view.parse_struct(await fetch_view(self._rpc, view), StoredTask)
         if stored.status is TaskStatus.NONE:
-            raise Invalid(Reason.UNKNOWN_TASK, "read task", task_id=task_id.hex())
+            raise Invalid(Reason.UNKNOWN_TASK, "the task does not exist", task_id=task_id.hex())
         return stored
 
     async def _fetch_input(self, task_id: TaskId, stored: StoredTask) -> TaskInput:
-        """Collect a task's input from the events that its project and submissions name; keep it."""
+        """Rebuild a task's input from contract events, verify it against the on-chain root hash, and cache it."""
         project = await self._market_reader.fetch_project(stored.project_id)
         opened_at = BlockNumber(stored.seed_block - project.params.seed_delay)
         opened = await self._history.fetch_opened(task_id, opened_at)
@@ -212,11 +211,11 @@ class ChainTaskReader:
             challenger=_hash_model(stored.submission_index, challenger, terms),
             k=opened.k,
         )
-        if root != stored.input_root:  # few projects have a gate, so its data are looked for only now
+        if root != stored.input_root:  # few projects have a gate, so look for its data only on a mismatch
             place = (stored.project_id, stored.submission_index)
             if data := await self._gates.find_data(*place, project.created_at, opened_at):
                 task_input, root = replace(task_input, data=data), input_root_with_data(root, data)
-        if root != stored.input_root:  # a reorganisation between two of the reads
+        if root != stored.input_root:  # a reorg happened between two reads
             raise Retry(Reason.RPC_ERROR, "events do not hash to the input root", root=stored.input_root.hex())
         self._inputs[stored.input_root] = task_input
         return task_input
@@ -233,12 +232,12 @@ class ChainTaskReader:
 def _parse_set(code: bytes, version: SetVersion, sealed: SealedSet) -> OperatorSet:
     operators = parse_operator_set(version, code)
     if operators.total_stake != sealed.total_stake or len(operators.operators) != sealed.count:
-        raise Retry(Reason.RPC_ERROR, "sealed operator set does not add up", version=version)
+        raise Retry(Reason.RPC_ERROR, "the sealed operator set does not match its stored totals", version=version)
     return operators
 
 
 def _hash_model(index: SubmissionIndex, parameters_cid: Cid, terms: bytes) -> bytes:
-    """Return what stands for a submission in an input root."""
+    """Return the hash that represents a model in a task's input root: its CID's, or the terms' for the baseline."""
     return terms if index == BASELINE_INDEX else cid_hash(parameters_cid)
 
 

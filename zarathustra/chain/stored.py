@@ -1,4 +1,4 @@
-"""The contracts' structs as their views return them, with the ABI's field names."""
+"""Dataclasses for the Solidity structs that the contracts' view functions return."""
 
 from dataclasses import dataclass
 from enum import IntEnum
@@ -22,7 +22,7 @@ from zarathustra.core.types import (
 
 
 class OperatorStatus(IntEnum):
-    """Append-only, shared with `contracts/src/types`."""
+    """An operator's registration status. It mirrors the enum in `contracts/src/types`, so only append to it."""
 
     NONE = 0
     ACTIVE = 1
@@ -33,7 +33,7 @@ class OperatorStatus(IntEnum):
 
 
 class RewardStatus(IntEnum):
-    """Append-only, shared with `contracts/src/types`."""
+    """The state of a withheld reward. It mirrors the enum in `contracts/src/types`, so only append to it."""
 
     NONE = 0
     WITHHELD = 1
@@ -42,7 +42,7 @@ class RewardStatus(IntEnum):
 
 @dataclass(frozen=True)
 class OperatorRecord:
-    """An operator as AvsGovernance shows it; all zero (status NONE) for an address that never registered."""
+    """An operator's record in AvsGovernance. It is all zero (status NONE) for an address that never registered."""
 
     status: OperatorStatus
     slot: Slot
@@ -57,9 +57,9 @@ class OperatorRecord:
 
 @dataclass(frozen=True)
 class StoredProject:
-    """ModelSubmission's struct `Project`, with its field names: all of a project but its texts.
+    """ModelSubmission's `Project` struct: a project's on-chain state, without the CIDs that only events have.
 
-    `baseline_score` and `rewards_paid` are 0 unless the rule is LINEAR.
+    `baseline_score` and `rewards_paid` are 0 unless the reward rule is LINEAR.
     """
 
     status: ProjectStatus
@@ -96,9 +96,9 @@ class StoredProject:
 
 @dataclass(frozen=True)
 class StoredSubmission:
-    """ModelSubmission's struct `Submission`, with its field names.
+    """ModelSubmission's `Submission` struct: a submission's on-chain state.
 
-    `content`: the commitment; later the CID's hash, or `terms_hash` for the baseline.
+    `content` is the commitment until the reveal, and then the CID's hash. For the baseline it is `terms_hash`.
     """
 
     contributor: Address
@@ -112,14 +112,14 @@ class StoredSubmission:
 
 @dataclass(frozen=True)
 class StoredTask:
-    """AttestationCenter's struct `Task`, with its field names."""
+    """AttestationCenter's `Task` struct: an evaluation task's on-chain state."""
 
     status: TaskStatus
     attempt: Attempt
     max_attempts: int
     quorum_bps: Bps
     attempt_blocks: int
-    attempt_offset: int  # from the seed block to the start of the stored attempt
+    attempt_offset: int  # blocks from the seed block to the start of the stored attempt
     set_version: SetVersion
     seed_block: BlockNumber
     project_id: ProjectId
@@ -129,13 +129,13 @@ class StoredTask:
 
     @property
     def deadline(self) -> BlockNumber:
-        """The first block that belongs to no attempt."""
+        """The task's deadline: the first block after its last attempt."""
         return BlockNumber(self.seed_block + self.max_attempts * self.attempt_blocks)
 
 
 @dataclass(frozen=True)
 class WithheldReward:
-    """The reward of an IMPROVED submission while its verdict can be disputed; `release` credits it from `until` on."""
+    """A reward that is withheld while its verdict can be disputed. It can be released from block `until`."""
 
     status: RewardStatus
     reward: Wei
@@ -147,7 +147,7 @@ class WithheldReward:
 
 @dataclass(frozen=True)
 class MarketLimits:
-    """ModelSubmission's struct `Limits`, with its field names."""
+    """ModelSubmission's `Limits` struct: the queue sizes, time limits and amounts fixed at deployment."""
 
     max_pending: int
     max_pending_per_account: int
@@ -158,12 +158,12 @@ class MarketLimits:
     resolve_blocks: int
     dispute_bond: Wei
     coin_min_fee: Wei
-    first_project: int = 0  # of a later market; the first release has none
+    first_project: int = 0  # only set for additional markets; absent in contracts 0.1.0
 
 
 @dataclass(frozen=True)
 class WithheldPlace:
-    """A submission whose reward is withheld, and the block from which `release` credits it."""
+    """Identifies a submission whose reward is withheld, with the block from which it can be released."""
 
     project_id: ProjectId
     index: SubmissionIndex

@@ -1,6 +1,6 @@
-"""ERC-20 tokens: what an account holds, and what it lets a contract take.
+"""ERC-20 token balances, allowances and transfers.
 
-A token is a stranger's contract. Its answers decide what the SDK tells its user, never what our contracts accept.
+Token contracts are untrusted. Their responses only affect what the SDK tells its user, not what our contracts accept.
 """
 
 from typing import Final
@@ -12,7 +12,7 @@ from zarathustra.chain.port import Receipt
 from zarathustra.chain.sending.transactions import Sender, Transaction
 from zarathustra.core.types import Address, Wei
 
-# Of ERC-20, the functions that are called here. Some tokens in use return nothing from `approve`: nothing reads it.
+# The ERC-20 functions that we call. Some popular tokens return nothing from `approve`, so no result is decoded.
 _ABI: Final[Abi] = parse_abi(
     "ERC20",
     {
@@ -45,7 +45,7 @@ _ABI: Final[Abi] = parse_abi(
 
 
 class Token:
-    """One ERC-20 token, with one holder's key. Raises as the contracts of `chain.contracts`."""
+    """An ERC-20 token bound to a holder's account. Methods raise as described in `chain.contracts`."""
 
     def __init__(self, rpc: Rpc, sender: Sender, address: Address) -> None:
         self._rpc = rpc
@@ -53,19 +53,19 @@ class Token:
         self._contract = Contract(_ABI, address)
 
     async def fetch_balance(self, account: Address) -> Wei:
-        """Return what an account holds, in the token's smallest unit."""
+        """Return an account's token balance, in the token's smallest unit."""
         return await fetch_token_balance(self._rpc, self._contract.address, account)
 
     async def fetch_allowance(self, spender: Address) -> Wei:
-        """Return what `spender` may still take from the sender."""
+        """Return the remaining ERC-20 allowance that the sender has granted to `spender`."""
         return await _fetch_amount(self._rpc, ViewCall(self._contract, "allowance", (self._sender.address, spender)))
 
     async def approve(self, spender: Address, amount: Wei) -> Receipt:
-        """Let `spender` take `amount` from the sender from now on, instead of what it might take before."""
+        """Set the sender's ERC-20 allowance for `spender` to `amount`, replacing the previous one."""
         return await self._send("approve", spender, amount)
 
     async def transfer(self, to: Address, amount: Wei) -> Receipt:
-        """Pay `amount` to `to`."""
+        """Transfer `amount` tokens from the sender to the address `to`."""
         return await self._send("transfer", to, amount)
 
     async def _send(self, function: str, *arguments: object) -> Receipt:
@@ -74,7 +74,7 @@ class Token:
 
 
 async def fetch_token_balance(rpc: Rpc, token: Address, account: Address) -> Wei:
-    """Return what an account holds of a token, in its smallest unit."""
+    """Return an account's ERC-20 balance, in the token's smallest unit."""
     return await _fetch_amount(rpc, ViewCall(Contract(_ABI, token), "balanceOf", (account,)))
 
 

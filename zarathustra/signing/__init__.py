@@ -1,1 +1,1 @@
-"""Keys, signatures and the vote log that prevents an operator from voting twice."""
+"""Keys, keystores, BLS and ECDSA signatures, and the slashing-protection database (the vote log)."""

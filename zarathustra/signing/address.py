@@ -1,4 +1,4 @@
-"""Where an operator's signer listens, and the certificates by which signer and validators know each other."""
+"""Listen addresses and mutual TLS certificates for connections between validators and the remote signer."""
 
 import ssl
 from collections.abc import Callable
@@ -14,16 +14,17 @@ from zarathustra.core.reasons import Reason
 
 @dataclass(frozen=True)
 class Certificates:
-    """PEM files of one side. Both sides accept every certificate of that authority, so it should sign no others."""
+    """The PEM files for one side of mutual TLS. Any certificate from the CA is accepted, so use a dedicated CA."""
 
     cert_file: Path
     key_file: Path
     ca_file: Path
 
     def follow(self, other_side: ssl.Purpose) -> Callable[[], ssl.SSLContext]:
-        """Return what gives each connection a context of the files as they are then: they are renewed every few weeks.
+        """Return a factory for TLS contexts that reloads the files each time, so that renewals need no restart.
 
-        While they do not fit each other, it gives the last one. Raises Invalid(BAD_SETTING) if they do not fit now.
+        If the files are invalid, as during a renewal, it returns the last good context. Raises Invalid(BAD_SETTING) if
+        they are invalid now.
         """
         last = [self._build_context(other_side)]
 
@@ -35,25 +36,28 @@ class Certificates:
         return build
 
     def build_server_context(self) -> ssl.SSLContext:
-        """Build a context for a server that runs while the files are renewed. Raises as `follow`."""
+        """Build a server TLS context that reloads the certificates for each connection. Raises Invalid(BAD_SETTING)."""
         build, context = self.follow(ssl.Purpose.CLIENT_AUTH), self._build_context(ssl.Purpose.CLIENT_AUTH)
         context.sni_callback = lambda connection, _name, _context: setattr(connection, "context", build())
         return context
 
     def _build_context(self, other_side: ssl.Purpose) -> ssl.SSLContext:
-        """Build a context that demands a certificate of the other side. Raises Invalid(BAD_SETTING) for wrong files."""
+        """Build a TLS context that requires a peer certificate.
+
+        Raises Invalid(BAD_SETTING) if the files are invalid.
+        """
         try:
             context = ssl.create_default_context(other_side, cafile=self.ca_file)
-            context.load_cert_chain(self.cert_file, self.key_file, password="")  # else OpenSSL asks at the terminal
-        except OSError as error:  # also ssl.SSLError
-            raise Invalid(Reason.BAD_SETTING, "read the signer's certificates", cause=error) from error
-        context.verify_mode = ssl.CERT_REQUIRED  # a server's default is to ask for none
+            context.load_cert_chain(self.cert_file, self.key_file, password="")  # or OpenSSL would prompt
+        except OSError as error:  # includes ssl.SSLError
+            raise Invalid(Reason.BAD_SETTING, "cannot load the signer's certificates", cause=error) from error
+        context.verify_mode = ssl.CERT_REQUIRED  # servers do not require one by default
         return context
 
 
 @dataclass(frozen=True)
 class SignerAddress:
-    """A Unix socket, or a host and port. Whoever reaches it can use up the operator's votes."""
+    """The remote signer's Unix socket, or host and port. Anyone who can connect can cast the operator's votes."""
 
     socket_path: str = ""
     host: str = ""
@@ -61,9 +65,9 @@ class SignerAddress:
 
 
 def parse_address(text: str, *, has_certificates: bool) -> SignerAddress:
-    """Parse `unix:/path` or `tcp:host:port`.
+    """Parse a signer address: `unix:/path` or `tcp:host:port`.
 
-    Raises Invalid(BAD_SETTING), also for a connection beyond this machine without certificates.
+    Raises Invalid(BAD_SETTING) if it is malformed, or if it is not local and there are no TLS certificates.
     """
     scheme, _, rest = text.partition(":")
     if scheme == "unix" and rest.startswith("/"):
@@ -71,12 +75,12 @@ def parse_address(text: str, *, has_certificates: bool) -> SignerAddress:
     try:
         parts = urlsplit(f"//{rest}")
         host, port = parts.hostname, parts.port
-    except ValueError:  # the port is no port
+    except ValueError:  # invalid port
         host = port = None
     if scheme != "tcp" or host is None or port is None:
-        raise Invalid(Reason.BAD_SETTING, "signer's address is neither unix:/path nor tcp:host:port", address=text)
+        raise Invalid(Reason.BAD_SETTING, "the signer's address must be unix:/path or tcp:host:port", address=text)
     if not has_certificates and not _is_loopback(host):
-        raise Invalid(Reason.BAD_SETTING, "a signer beyond this machine needs certificates on both sides", address=text)
+        raise Invalid(Reason.BAD_SETTING, "a signer on another machine needs mutual TLS certificates", address=text)
     return SignerAddress(host=host, port=port)
 
 

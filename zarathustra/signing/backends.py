@@ -1,4 +1,4 @@
-"""Choose the implementation of the curve by name. Separate from the port, which both implementations import."""
+"""Selects a BLS implementation by name. It is separate from `bls`, which both implementations import."""
 
 from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
@@ -11,9 +11,9 @@ BACKENDS = (FAST, REFERENCE)
 
 
 def load_backend(name: str) -> BlsBackend:
-    """Load the backend of that name: `fast` for production, `py_ecc` as the slow reference.
+    """Load a BLS backend by name: `fast` for production, or `py_ecc`, the slow reference implementation.
 
-    Imports only that backend: py_ecc takes a second to import.
+    Only the chosen backend is imported, because py_ecc takes a second to import.
     """
     if name == FAST:
         from zarathustra.signing.bls_fast import FastBls

@@ -1,10 +1,10 @@
-"""BLS signatures on BLS12-381, keys in G1, signatures in G2: the port and batch verification.
+"""The backend interface and batch verification for BLS12-381 signatures (keys in G1, signatures in G2).
 
-Two bad signatures can cancel: σ₀ + δ and σ₁ − δ add up to the same aggregate as σ₀ and σ₁. Signers are paid, so a
-check of the plain aggregate is not enough. `find_invalid` multiplies every pair by a random weight first; a bad
-signature then passes with a probability of 2⁻⁶⁴.
+Two invalid signatures can cancel out: σ₀ + δ and σ₁ − δ have the same sum as σ₀ and σ₁. Signers are paid, so checking
+only the plain aggregate is not enough. `find_invalid` first multiplies each key and signature by a random weight, so an
+invalid signature passes with probability 2⁻⁶⁴.
 
-    σᵢ = skᵢ · H(m)      e(Σ wᵢ·pkᵢ, H(m)) = e(G1, Σ wᵢ·σᵢ)
+      σᵢ = skᵢ · H(m)      e(Σ wᵢ·pkᵢ, H(m)) = e(G1, Σ wᵢ·σᵢ)
 """
 
 import secrets
@@ -16,12 +16,12 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.types import BlsPublicKey, BlsSignature, Digest
 from zarathustra.signing.keys import BlsSecretKey
 
-# The two tags differ, so that a possession proof cannot be used as a vote, or a vote as a proof.
+# Separate domain tags, so that a proof of possession cannot be used as a vote, or vice versa.
 VOTE_TAG = b"BLS_SIG_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_"
 POSSESSION_TAG = b"BLS_POP_BLS12381G2_XMD:SHA-256_SSWU_RO_POP_"
 
-# As Ethereum's consensus clients choose them. To try again, a signer needs another task, so 2⁶⁴ tries are out of reach;
-# weights of 128 bits would make a batch a third slower.
+# The same size as in Ethereum's consensus clients. Each try costs an attacker another task, so 2⁶⁴ tries are out of
+# reach. 128-bit weights would make a batch a third slower.
 WEIGHT_BITS = 64
 
 DrawWeights = Callable[[int], Sequence[int]]
@@ -29,27 +29,27 @@ DrawWeights = Callable[[int], Sequence[int]]
 
 @dataclass(frozen=True)
 class Signed:
-    """One member of a batch over one digest: the signer's key and its signature."""
+    """A BLS public key and its signature, as one element of a batch in which all sign the same digest."""
 
     public_key: BlsPublicKey
     signature: BlsSignature
 
 
 class WeightedSum(Protocol):
-    """Σ wᵢ·pkᵢ and Σ wᵢ·σᵢ of some members of a batch."""
+    """The weighted sums Σ wᵢ·pkᵢ and Σ wᵢ·σᵢ over part of a batch of BLS signatures."""
 
     def __sub__(self, part: Self, /) -> Self:
-        """Return the sum of the other members."""
+        """Subtract the sum over a subset, which gives the sum over the remaining signatures."""
 
     def is_signed(self, digest: Digest) -> bool:
-        """Return whether the signatures' sum is the signature of the keys' sum; one pairing check."""
+        """Return whether the summed signature is valid for the summed key, using one pairing check."""
 
 
 class BlsBackend(Protocol):
-    """One implementation of the curve. Stateless, safe to call from any thread.
+    """Interface of a BLS12-381 signature implementation. Backends are stateless and thread-safe.
 
-    Every argument is checked. A key that is malformed, the identity or outside the subgroup raises Invalid(BAD_KEY);
-    such a signature or possession proof raises Invalid(BAD_SIGNATURE).
+    All arguments are validated. A key that is malformed, the identity or outside the subgroup raises Invalid(BAD_KEY).
+    Such a signature or proof of possession raises Invalid(BAD_SIGNATURE).
     """
 
     def public_key(self, secret: BlsSecretKey) -> BlsPublicKey: ...
@@ -58,19 +58,19 @@ class BlsBackend(Protocol):
         """Sign a vote digest. Deterministic: the same key and digest give the same bytes in every backend."""
 
     def prove_possession(self, secret: BlsSecretKey, digest: Digest) -> BlsSignature:
-        """Sign a possession digest, with a separate tag. Deterministic."""
+        """Create a BLS proof of possession by signing `digest` under its own domain tag. Deterministic."""
 
     def verify(self, key: BlsPublicKey, digest: Digest, signature: BlsSignature) -> None:
         """Raise Invalid(BAD_SIGNATURE) unless `key` signed `digest`.
 
-        With `aggregate_public_keys` it also verifies an aggregate over one digest.
+        To verify an aggregate signature over one digest, pass the result of `aggregate_public_keys` as the key.
         """
 
     def verify_possession(self, key: BlsPublicKey, digest: Digest, proof: BlsSignature) -> None:
-        """Raise Invalid(BAD_SIGNATURE) unless `proof` is the key's possession proof."""
+        """Raise Invalid(BAD_SIGNATURE) unless `proof` is a valid proof of possession for the key."""
 
     def add_weighted(self, signed: Sequence[Signed], weights: Sequence[int]) -> WeightedSum:
-        """Add up members of a batch, for `find_invalid`. A malformed one raises, as in `verify`."""
+        """Return the weighted sums of keys and signatures, for batch verification. Raises if a point is malformed."""
 
     def aggregate_signatures(self, signatures: Sequence[BlsSignature]) -> BlsSignature:
         """Return the sum of the signatures.
@@ -85,27 +85,28 @@ class BlsBackend(Protocol):
         """
 
     def g1_to_eip2537(self, key: BlsPublicKey) -> bytes:
-        """Return the key's 128 bytes on chain: x ‖ y, each coordinate padded to 64 bytes."""
+        """Encode a public key in the 128-byte EIP-2537 format: x ‖ y, each padded to 64 bytes."""
 
     def g1_from_eip2537(self, encoded: bytes) -> BlsPublicKey: ...
 
     def g2_to_eip2537(self, signature: BlsSignature) -> bytes:
-        """Return the signature's 256 bytes on chain: x.c0 ‖ x.c1 ‖ y.c0 ‖ y.c1, each padded to 64 bytes."""
+        """Encode a signature in the 256-byte EIP-2537 format: x.c0 ‖ x.c1 ‖ y.c0 ‖ y.c1, each padded to 64 bytes."""
 
     def g2_from_eip2537(self, encoded: bytes) -> BlsSignature: ...
 
 
 def draw_weights(count: int) -> list[int]:
-    """Draw weights that no signer can predict. Zero is excluded, because its signature would not be checked."""
+    """Generate unpredictable weights for batch verification. They are never zero, which would skip a signature."""
     return [1 + secrets.randbelow(2**WEIGHT_BITS - 1) for _ in range(count)]
 
 
 def find_invalid(
     backend: BlsBackend, digest: Digest, signed: Sequence[Signed], *, weights: DrawWeights = draw_weights
 ) -> tuple[int, ...]:
-    """Return the positions of the invalid members, malformed ones included, in order; () when all are valid.
+    """Batch-verify BLS signatures over one digest, and return the indices of invalid or malformed ones.
 
-    One pairing check when all are valid. A bad member costs one or two more for each time that the batch is halved.
+    A valid batch takes one pairing check. Otherwise it is bisected, at one or two checks per level for each invalid
+    signature.
     """
     if not signed:
         return ()
@@ -113,7 +114,7 @@ def find_invalid(
     _validate_weights(drawn, len(signed))
 
     def add(start: int, end: int) -> WeightedSum | None:
-        """Return the sum of a part, None if a member is malformed."""
+        """Return the weighted sum of a slice of the batch, or None if it has a malformed point."""
         try:
             return backend.add_weighted(signed[start:end], drawn[start:end])
         except Invalid:
@@ -123,7 +124,7 @@ def find_invalid(
         return total is not None and total.is_signed(digest)
 
     def search(start: int, end: int, total: WeightedSum | None) -> Iterator[int]:
-        """Yield the invalid members of a part that has at least one."""
+        """Yield the indices of the invalid signatures in a slice that is known to have at least one."""
         if end - start == 1:
             yield start
             return

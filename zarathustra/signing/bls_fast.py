@@ -20,7 +20,7 @@ _BLST_GENERATOR = BlstP1Element.uncompress(_GENERATOR.to_compressed_bytes())
 
 
 class FastBls:
-    """`BlsBackend` for production."""
+    """The production `BlsBackend`, built on the native arkworks and blst libraries."""
 
     def __init__(self) -> None:
         # A vote's signatures are parsed to verify them, again to bisect a bad batch, and again to aggregate them.
@@ -89,7 +89,7 @@ class FastBls:
 
 @dataclass(frozen=True)
 class _WeightedSum:
-    """`WeightedSum` of arkworks' points."""
+    """Weighted sums of keys and signatures for batch verification, as arkworks points."""
 
     key: G1Point
     signature: G2Point
@@ -112,19 +112,19 @@ def _verify(key: BlsPublicKey, digest: Digest, signature: BlsSignature, tag: byt
 
 
 def _is_pairing_valid(key: G1Point, digest: Digest, signature: G2Point, tag: bytes) -> bool:
-    """e(key, H(digest)) · e(−G1, signature) = 1."""
+    """Check the BLS pairing equation e(key, H(digest)) · e(−G1, signature) = 1."""
     validate_length("digest", digest, 32)
     return GT.pairing_check([key, _MINUS_GENERATOR], [_hash_to_g2(digest, tag), signature])
 
 
-@lru_cache(maxsize=64)  # to find one bad signature takes many checks of one digest
+@lru_cache(maxsize=64)  # bisecting a bad batch hashes the same digest many times
 def _hash_to_g2(digest: Digest, tag: bytes) -> G2Point:
     return G2Point.hash_to_curve(digest, tag)
 
 
-@lru_cache(maxsize=1_024)  # operators' keys: the same ones in every batch
+@lru_cache(maxsize=1_024)  # every batch has the same operators' keys
 def _parse_key(key: BlsPublicKey) -> G1Point:
-    """Parse a key's point, which must be in the subgroup and not the identity."""
+    """Decompress a BLS public key. Raises Invalid(BAD_KEY) if it is the identity or outside the subgroup."""
     try:
         point = G1Point.from_compressed_bytes(key)
     except ValueError as error:
@@ -136,7 +136,7 @@ def _parse_key(key: BlsPublicKey) -> G1Point:
 
 
 def _parse_signature(signature: BlsSignature) -> G2Point:
-    """Parse a signature's point, which must be in the subgroup and not the identity."""
+    """Decompress a BLS signature. Raises Invalid(BAD_SIGNATURE) if it is the identity or outside the subgroup."""
     try:
         point = G2Point.from_compressed_bytes(signature)
     except ValueError as error:

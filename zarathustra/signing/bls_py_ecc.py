@@ -43,7 +43,7 @@ Point = Any  # py_ecc's points are untyped triples of field elements
 
 
 class PyEccBls:
-    """`BlsBackend` for tests and for machines without the native libraries."""
+    """A pure-Python `BlsBackend` built on py_ecc, for tests and for machines without the native libraries."""
 
     def public_key(self, secret: BlsSecretKey) -> BlsPublicKey:
         return BlsPublicKey(bytes(G1_to_pubkey(multiply(G1, _scalar(secret)))))
@@ -104,7 +104,7 @@ class PyEccBls:
 
 @dataclass(frozen=True)
 class _WeightedSum:
-    """`WeightedSum` of py_ecc's points."""
+    """Weighted sums of keys and signatures for batch verification, as py_ecc points."""
 
     key: Point
     signature: Point
@@ -127,7 +127,7 @@ def _verify(key: BlsPublicKey, digest: Digest, signature: BlsSignature, tag: byt
 
 
 def _is_pairing_valid(key: Point, digest: Digest, signature: Point, tag: bytes) -> bool:
-    """e(key, H(digest)) · e(−G1, signature) = 1, with one final exponentiation for both."""
+    """Check the BLS pairing equation e(key, H(digest)) · e(−G1, signature) = 1, with one final exponentiation."""
     validate_length("digest", digest, 32)
     left = pairing(_hash_to_g2(digest, tag), key, final_exponentiate=False)
     right = pairing(signature, neg(G1), final_exponentiate=False)
@@ -139,7 +139,7 @@ def _hash_to_g2(digest: Digest, tag: bytes) -> Point:
 
 
 def _parse_key(key: BlsPublicKey) -> Point:
-    """Parse a key's point, which must be in the subgroup and not the identity."""
+    """Decompress a BLS public key. Raises Invalid(BAD_KEY) if it is the identity or outside the subgroup."""
     try:
         point = pubkey_to_G1(_exactly(key, COORDINATE_LENGTH))
     except ValueError as error:
@@ -150,7 +150,7 @@ def _parse_key(key: BlsPublicKey) -> Point:
 
 
 def _parse_signature(signature: BlsSignature) -> Point:
-    """Parse a signature's point, which must be in the subgroup and not the identity."""
+    """Decompress a BLS signature. Raises Invalid(BAD_SIGNATURE) if it is the identity or outside the subgroup."""
     try:
         point = signature_to_G2(_exactly(signature, 2 * COORDINATE_LENGTH))
     except ValueError as error:
@@ -161,7 +161,7 @@ def _parse_signature(signature: BlsSignature) -> Point:
 
 
 def _exactly(value: bytes, length: int) -> Any:
-    """Raise ValueError for another length: py_ecc reads points of any length, but only one is canonical."""
+    """Raise ValueError unless an encoded point has the canonical length. py_ecc would accept any length."""
     if len(value) != length:
         raise ValueError(f"point has {len(value)} bytes")
     return value

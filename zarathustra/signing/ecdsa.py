@@ -35,7 +35,7 @@ def recover_address(digest: Digest, signature: EcdsaSignature) -> Address:
     try:
         key = PublicKey.from_signature_and_message(raw, digest, hasher=None)
     except ValueError as error:
-        raise Invalid(Reason.BAD_SIGNATURE, "no key fits the signature") from error
+        raise Invalid(Reason.BAD_SIGNATURE, "no public key can be recovered from the signature") from error
     return _address_of(key)
 
 

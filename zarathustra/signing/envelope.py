@@ -1,10 +1,10 @@
-"""The signature on every record that an operator sends. It binds topic, bytes, chain and operator.
+"""Signed envelopes, which authenticate the Kafka records that operators publish.
 
-The bus is trusted for delivery only: a record counts as an operator's only if its envelope verifies. The functions
-take plain values, so that any bus can carry the envelope. Headers:
+The signature covers the topic, the record's value, the chain and the operator. Kafka is only trusted for delivery, so a
+record is attributed to an operator only if its envelope verifies. The envelope is two record headers:
 
-    operator   20 bytes  the operator's signing address
-    signature  65 bytes  r ‖ s ‖ v over Envelope(topic, keccak(value), operator)
+      operator   20 bytes  the operator's signing address
+      signature  65 bytes  r ‖ s ‖ v over Envelope(topic, keccak(value), operator)
 """
 
 from collections.abc import Mapping
@@ -22,12 +22,12 @@ SIGNATURE_HEADER = "signature"
 
 
 def sign_record(secret: EcdsaSecretKey, domain: Domain, topic: str, value: bytes) -> EcdsaSignature:
-    """Sign the bytes of a record's value exactly as they will be sent; `domain` is AttestationCenter's."""
+    """Sign a Kafka record's value, exactly as it will be sent. `domain` is AttestationCenter's EIP-712 domain."""
     return sign_digest(secret, _digest(domain, topic, value, OperatorId(compute_address(secret))))
 
 
 def build_headers(operator: OperatorId, signature: EcdsaSignature) -> dict[str, bytes]:
-    """Build the two headers that `verify_envelope` reads."""
+    """Build the `operator` and `signature` Kafka headers that `verify_envelope` reads."""
     return {OPERATOR_HEADER: operator, SIGNATURE_HEADER: signature}
 
 

@@ -13,7 +13,7 @@ SECP256K1_ORDER = 0xFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFFEBAAEDCE6AF48A03BBFD25E8CD036
 
 @dataclass(frozen=True, repr=False)
 class SecretKey:
-    """A number in [1, group order), 32 bytes big-endian. Only `reveal` returns it."""
+    """A 32-byte big-endian secret key in [1, group order). It prints as `***`; `reveal` returns its value."""
 
     _value: bytes
     ORDER: ClassVar[int]
@@ -36,7 +36,7 @@ class SecretKey:
         return cls(value.to_bytes(32, "big"))
 
     def reveal(self) -> bytes:
-        """Return the 32 secret bytes: for signing and encrypting, never for a message."""
+        """Return the 32 secret bytes, for signing or encryption. Never put them in a log or an error message."""
         return self._value
 
     def __repr__(self) -> str:
@@ -44,12 +44,12 @@ class SecretKey:
 
 
 class BlsSecretKey(SecretKey):
-    """Signs votes."""
+    """An operator's BLS12-381 secret key, which signs its votes."""
 
     ORDER = BLS_ORDER
 
 
 class EcdsaSecretKey(SecretKey):
-    """Signs evaluations and envelopes; its address is the operator's id."""
+    """A secp256k1 secret key. An operator's signs its evaluations and Kafka records, and gives its id."""
 
     ORDER = SECP256K1_ORDER

@@ -1,9 +1,8 @@
-"""Encrypted key files that other Ethereum tools read: EIP-2335 for BLS keys, web3 v3 for ECDSA keys.
+"""Encrypted keystores in Ethereum's standard formats: EIP-2335 for BLS keys, web3 v3 for ECDSA keys.
 
-A file is written once and never overwrites another, and only its owner may read it. A file that others can read is
-refused, because they may already know the secret.
-
-eth_keyfile only writes them: it takes a second to import.
+A new keystore never overwrites a file, and only its owner can read it. A keystore that other users can read is
+rejected, because the secret may have leaked. eth_keyfile does the cryptography. It is slow to import, so it is loaded
+on first use.
 """
 
 import json
@@ -25,18 +24,18 @@ from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
 
 OTHERS = 0o077
 V3, EIP2335 = 3, 4  # the `version` field of the file
-MAX_FILE_LENGTH = 64 * 1024  # a keystore has 600 bytes; a wrong path may be a huge file
-# A damaged file must not ask for hours or for all memory. Each is some 30 times what other tools write.
+MAX_FILE_LENGTH = 64 * 1024  # a keystore is about 600 bytes, but a wrong path may point to a huge file
+# Limits, so that a corrupt file cannot demand hours of CPU or all memory. Each is about 30 times the usual value.
 MAX_SCRYPT_COST = 2**26  # N × r × p
 MAX_PBKDF2_ROUNDS = 2**25
 MAX_DERIVED_LENGTH = 64
 
 
 class KeystoreCost(Enum):
-    """Scrypt's N: each guess at the password costs N × 1 KiB of memory and about N × 3 µs."""
+    """The scrypt cost parameter N. Each password guess takes N KiB of memory and about 3N microseconds."""
 
     STRONG = 2**18  # 256 MiB, 1 s: what geth and the staking tools use
-    DEVELOPMENT = 2**10  # 1 MiB, 3 ms: for keys that protect nothing, so that a devnet starts fast
+    DEVELOPMENT = 2**10  # 1 MiB, 3 ms: for throwaway keys, so that a devnet starts quickly
 
 
 def save_bls_keystore(
@@ -47,10 +46,10 @@ def save_bls_keystore(
 
 
 def load_bls_keystore(path: Path, password: str, backend: BlsBackend) -> BlsSecretKey:
-    """Decrypt an EIP-2335 file and check that it holds the key it names.
+    """Decrypt a BLS key from an EIP-2335 keystore, and check it against the file's `pubkey` field.
 
     Blocks for about a second. Raises Invalid(BAD_SETTING) if the file is missing, readable by others or malformed, or
-    the password is wrong; Invalid(BAD_KEY) if it holds no BLS key, or another one than it names.
+    if the password is wrong. Raises Invalid(BAD_KEY) if the key is invalid or does not match `pubkey`.
     """
     content = _read_private(path)
     secret = BlsSecretKey(_decrypt(path, content, EIP2335, *map(_normalize, _list_variants(password))))
@@ -66,9 +65,9 @@ def save_ecdsa_keystore(
 
 
 def load_ecdsa_keystore(path: Path, password: str) -> EcdsaSecretKey:
-    """Decrypt a web3 v3 file and check that it holds the key it names. Errors as in `load_bls_keystore`."""
+    """Decrypt an ECDSA key from a web3 v3 keystore and check its `address`. Raises like `load_bls_keystore`."""
     content = _read_private(path)
-    # geth takes the bytes as they are typed, ethers their normal form; keyboards differ in how they write an accent
+    # Accents have several encodings. geth uses the password as typed, and ethers normalizes it, so try both.
     spellings = dict.fromkeys(
         spelling for one in _list_variants(password) for spelling in (one, unicodedata.normalize("NFKC", one))
     )
@@ -78,21 +77,21 @@ def load_ecdsa_keystore(path: Path, password: str) -> EcdsaSecretKey:
 
 
 def read_bls_public_key(path: Path) -> BlsPublicKey:
-    """Return the public key that an EIP-2335 file names, without its password. Raises as `read_address`."""
+    """Read the `pubkey` field of an EIP-2335 keystore without decrypting it. Raises Invalid(BAD_SETTING)."""
     return BlsPublicKey(_read_named(path, "pubkey", length=48))
 
 
 def read_address(path: Path) -> Address:
-    """Return the address that a web3 v3 file names, without its password.
+    """Read the `address` field of a web3 v3 keystore without decrypting it.
 
-    `load_ecdsa_keystore` checks that the file holds the key of this address. Raises Invalid(BAD_SETTING), also when the
-    file names none; `find_address` does not.
+    The address is not verified; `load_ecdsa_keystore` does that. Raises Invalid(BAD_SETTING) if the file is invalid or
+    has no address.
     """
     return Address(_read_named(path, "address", length=20))
 
 
 def find_address(path: Path) -> Address | None:
-    """Return the address that a web3 v3 file names; None if it names none, as Foundry's: then only its key tells."""
+    """Read the `address` field of a web3 v3 keystore, or return None if it has none, like Foundry's keystores."""
     named = _find_named(path, "address", length=20)
     return None if named is None else Address(named)
 
@@ -100,7 +99,7 @@ def find_address(path: Path) -> Address | None:
 def _read_named(path: Path, field: str, *, length: int) -> bytes:
     named = _find_named(path, field, length=length)
     if named is None:
-        raise Invalid(Reason.BAD_SETTING, f"keystore names no {field}", path=path)
+        raise Invalid(Reason.BAD_SETTING, f"keystore has no {field} field", path=path)
     return named
 
 
@@ -112,7 +111,7 @@ def _find_named(path: Path, field: str, *, length: int) -> bytes | None:
         named = bytes.fromhex(text)
         validate_length(field, named, length)
     except (ValueError, Invalid) as error:
-        raise Invalid(Reason.BAD_SETTING, f"keystore names a wrong {field}", path=path) from error
+        raise Invalid(Reason.BAD_SETTING, f"keystore has a malformed {field} field", path=path) from error
     return named
 
 
@@ -127,7 +126,7 @@ def _encrypt(secret: bytes, password: bytes, version: int, cost: KeystoreCost) -
 def _decrypt(path: Path, content: dict[str, Any], version: int, *passwords: bytes) -> bytes:
     """Decrypt the key with the first of `passwords` that matches the checksum."""
     if str(content.get("version")) != str(version):  # some tools write it as a string
-        raise Invalid(Reason.BAD_SETTING, "keystore has another version", path=path, expected=version)
+        raise Invalid(Reason.BAD_SETTING, "keystore has the wrong version", path=path, expected=version)
     try:
         crypto = content["crypto"]
         _validate_cost(crypto["kdfparams"] if version == V3 else crypto["kdf"]["params"])
@@ -138,7 +137,7 @@ def _decrypt(path: Path, content: dict[str, Any], version: int, *passwords: byte
                 return secret
     except (AssertionError, AttributeError, KeyError, OverflowError, TypeError, ValueError) as error:
         raise Invalid(Reason.BAD_SETTING, "keystore is malformed", path=path) from error
-    raise Invalid(Reason.BAD_SETTING, "decrypt the keystore: is the password right?", path=path)
+    raise Invalid(Reason.BAD_SETTING, "cannot decrypt the keystore: is the password right?", path=path)
 
 
 def _try_password(keystore: dict[str, Any], password: bytes) -> bytes | None:
@@ -169,14 +168,14 @@ def _validate_cost(kdf_params: dict[str, Any]) -> None:
 
 
 def _validate_named(path: Path, named: object, derived: bytes) -> None:
-    """Check the key that the file names. The checksum does not cover it, and the operator may register that key."""
+    """Check a keystore's public key or address against the decrypted key, since the checksum does not cover it."""
     text = str(named or "").lower().removeprefix("0x")
     if text and text != derived.hex():
-        raise Invalid(Reason.BAD_KEY, "keystore names another key than it holds", path=path)
+        raise Invalid(Reason.BAD_KEY, "keystore's address or pubkey does not match its secret key", path=path)
 
 
 def _list_variants(password: str) -> list[str]:
-    """Return the password and, if it came from a file, also without outer spaces, as release 0.2.0 read files."""
+    """Return the passwords to try. One from a file is also tried stripped, which is how release 0.2.0 read it."""
     return (
         [password, password.strip()]
         if isinstance(password, FileSecret) and password != password.strip()
@@ -191,22 +190,22 @@ def _normalize(password: str) -> bytes:
 
 
 def write_private(path: Path, text: str) -> None:
-    """Write a secret into a new file that only this user may read. Raises FileExistsError if there is one.
+    """Write a secret to a new file that only the current user can read. Raises FileExistsError if it exists.
 
-    Raises OSError when it cannot be written whole, and leaves nothing of it: half a key would keep a whole one out.
+    If the write fails, it raises OSError and leaves no partial file, which would block the next attempt.
     """
-    create_file(path, text.encode(), mode=PRIVATE)  # the key may be registered on chain seconds later
+    create_file(path, text.encode(), mode=PRIVATE)  # synced: the key may soon be registered on chain
 
 
 def _read_private(path: Path) -> dict[str, Any]:
     try:
         with path.open("rb") as file:
-            # of the open file, so that it cannot be replaced between check and use
+            # Check the open file, so that it cannot be swapped between the check and the read.
             mode = os.fstat(file.fileno()).st_mode
             text = file.read(MAX_FILE_LENGTH)
     except OSError as error:
-        raise Invalid(Reason.BAD_SETTING, "read the keystore", path=path, cause=error.strerror) from error
-    if os.name == "posix" and mode & OTHERS:  # elsewhere the mode says nothing of others
+        raise Invalid(Reason.BAD_SETTING, "cannot read the keystore", path=path, cause=error.strerror) from error
+    if os.name == "posix" and mode & OTHERS:  # mode bits are only meaningful on POSIX
         raise Invalid(Reason.BAD_SETTING, "others can read the keystore: run chmod 600 on it", path=path)
     return _parse_object(path, text)
 
@@ -218,7 +217,7 @@ def _parse_object(path: Path, text: bytes) -> dict[str, Any]:
         raise Invalid(Reason.BAD_SETTING, f"keystore is not JSON: {error}", path=path) from error
     if not isinstance(content, dict):
         raise Invalid(Reason.BAD_SETTING, "keystore is not a JSON object", path=path)
-    return _lower_names(content)  # tools differ in the case of the names
+    return _lower_names(content)  # tools capitalize field names differently
 
 
 def _lower_names(content: dict[str, Any]) -> dict[str, Any]:

@@ -1,11 +1,11 @@
-"""A client of the operator's signer, which alone has the voting key and the vote log.
+"""HTTP client for the remote signer, the service that holds the BLS key and the slashing-protection database.
 
-    POST …/sign  key ‖ choice ─▶ signature (96 bytes)
-    POST …/find  key ─▶ choice, or nothing              key and choice: `zarathustra/wire/votes.py`
-    GET  …       the voting key (48 bytes), if this signer votes now
+      POST …/sign  key ‖ choice ─▶ signature (96 bytes)
+      POST …/find  key ─▶ choice, or nothing              (`zarathustra/wire/votes.py` encodes key and choice)
+      GET  …       ─▶ BLS public key (48 bytes), if this signer is active
 
-An answer without 200 has its reason in the header X-Reason; 503 means that time heals. The path names chain, contract
-and operator, so that a signer answers nobody else's validator.
+Error responses give a reason code in the X-Reason header, and 503 means that a retry may succeed. The path includes the
+chain id, contract and operator, so that a signer never serves another operator's validator.
 """
 
 import asyncio
@@ -27,20 +27,20 @@ from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.wire.votes import decode_vote, encode_choice, encode_key
 
 REASON_HEADER: Final = "X-Reason"
-SIGN_SECONDS: Final = 15.0  # the bus comes first; a vote that is late is there when it is asked for again
-FIND_SECONDS: Final = 2.0  # also for connections: a frozen signer must not hide the next one for long
+SIGN_SECONDS: Final = 15.0  # the signer writes to Kafka first; a retry picks up a late vote
+FIND_SECONDS: Final = 2.0  # also the connect timeout, so that a hung signer does not delay failover
 
 
 def signer_path(domain: Domain, operator: OperatorId) -> str:
-    """Return where a signer answers for this operator on this network."""
+    """Return the URL path under which the remote signer serves this operator on this network."""
     return f"/v1/{domain.chain_id}/{domain.verifying_contract.hex()}/{operator.hex()}"
 
 
 class RemoteSigner:
-    """`Signer` whose votes are signed elsewhere; records are signed here, with the signing key.
+    """A `Signer` that has votes signed by the remote signer service, and makes ECDSA signatures locally.
 
-    Of several signers it finds the one that votes now. Each question has a connection of its own: they are rare, and a
-    signer that was started again is found at once.
+    Given several signer addresses, it finds the active one. Requests are rare, so each opens a new connection, which
+    also reaches a restarted signer immediately.
     """
 
     def __init__(
@@ -50,7 +50,7 @@ class RemoteSigner:
         addresses: Sequence[str],
         certificates: Certificates | None = None,
     ) -> None:
-        """Raises Invalid(BAD_SETTING) as `parse_address`, and for files that are no certificates."""
+        """Raises Invalid(BAD_SETTING) if an address or a certificate file is invalid."""
         self._records = records
         self._path = signer_path(domain, records.operator_id)
         self._addresses = [parse_address(text, has_certificates=certificates is not None) for text in addresses]
@@ -61,18 +61,18 @@ class RemoteSigner:
         return self._records.operator_id
 
     async def sign_vote(self, vote: Vote, input_hash: bytes) -> BlsSignature:
-        """See `Signer`. Raises Retry(SIGNER_UNREACHABLE), or Retry with a signer's own reason."""
+        """Have the remote signer sign a vote. Raises Retry(SIGNER_UNREACHABLE), or the signer's own error."""
         key = encode_key(vote.task_id, vote.attempt, input_hash)
         return BlsSignature(await self._ask("POST", "/sign", key + encode_choice(vote), seconds=SIGN_SECONDS))
 
     async def find_vote(self, task_id: TaskId, attempt: Attempt, input_hash: bytes) -> Vote | None:
-        """See `Signer`. Raises as `sign_vote`."""
+        """Return the vote that the remote signer has recorded for this attempt, or None. Raises like `sign_vote`."""
         key = encode_key(task_id, attempt, input_hash)
         choice = await self._ask("POST", "/find", key)
         return decode_vote(key, choice)[0] if choice else None
 
     async def fetch_public_key(self) -> BlsPublicKey:
-        """Return the voting key of the signer that votes now. Raises as `sign_vote`."""
+        """Return the BLS public key of the active signer. Raises like `sign_vote`."""
         return BlsPublicKey(await self._ask("GET", ""))
 
     def sign_evaluation(self, evaluation: Evaluation) -> EcdsaSignature:
@@ -81,31 +81,31 @@ class RemoteSigner:
     def sign_envelope(self, topic: str, value: bytes) -> EcdsaSignature:
         return self._records.sign_envelope(topic, value)
 
-    async def _ask(self, method: str, question: str, body: bytes = b"", *, seconds: float = FIND_SECONDS) -> bytes:
-        """Ask one signer after the other, until one votes now. Raises as the last one."""
-        missed = Retry(Reason.SIGNER_UNREACHABLE, "no signer is known")
+    async def _ask(self, method: str, route: str, body: bytes = b"", *, seconds: float = FIND_SECONDS) -> bytes:
+        """Send a request to each signer in turn until the active one responds. Raises the last error if none does."""
+        missed = Retry(Reason.SIGNER_UNREACHABLE, "no signer address is configured")
         for address in tuple(self._addresses):
             try:
-                answer = await self._ask_one(address, method, question, body, seconds)
+                answer = await self._ask_one(address, method, route, body, seconds)
             except Retry as error:
                 missed = error
                 continue
             self._addresses.remove(address)
-            self._addresses.insert(0, address)  # it is the first to be asked next
+            self._addresses.insert(0, address)  # try it first next time
             return answer
         raise missed
 
-    async def _ask_one(self, address: SignerAddress, method: str, question: str, body: bytes, seconds: float) -> bytes:
+    async def _ask_one(self, address: SignerAddress, method: str, route: str, body: bytes, seconds: float) -> bytes:
         try:
             async with (
                 self._connect(address, seconds) as session,
-                session.request(method, self._path + question, data=body) as response,
+                session.request(method, self._path + route, data=body) as response,
             ):
                 if response.status == HTTPStatus.OK:
                     return await response.read()
                 raise _to_error(response)
         except (aiohttp.ClientError, asyncio.TimeoutError, OSError) as error:  # noqa: UP041  (aiohttp raises its own)
-            raise Retry(Reason.SIGNER_UNREACHABLE, "ask the signer", error=type(error).__name__) from error
+            raise Retry(Reason.SIGNER_UNREACHABLE, "cannot reach the signer", error=type(error).__name__) from error
 
     def _connect(self, address: SignerAddress, seconds: float) -> aiohttp.ClientSession:
         timeout = aiohttp.ClientTimeout(total=seconds, connect=FIND_SECONDS)
@@ -121,8 +121,8 @@ class RemoteSigner:
 def _to_error(response: aiohttp.ClientResponse) -> Retry | Invalid:
     try:
         reason = Reason.from_code(response.headers.get(REASON_HEADER, ""))
-    except KeyError:  # such as 404, from the signer of another operator or network
+    except KeyError:  # for example, a 404 from another operator's or network's signer
         return Retry(Reason.SIGNER_UNREACHABLE, "this is not the operator's signer", status=response.status)
     if response.status == HTTPStatus.SERVICE_UNAVAILABLE:
-        return Retry(reason, "the signer does not vote now")
+        return Retry(reason, "the signer is not active")
     return Invalid(reason, "the signer refuses the vote")

@@ -1,4 +1,4 @@
-"""Sign votes, evaluations and envelopes with the operator's keys. A vote is in the vote log before it is signed."""
+"""Signs an operator's votes, evaluations and Kafka records. Votes go through slashing protection first."""
 
 import asyncio
 from collections.abc import Sequence
@@ -26,41 +26,42 @@ from zarathustra.signing.vote_log import VoteLog
 
 
 class RecordSigner(Protocol):
-    """Signs for a service that never votes: its own evaluations and its records."""
+    """Interface for ECDSA-signing evaluations and Kafka records, for services that do not vote."""
 
     @property
     def operator_id(self) -> OperatorId:
         """The operator's ECDSA signing address."""
 
     def sign_evaluation(self, evaluation: Evaluation) -> EcdsaSignature:
-        """Sign this operator's own evaluation; another performer's raises Invalid(WRONG_PERFORMER)."""
+        """Sign this operator's own evaluation. Raises Invalid(WRONG_PERFORMER) for another operator's."""
 
     def sign_envelope(self, topic: str, value: bytes) -> EcdsaSignature:
-        """Sign the bytes of a record's value as they will be sent to `topic`."""
+        """Sign a Kafka record's value, exactly as it will be sent to `topic`."""
 
 
 class Signer(RecordSigner, Protocol):
-    """One operator's signatures. All are deterministic: the same arguments give the same bytes.
+    """Interface for all of an operator's signatures, including BLS votes. All signatures are deterministic.
 
-    Voting may wait for a disk or another process; ECDSA signing takes microseconds and runs in this process.
+    The vote methods are async because they may wait for a disk or another process. ECDSA signing is local and takes
+    microseconds.
     """
 
     async def sign_vote(self, vote: Vote, input_hash: bytes) -> BlsSignature:
-        """Sign the only vote on (task, attempt, input hash).
+        """Sign a vote, unless it conflicts with an earlier vote on the same task, attempt and input hash.
 
-        The vote is on disk before it is signed. The same vote again gives the same bytes; another vote raises
-        Invalid(ALREADY_VOTED).
+        The vote is written to disk before it is signed. Repeating a vote returns the same signature. A conflicting vote
+        raises Invalid(ALREADY_VOTED).
         """
 
     async def find_vote(self, task_id: TaskId, attempt: Attempt, input_hash: bytes) -> Vote | None:
-        """Return the vote that was signed on (task, attempt, input hash), or None."""
+        """Return the vote that was signed for this task, attempt and input hash, or None."""
 
 
 class EcdsaSigner:
-    """`RecordSigner` with the key in this process; enough for performers and aggregators."""
+    """Signs evaluations and Kafka records with a local ECDSA key. Performers and aggregators need no more."""
 
     def __init__(self, key: EcdsaSecretKey, domain: Domain) -> None:
-        """`domain` is AttestationCenter's."""
+        """`domain` is AttestationCenter's EIP-712 domain."""
         self._key = key
         self._domain = domain
         self._operator_id = OperatorId(compute_address(key))
@@ -79,7 +80,7 @@ class EcdsaSigner:
 
 
 class LocalSigner:
-    """`Signer` with the keys in this process. The caller closes the vote log after the last vote."""
+    """A `Signer` that holds both keys in this process. The caller is responsible for closing the vote log."""
 
     def __init__(
         self,
@@ -90,7 +91,7 @@ class LocalSigner:
         backend: BlsBackend,
         vote_log: VoteLog,
     ) -> None:
-        """`domain` is AttestationCenter's; `vote_log` is the log of `bls_key`."""
+        """`domain` is AttestationCenter's EIP-712 domain, and `vote_log` must belong to `bls_key`."""
         self._bls_key = bls_key
         self._records = EcdsaSigner(ecdsa_key, domain)
         self._domain = domain
@@ -113,11 +114,11 @@ class LocalSigner:
         return await asyncio.to_thread(self._vote_log.find, task_id, attempt, input_hash)
 
     def has_voted(self, task_id: TaskId, attempt: Attempt, input_hash: bytes) -> bool:
-        """Return whether the log has a vote on it. Waits for the disk, so call it in a thread."""
+        """Return whether the vote log has a vote for this attempt. It blocks on disk I/O, so call it in a thread."""
         return self._vote_log.find(task_id, attempt, input_hash) is not None
 
     async def learn_votes(self, votes: Sequence[tuple[Vote, bytes]]) -> None:
-        """Note votes that other processes signed with this key, each with its input hash: no other can follow them."""
+        """Import (vote, input hash) pairs that other processes signed with this key, so as never to contradict them."""
         await asyncio.to_thread(self._vote_log.learn, votes)
 
     def sign_evaluation(self, evaluation: Evaluation) -> EcdsaSignature:
@@ -127,7 +128,7 @@ class LocalSigner:
         return self._records.sign_envelope(topic, value)
 
     def has_signed(self, topic: str, value: bytes, signature: EcdsaSignature) -> bool:
-        """Return whether it is this operator's `sign_envelope` of these bytes."""
+        """Return whether `signature` is this operator's envelope signature for a Kafka record."""
         try:
             verify_envelope(topic, value, build_headers(self.operator_id, signature), self._domain)
         except Invalid:
@@ -135,6 +136,6 @@ class LocalSigner:
         return True
 
     def _record_and_sign(self, vote: Vote, input_hash: bytes) -> BlsSignature:
-        """Write to the log first: a crash in between loses a signature; the other order could forget a vote."""
+        """Record a vote and then sign it. In this order, a crash can lose a signature but never forget a vote."""
         self._vote_log.record(vote, input_hash)
         return self._backend.sign(self._bls_key, digests.vote_digest(self._domain, vote))

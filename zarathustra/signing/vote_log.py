@@ -1,9 +1,9 @@
-"""The log of every vote that this operator has signed. It prevents contradictory votes.
+"""The slashing-protection database (vote log), which stops an operator from signing conflicting votes.
 
-One vote per (task, attempt, input hash). It is written and synced *before* the signature is made. After a crash in
-between, only the same vote can be signed. Append-only, one process at a time.
+It allows one vote per task, attempt and input hash. Each vote is synced to disk *before* it is signed, so after a crash
+only the same vote can be signed. The database is append-only, and one process can open it at a time.
 
-Protect the file like the key: an old copy lacks votes, so that the operator could contradict them.
+Protect the file like the key. A stale copy lacks recent votes, so the operator could contradict them.
 """
 
 import sqlite3
@@ -18,15 +18,15 @@ from zarathustra.core.types import Attempt, BlsPublicKey, TaskId, validate_lengt
 from zarathustra.core.vote import Vote
 from zarathustra.sqlite_errors import noticing_full_disk
 
-# Kept in the file's `user_version`; 0 is a file from before there were versions, and has the first format. Raise it for
-# a format with which an earlier release could forget or contradict a vote. A new column with a default is no such one.
+# The format version, stored in SQLite's `user_version`. Files with 0 predate versioning and have format 1. Increase it
+# if an older release could miss or contradict a vote in the new format. A new column with a default is safe.
 VERSION: Final = 1
 
-_INSERT: Final = (  # by name: a later release may have added columns
+_INSERT: Final = (  # names its columns, because a newer release may add some
     "INSERT OR IGNORE INTO votes (task_id, attempt, input_hash, evaluation_hash, approved) VALUES (?, ?, ?, ?, ?)"
 )
 
-# Triggers, so that a bug in this program cannot change or delete a vote.
+# The triggers ensure that a bug in this program cannot change or delete a vote.
 _SCHEMA = """
 CREATE TABLE IF NOT EXISTS owner (
     only_row   INTEGER PRIMARY KEY CHECK (only_row = 1),
@@ -48,14 +48,13 @@ CREATE TRIGGER IF NOT EXISTS votes_stay BEFORE DELETE ON votes
 
 
 class VoteLog:
-    """An append-only SQLite file, locked until `close` or the end of the process. Safe to use from any thread."""
+    """Slashing-protection database: an append-only SQLite file of votes. Thread-safe, and locked while open."""
 
     def __init__(self, path: Path, public_key: BlsPublicKey) -> None:
-        """Open or create the log of that key.
+        """Open or create the vote log for a BLS key.
 
-        Raises Invalid(BAD_SETTING) when another process holds the file, when a later release wrote it in a format that
-        this one does not know, or when it belongs to another key: a log without the key's votes would let it vote
-        twice.
+        Raises Invalid(BAD_SETTING) if another process has it open, if a newer release wrote it in an unknown format, or
+        if it belongs to another key and so lacks this key's votes.
         """
         path.touch(mode=0o600)
         self._lock = threading.Lock()  # not every build of SQLite lets threads share a connection
@@ -67,10 +66,10 @@ class VoteLog:
             raise
 
     def record(self, vote: Vote, input_hash: bytes) -> None:
-        """Store `vote` as the only one on its (task, attempt, input hash); return when it is on disk.
+        """Durably store a vote as the only one for its task, attempt and input hash.
 
-        The same vote again changes nothing; another one raises Invalid(ALREADY_VOTED). Raises Retry(STORE_FULL) when
-        the disk does not take it: then it must not be signed.
+        Storing the same vote again has no effect, and a conflicting vote raises Invalid(ALREADY_VOTED). Raises
+        Retry(STORE_FULL) if the disk is full, in which case the vote must not be signed.
         """
         validate_length("input_hash", input_hash, 32)
         key = (vote.task_id, vote.attempt, input_hash)
@@ -89,15 +88,15 @@ class VoteLog:
             )
 
     def learn(self, votes: Iterable[tuple[Vote, bytes]]) -> None:
-        """Store votes that other processes signed, each with its input hash. A vote that is here already stays.
+        """Import (vote, input hash) pairs that other processes signed. Existing votes are never overwritten.
 
-        Raises Retry(STORE_FULL) as `record`, and then stores none.
+        Raises Retry(STORE_FULL) if the disk is full, and then imports none.
         """
         rows = [
             (vote.task_id, vote.attempt, input_hash, vote.evaluation_hash, int(vote.approved))
             for vote, input_hash in votes
         ]
-        with self._lock, noticing_full_disk("the vote log"), self._connection:  # one transaction, and one sync, for all
+        with self._lock, noticing_full_disk("the vote log"), self._connection:  # one transaction and one sync
             self._connection.execute("BEGIN")
             self._connection.executemany(_INSERT, rows)
 
@@ -110,7 +109,7 @@ class VoteLog:
         return [(Vote(row[0], row[1], row[2], bool(row[3])), row[4]) for row in rows]
 
     def find(self, task_id: TaskId, attempt: Attempt, input_hash: bytes) -> Vote | None:
-        """Return the vote on (task, attempt, input hash), or None."""
+        """Return the recorded vote for this task, attempt and input hash, or None."""
         with self._lock:
             row = self._connection.execute(
                 "SELECT evaluation_hash, approved FROM votes WHERE (task_id, attempt, input_hash) = (?, ?, ?)",
@@ -134,12 +133,12 @@ class VoteLog:
                 self._lock_file()
                 self._check_version(path)
                 self._connection.executescript(_SCHEMA)
-        except Retry as error:  # without its log the signer cannot begin
-            raise Invalid(Reason.BAD_SETTING, "open the vote log: is its disk full?", path=path) from error
+        except Retry as error:  # the signer cannot start without it
+            raise Invalid(Reason.BAD_SETTING, "cannot open the vote log: is its disk full?", path=path) from error
         except sqlite3.OperationalError as error:
             raise Invalid(
                 Reason.BAD_SETTING,
-                "open the vote log: is another signer running with it? One signer per operator",
+                "cannot open the vote log: is another signer running with it? Run one signer per operator",
                 path=path,
                 sqlite=error,
             ) from error
@@ -151,13 +150,13 @@ class VoteLog:
             raise Invalid(Reason.BAD_SETTING, "the vote log belongs to another BLS key", path=path, owner=owner.hex())
 
     def _check_version(self, path: Path) -> None:
-        """Refuse a format that this release does not know, and mark the file with the one that it has from now on."""
+        """Reject a vote log in a newer format, and stamp an older one with the current version."""
         [(found,)] = self._connection.execute("PRAGMA user_version").fetchall()
         if found > VERSION:
             raise Invalid(
                 Reason.BAD_SETTING,
-                "a later release wrote the vote log. Start that release again; or take the votes from it with its"
-                " `zarathustra operator export-votes`, and give them to a new log with this one's `import-votes`",
+                "a later release wrote the vote log. Run that release again, or export the votes with its"
+                " `zarathustra operator export-votes`, and load them into a new log with `import-votes`",
                 path=path,
                 version=found,
                 known=VERSION,

@@ -157,7 +157,7 @@ async def test_submit__wallet_approves_after_the_time_out__is_asked_and_pays_onc
     async def let_wait(calls: Sequence[Call]) -> None:
         if calls[0].method == "eth_sendTransaction":
             asked.append(calls[0].params)
-            raise Retry(Reason.RPC_UNREACHABLE, "ask web3's provider")
+            raise Retry(Reason.RPC_UNREACHABLE, "the web3.py provider failed")
 
     await place.begin()
     before, account = await place.fetch_paid(), place.open_client()

@@ -45,7 +45,7 @@ async def test_fetch_header__node_has_no_such_block__is_none() -> None:
 
 async def test_fetch_header__node_answers_another_block__refused() -> None:
     """Its events would be published under the wrong number."""
-    with pytest.raises(Retry, match="another block"):
+    with pytest.raises(Retry, match="wrong block"):
         await fetch_header(answering(BLOCK), BlockNumber(8))
 
 

@@ -107,7 +107,7 @@ def test_decode_fact__indexed_and_plain_fields__are_decoded() -> None:
 def test_decode_fact__outcome_that_nobody_knows__retry() -> None:
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionSettled")
     data = encode(["uint8", "int64", "int64", "int64"], [200, 0, 0, 0])
-    with pytest.raises(Retry, match="names no member"):
+    with pytest.raises(Retry, match="unknown enum value"):
         decode_fact(entry, [entry.hash, _word(3), _word(9), b"\x44" * 32], data)
 
 
@@ -299,7 +299,7 @@ async def test_fetch_logs_of_block__other_topics_than_asked_for__retry(topics: l
     """What decodes the log takes its topics for granted."""
     answer = {**make_log(7), "topics": ["0x" + topic.rjust(32, b"\0").hex() for topic in topics]}
     wanted = LogFilter((CONTRACT,), (TOPIC,), (CONTRACT.rjust(32, b"\0"),))
-    with pytest.raises(Retry, match="not asked for"):
+    with pytest.raises(Retry, match="do not match the query"):
         await fetch_logs_of_block(
             FakeRpc({"eth_getLogs": lambda _query: [answer]}), wanted, BlockHash((7).to_bytes(32, "big"))
         )

@@ -48,7 +48,7 @@ async def test_fetch_posted__node_answers_something_else__is_no_certificate() ->
         "eth_getTransactionByBlockNumberAndIndex": lambda _number, _index: shown,
         "eth_getTransactionByHash": lambda name: shown if name == shown["hash"] else None,
     }
-    cases = ((HASH, BlockNumber(7), "another transaction"), (HASH, None, "too old"), (OTHER, None, "no signature"))
+    cases = ((HASH, BlockNumber(7), "wrong transaction"), (HASH, None, "too old"), (OTHER, None, "no signature"))
     for transaction, block, told in cases:
         with pytest.raises((Invalid, Retry), match=told):
             await fetch_posted(FakeRpc(answers), transaction, evaluation.task_id, block)

@@ -66,7 +66,7 @@ async def test_fetch_operator_set__not_sealed_on_this_node__tried_again() -> Non
 @pytest.mark.parametrize("stakes", [(5, 8), (5,), (12,), (5, 7, 0), (4, 7, 1)])
 async def test_fetch_operator_set__stake_or_count_differs_from_the_contract__refused(stakes: tuple[int, ...]) -> None:
     reader = ChainTaskReader(make_node(SEALED, build_blob(*stakes)).rpc, DEPLOYMENT)
-    with pytest.raises(Retry, match="does not add up"):
+    with pytest.raises(Retry, match="does not match its stored totals"):
         await reader.fetch_operator_set(VERSION)
 
 

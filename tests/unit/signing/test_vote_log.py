@@ -158,7 +158,7 @@ def test_open__second_time_in_one_process__is_refused(path: Path) -> None:
     with open_log(path):
         with pytest.raises(Invalid) as caught:
             open_log(path)
-        assert "One signer per operator" in str(caught.value)
+        assert "Run one signer per operator" in str(caught.value)
 
 
 def test_open__another_process_holds_it__is_refused_until_that_process_ends(path: Path) -> None:

@@ -1,1 +1,1 @@
-"""The contracts' events: found within each provider's limits, followed block by block, decoded quickly."""
+"""Reading contract events: log queries within providers' limits, a reorg-aware follower, and fast decoding."""

@@ -1,8 +1,8 @@
-"""Decode the facts in logs quickly: an indexer that catches up decodes millions of them.
+"""Fast event log decoder for the indexer, which decodes millions of logs when it catches up.
 
-`abi.decode_fact` decodes every event, and takes several times as long. Here, a decoder is built once an event, for the
-values that facts mostly have: words and texts. What it does not accept goes to `abi.decode_fact`, which has the last
-word.
+It builds one decoder per event, and handles only single-word types, `bytes` and `string`. Any other event, and any log
+that it cannot decode, falls back to `abi.decode_fact`, which uses eth_abi. `python -m benchmarks.log_decoding` compares
+their speed.
 """
 
 from collections.abc import Callable, Sequence
@@ -18,10 +18,10 @@ PADDING: Final = bytes(WORD)
 ADDRESS_START: Final = 12
 
 DecodeFact = Callable[[Sequence[bytes], bytes], Fact]
-"""Decodes a log's topics and data. Raises Retry(RPC_ERROR) if they do not fit."""
+"""Decodes a log's topics and data. Raises Retry(RPC_ERROR) if they do not match the event."""
 
 DecodeEntry = Callable[[Entry, Sequence[bytes], bytes], Fact]
-"""As `DecodeFact`, for every event."""
+"""Like `DecodeFact`, but takes the event's ABI entry as its first argument."""
 
 DecodeWord = Callable[[bytes], Any]
 """Decodes one word. Raises ValueError if it does not fit its type."""
@@ -31,12 +31,12 @@ Read = Callable[[Sequence[bytes], bytes], Any]
 
 
 def build_fact_decoder(entry: Entry, decode_entry: DecodeEntry = decode_fact) -> DecodeFact:
-    """Build the decoder of an event that is a fact. It gives what `decode_entry` gives, and seldom needs it."""
+    """Build a fast decoder for one event. Its results equal those of `decode_entry`, to which it falls back."""
     fact_class = FACT_CLASSES[entry.name]
     decode_any: DecodeFact = partial(decode_entry, entry)
     try:
         reads = _build_reads(entry, fact_class)
-    except KeyError:  # a type that is neither a word nor a text
+    except KeyError:  # the event has an unsupported type
         return decode_any
     topic_count = 1 + sum(parameter.is_indexed for parameter in entry.inputs)
     head_length = WORD * (1 + len(entry.inputs) - topic_count)
@@ -54,7 +54,7 @@ def build_fact_decoder(entry: Entry, decode_entry: DecodeEntry = decode_fact) ->
 
 
 def _build_reads(entry: Entry, fact_class: type) -> list[Read]:
-    """Return the readers of the fact's fields, which have the order of the event's inputs. Raises KeyError."""
+    """Return a reader for each of the event's inputs, in order. Raises KeyError for an unsupported type."""
     topics = iter(range(1, len(entry.inputs) + 1))
     places = iter(range(0, WORD * len(entry.inputs), WORD))
     reads: list[Read] = []
@@ -77,7 +77,7 @@ def _read_word(start: int, decode: DecodeWord) -> Read:
 
 
 def _read_tail(start: int, decode: DecodeWord) -> Read:
-    """Read bytes behind the head, where the word at `start` points: their length, then they, padded to whole words."""
+    """Build a reader for a `bytes` or `string` value whose offset is in the word at `start`."""
 
     def read(_topics: Sequence[bytes], data: bytes) -> Any:
         place = int.from_bytes(data[start : start + WORD], "big") + WORD
@@ -92,7 +92,7 @@ def _read_tail(start: int, decode: DecodeWord) -> Read:
 
 
 def _choose_word(name: str, hint: Any) -> DecodeWord:
-    """Return the decoder of a type that fills one word. Raises KeyError for any other."""
+    """Return the decoder of an ABI type that fits in one 32-byte word. Raises KeyError for other types."""
     decode = _WORDS[name]
     if issubclass(hint, IntEnum):
         return lambda word: hint(decode(word))
@@ -112,7 +112,7 @@ def _decode_uint(bits: int) -> DecodeWord:
 def _decode_int(bits: int) -> DecodeWord:
     def decode(word: bytes) -> int:
         number = int.from_bytes(word, "big", signed=True)
-        if number >> bits - 1 not in (0, -1):  # all bits above are the sign's
+        if number >> bits - 1 not in (0, -1):  # the upper bits must be a sign extension
             raise ValueError("number is too large")
         return number
 

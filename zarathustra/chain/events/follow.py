@@ -1,12 +1,13 @@
-"""Follow a chain: first by ranges of blocks, then block by block, with retractions after a reorganisation.
+"""Reorg-aware chain follower that publishes contract events, and retracts those of orphaned blocks.
 
-    re-check the tip ─▶ backfill up to finalized ─▶ block after block up to head − confirmations
+      check the tip for a reorg ─▶ backfill by ranges up to the finalized block ─▶ follow up to head − confirmations
 
-The tip is the newest block that was taken in.
+The tip is the newest block that has been processed.
 
-Order of effects. For a block that may be reorganised: save the checkpoint with its records as pending, then publish
-them. After a crash in between they are published again; every published fact is in a saved view, so it can be
-retracted. For final blocks: publish, then save. After a crash in between the span is published again.
+For unfinalized blocks, the checkpoint is saved with the records marked as pending, and they are published afterwards.
+Every published event is therefore in a saved checkpoint and can be retracted. For finalized blocks, records are
+published first and the checkpoint is saved afterwards. In both cases, a crash in between only causes records to be
+published again.
 """
 
 import asyncio
@@ -35,11 +36,11 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
 
 BLOCKS_AT_ONCE: Final = MAX_BATCH
-MAX_STEPS: Final = 20  # spans, or times so many blocks, per call: the caller has other work
+MAX_STEPS: Final = 20  # block ranges or batches per call, so that the caller can do other work
 
 
 class BlockSource(Protocol):
-    """The chain as one node reports it now; in production `chain.events.scan.ChainScanner`."""
+    """Source of block headers and events for the follower. `chain.events.scan.ChainScanner` implements it."""
 
     @property
     def deployment(self) -> Deployment: ...
@@ -52,64 +53,67 @@ class BlockSource(Protocol):
 
 @dataclass(frozen=True)
 class Goal:
-    """How far one call may go: block by block up to `target`, by ranges up to `final`."""
+    """The limits of one catch-up pass: backfill by ranges up to `final`, then follow block by block to `target`."""
 
     target: BlockNumber
     final: Header | None
 
 
 class EventSink(Protocol):
-    """Where events and progress go. Both methods return once the data is durable; they raise Retry if unknown."""
+    """Destination for events and checkpoints. Methods return once the data is durable, or else raise Retry."""
 
     async def publish(self, records: Sequence[TimedRecord]) -> None: ...
     async def save(self, checkpoint: Checkpoint) -> None: ...
 
 
 class ChainFollower:
-    """Follows one chain. Use it from one asyncio task; call `restore` before the first `catch_up`."""
+    """Publishes one chain's contract events and handles reorgs. Call `restore` first, and use it from one task."""
 
     def __init__(self, source: BlockSource, sink: EventSink, *, confirmations: int) -> None:
         self._source = source
         self._sink = sink
         self._confirmations = confirmations
         self._checkpoint: Checkpoint | None = None
-        self._saved: Checkpoint | None = None  # the last one saved; `_checkpoint` may be newer
-        self._markets = self._list_markets()  # the later ones whose events are in the view
+        self._saved: Checkpoint | None = None  # the last saved checkpoint; `_checkpoint` may be newer
+        self._markets = self._list_markets()  # the additional markets that the checkpoint covers
 
     @property
     def tip(self) -> Header | None:
-        """The newest block that was taken in; None after a fresh start, until the first `catch_up`."""
+        """The newest processed block. After a fresh start it is None until the first `catch_up`."""
         return None if self._checkpoint is None else self._checkpoint.view.tip
 
     def restore(self, checkpoint: Checkpoint | None) -> None:
-        """Continue from a saved state; None starts at the deployment's first block. Raises Invalid(BAD_SETTING)."""
+        """Resume from a checkpoint, or from the deployment block if it is None. Raises Invalid(BAD_SETTING)."""
         deployment = self._source.deployment
         if checkpoint is not None and checkpoint.model_submission != deployment.model_submission:
-            raise Invalid(Reason.BAD_SETTING, "checkpoint is of another deployment", chain_id=checkpoint.chain_id)
+            raise Invalid(
+                Reason.BAD_SETTING, "the checkpoint belongs to another deployment", chain_id=checkpoint.chain_id
+            )
         self._checkpoint = self._saved = checkpoint
         self._markets = self._list_markets() if checkpoint is None else checkpoint.markets
 
     async def catch_up(self) -> bool:
-        """Publish what is new, in at most MAX_STEPS steps. Return False when there is more to do at once.
+        """Publish new events, in at most MAX_STEPS steps. Return whether the follower has caught up.
 
-        Raises Retry when the node or the bus fails: call it again. Raises Invalid(DEEP_FORK): stop following.
+        Raises Retry if the node or the bus fails; call it again in that case. Raises Invalid(DEEP_FORK) if a finalized
+        block was reorged; the caller must then stop.
         """
         await self._publish_pending()
         goal = await self._fetch_goal()
         view = await self._fetch_view(goal)
-        await self._leave_orphans(view, goal)
-        await self._take_in_markets()
+        await self._retract_orphans(view, goal)
+        await self._rewind_for_new_markets()
         steps = await self._backfill(goal)
         is_done = await self._follow(goal, MAX_STEPS - steps)
         await self._settle(goal)
         return is_done
 
-    # ---- where to go
+    # ---- finding the range to process
 
     async def _fetch_goal(self) -> Goal:
         head = await self._source.fetch_latest()
         if head.number < self._confirmations:
-            raise Retry(Reason.RPC_ERROR, "node has no block that is deep enough")
+            raise Retry(Reason.RPC_ERROR, "the node has no block with enough confirmations yet")
 
         target = BlockNumber(head.number - self._confirmations)
         final = await self._source.fetch_final()
@@ -118,9 +122,9 @@ class ChainFollower:
         return Goal(target, final)
 
     async def _fetch_view(self, goal: Goal) -> View:
-        """Return the view; at a fresh start it is one block, right before the deployment or earlier.
+        """Return the tracked blocks. After a fresh start, that is a single block from before the deployment.
 
-        That block counts as final, because a chain without it has no such deployment.
+        That block is treated as finalized, because a chain without it cannot contain this deployment.
         """
         if self._checkpoint is not None:
             return self._checkpoint.view
@@ -128,25 +132,25 @@ class ChainFollower:
         first = BlockNumber(min(newest, max(self._source.deployment.deployed_at - 1, 0)))
         (header,) = await self._source.fetch_headers([first])
         view = jump(None, header)
-        self._hold(view)
+        self._set_view(view)
         return view
 
-    async def _leave_orphans(self, view: View, goal: Goal) -> None:
-        """Retract the blocks that a reorganisation removed since the last check.
+    async def _retract_orphans(self, view: View, goal: Goal) -> None:
+        """Retract the events of blocks that a reorg removed since the last check.
 
-        If the node is behind the tip, only its usable blocks are checked: being behind is not a reorganisation.
+        If the node is behind our tip, only the blocks that it has are compared, because lagging is not a reorg.
         """
         known = [block.header for block in view.blocks if block.header.number <= goal.target]
         if not known:
-            raise Retry(Reason.RPC_ERROR, "node is behind the last final block", number=goal.target)
+            raise Retry(Reason.RPC_ERROR, "the node is behind the last finalized block", number=goal.target)
         newest = await self._find_canonical(known)
         if newest != known[-1]:
             await self._apply(retreat(view, newest))
 
-    async def _take_in_markets(self) -> None:
-        """Go back to before the first block of a market that the deployment did not name when the checkpoint was saved.
+    async def _rewind_for_new_markets(self) -> None:
+        """Rewind to the deployment block of any market that was added to the deployment file since the checkpoint.
 
-        Its events up to the tip are missing. What follows is published again, with the same ids.
+        The new market's events have not been published yet. Other events are published again, with the same ids.
         """
         if self._markets == self._list_markets():
             return
@@ -154,17 +158,17 @@ class ChainFollower:
         new = [one.deployed_at for one in self._source.deployment.later_markets if one.number not in self._markets]
         first = min(new, default=view.tip.number + 1)
         if first <= view.tip.number:
-            await self._apply(retreat(view, view.anchor))  # these blocks can still be reorganised while they are read
+            await self._apply(retreat(view, view.anchor))  # these blocks could be reorged during the rescan
             view = self._get_view()
         if first <= view.anchor.number:
             (header,) = await self._source.fetch_headers([BlockNumber(first - 1)])
             view = jump(None, header)
         self._markets = self._list_markets()
-        self._hold(view)
+        self._set_view(view)
 
     async def _find_canonical(self, known: Sequence[Header]) -> Header:
-        """Return the newest of these headers that the node has too. Raises Invalid(DEEP_FORK) when it has none."""
-        end, length = len(known), 1  # the newest one alone: mostly, nothing was reorganised
+        """Return the newest of these headers that is still canonical. Raises Invalid(DEEP_FORK) if none is."""
+        end, length = len(known), 1  # check only the newest first, since reorgs are rare
         while end > 0:
             group = known[max(end - length, 0) : end]
             found = await self._source.fetch_headers([header.number for header in group])
@@ -172,12 +176,12 @@ class ChainFollower:
             if common:
                 return common[-1]
             end, length = end - len(group), BLOCKS_AT_ONCE
-        raise Invalid(Reason.DEEP_FORK, "chain forks below the last final block", number=known[0].number)
+        raise Invalid(Reason.DEEP_FORK, "a reorg replaced a finalized block", number=known[0].number)
 
-    # ---- going there
+    # ---- processing blocks
 
     async def _backfill(self, goal: Goal) -> int:
-        """Publish the blocks up to the final one by ranges. Return the number of steps."""
+        """Publish events up to the finalized block, by block ranges. Return the number of ranges processed."""
         steps = 0
         if goal.final is None or goal.final.number <= self._get_view().tip.number:
             return steps
@@ -186,7 +190,7 @@ class ChainFollower:
             async for span in spans:
                 if span.records:
                     await self._sink.publish(span.records)
-                self._hold(jump(self._get_view(), span.last))
+                self._set_view(jump(self._get_view(), span.last))
                 await self._save()
                 steps += 1
                 if steps >= MAX_STEPS:
@@ -194,7 +198,7 @@ class ChainFollower:
         return steps
 
     async def _follow(self, goal: Goal, max_steps: int) -> bool:
-        """Take in the blocks above the final one, many at once. Return False when there is more to do."""
+        """Process unfinalized blocks in batches, and return whether the target block was reached."""
         for _ in range(max_steps):
             first = self._get_view().tip.number + 1
             last = min(first + BLOCKS_AT_ONCE - 1, goal.target)
@@ -204,24 +208,24 @@ class ChainFollower:
             transition = extend(self._get_view(), await self._source.fetch_blocks(headers))
             await self._apply(transition)
             if transition.view.tip != headers[-1]:
-                return False  # reorganised meanwhile
+                return False  # a reorg happened in the meantime
         return self._get_view().tip.number >= goal.target
 
     async def _apply(self, transition: Transition) -> None:
-        self._hold(transition.view, transition.records)
+        self._set_view(transition.view, transition.records)
         await self._publish_pending()
 
     async def _settle(self, goal: Goal) -> None:
-        """Forget what is final, and save the progress over blocks without events."""
+        """Stop tracking finalized blocks, and save the checkpoint if it has changed."""
         if goal.final is not None:
-            self._hold(finalize(self._get_view(), goal.final))
+            self._set_view(finalize(self._get_view(), goal.final))
         if self._checkpoint != self._saved:
             await self._save()
 
     # ---- effects
 
     async def _publish_pending(self) -> None:
-        """Save the pending records, unless that was done, then publish them."""
+        """Publish the checkpoint's pending records, after saving the checkpoint if it has not been saved yet."""
         if self._checkpoint is None or not self._checkpoint.pending:
             return
         if self._checkpoint != self._saved:
@@ -242,7 +246,7 @@ class ChainFollower:
             raise RuntimeError("the follower has no view yet")
         return self._checkpoint.view
 
-    def _hold(self, view: View, pending: tuple[TimedRecord, ...] = ()) -> None:
+    def _set_view(self, view: View, pending: tuple[TimedRecord, ...] = ()) -> None:
         deployment = self._source.deployment
         place = deployment.chain_id, deployment.model_submission
         self._checkpoint = Checkpoint(*place, view, pending, self._markets)
@@ -252,7 +256,7 @@ class ChainFollower:
 
 
 async def _read_ahead(spans: AsyncGenerator[ScannedSpan, None]) -> AsyncGenerator[ScannedSpan, None]:
-    """Yield the spans; while one is published, the node already answers for the next one."""
+    """Yield block ranges while prefetching the next one, so that fetching overlaps with publishing."""
     following = asyncio.ensure_future(anext(spans, None))
     try:
         while (span := await following) is not None:

@@ -1,7 +1,7 @@
-"""The texts and terms that contracts put into events alone. Storage names the block of each event and holds its hash.
+"""Reads data that the contracts emit only in events, such as CIDs and project terms.
 
-So one request for the logs of one block finds an event, and the hash shows that it is the right one, whatever the node
-says. What an owner published is kept: it never changes.
+Contract storage holds each event's block number and a hash of its data. One log query therefore finds the event, and
+the hash verifies it without trusting the node. Project parameters never change, so they are cached.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -29,17 +29,17 @@ from zarathustra.core.project import ProjectParams
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber, Cid, ProjectId, SubmissionIndex, TaskId
 
-MAX_REMEMBERED_PROJECTS: Final = 1_000  # an attacker pays for each project; beyond this the oldest are read again
-MOVES: Final = ("SubmissionRevealed", "SubmissionReopened", "SubmissionSettled")  # its queue may go on after them
+MAX_REMEMBERED_PROJECTS: Final = 1_000  # the oldest are evicted; flooding the cache costs a project each
+MOVES: Final = ("SubmissionRevealed", "SubmissionReopened", "SubmissionSettled")  # these can unblock the queue
 
 F = TypeVar("F")
 
 IsStored = Callable[[ProjectParams], bool]
-"""Tell whether the contract's storage is that of these parameters."""
+"""Returns whether project parameters match the contract's storage."""
 
 
 class ChainHistory:
-    """Reads single events. All methods raise Retry(RPC_ERROR) when the node lacks an event that storage names."""
+    """Looks up individual contract events. Methods raise Retry(RPC_ERROR) if the node lacks an expected event."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -49,9 +49,9 @@ class ChainHistory:
         self._params = BoundedDict[ProjectId, ProjectParams](MAX_REMEMBERED_PROJECTS)
 
     async def fetch_params(self, project_id: ProjectId, created_at: BlockNumber, is_stored: IsStored) -> ProjectParams:
-        """Return what the owner published in block `created_at`. `is_stored` compares it with storage.
+        """Return a project's parameters from its `ProjectCreated` event. `is_stored` checks them against storage.
 
-        Kept parameters are compared again: after a reorganisation the same number may be another project.
+        Cached parameters are checked too, because after a reorg the same id may belong to another project.
         """
         known = self._params.get(project_id)
         if known is not None and is_stored(known):
@@ -66,7 +66,7 @@ class ChainHistory:
     async def fetch_revealed(
         self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber, expected: bytes
     ) -> Cid:
-        """Return the CID that a submission revealed in `block`. `expected`: its hash in storage."""
+        """Return the model CID that a submission revealed in `block`. `expected` is the CID's hash in storage."""
         topics = (_to_topic(project_id), _to_topic(index))
         for fact in await self._fetch(self._deployment.get_market(project_id), SubmissionRevealed, block, topics):
             if cid_hash(Cid(fact.parameters_cid)) == expected:
@@ -74,7 +74,7 @@ class ChainHistory:
         raise _missing("SubmissionRevealed", block)
 
     async def fetch_opened(self, task_id: TaskId, block: BlockNumber) -> TaskOpened:
-        """Return the opening of a task in `block`."""
+        """Return a task's `TaskOpened` event, which must be in `block`."""
         for fact in await self._fetch(self._center, TaskOpened, block, (task_id,)):
             return fact
         raise _missing("TaskOpened", block)
@@ -82,7 +82,7 @@ class ChainHistory:
     async def fetch_settled(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber, last: BlockNumber
     ) -> SubmissionSettled:
-        """Return the end of a final submission; it is in one of the blocks first … last."""
+        """Return a submission's `SubmissionSettled` event, which must be in blocks `first` to `last`."""
         topics = (_to_topic(project_id), _to_topic(index))
         market = self._deployment.get_market(project_id)
         async for fact in self._scan(market, SubmissionSettled, first, last, topics):
@@ -92,7 +92,7 @@ class ChainHistory:
     async def find_committed(
         self, project_id: ProjectId, commitment: bytes, first: BlockNumber, last: BlockNumber
     ) -> SubmissionCommitted | None:
-        """Return the commit of `commitment` in the blocks first … last, or None."""
+        """Return the `SubmissionCommitted` event with this commitment in blocks `first` to `last`, or None."""
         market = self._deployment.get_market(project_id)
         async for fact in self._scan(market, SubmissionCommitted, first, last, (_to_topic(project_id),)):
             if fact.commitment == commitment:
@@ -100,17 +100,17 @@ class ChainHistory:
         return None
 
     async def fetch_since(self, fact_class: type[F], project_id: ProjectId, first: BlockNumber) -> list[F]:
-        """Return a project's events of one kind, from block `first` to the head."""
+        """Return a project's events of one type, from block `first` to the latest block."""
         market, last = self._deployment.get_market(project_id), (await fetch_head(self._rpc)).number
         return [fact async for fact in self._scan(market, fact_class, first, last, (_to_topic(project_id),))]
 
     async def fetch_withheld_between(self, first: BlockNumber, last: BlockNumber) -> list[RewardWithheld]:
-        """Return the rewards that were withheld in the blocks first … last."""
+        """Return the `RewardWithheld` events of all markets in blocks `first` to `last`."""
         markets = self._deployment.markets.values()
         return [fact for market in markets async for fact in self._scan(market, RewardWithheld, first, last)]
 
     async def fetch_moved_between(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
-        """Return the projects with a submission that was revealed, reopened or settled in the blocks first … last."""
+        """Return the projects in which a submission was revealed, reopened or settled in blocks `first` to `last`."""
         moved = set[ProjectId]()
         for market in self._deployment.markets.values():
             hashes = tuple(market.abi.get_event(name).hash for name in MOVES)
@@ -119,7 +119,7 @@ class ChainHistory:
         return moved
 
     async def fetch_claimed_between(self, first: BlockNumber, last: BlockNumber) -> list[ProjectId]:
-        """Return the project of each claim that was made in the blocks first … last."""
+        """Return the project id of each competition claim made in blocks `first` to `last`."""
         holdouts = self._deployment.holdouts.values()
         return [fact.project_id for one in holdouts async for fact in self._scan(one, ClaimMade, first, last)]
 
@@ -131,7 +131,7 @@ class ChainHistory:
         last: BlockNumber,
         topics: tuple[bytes, ...] = (),
     ) -> AsyncIterator[F]:
-        """Yield a market's facts of one kind in the blocks first … last."""
+        """Yield a contract's decoded events of one type in blocks `first` to `last`."""
         entry = market.abi.get_event(fact_class.__name__)
         async for log in self._scan_logs(market, (entry.hash,), first, last, topics):
             yield decode_fact_of(fact_class, entry, log.topics, log.data)

@@ -1,8 +1,8 @@
-"""Read logs by range of blocks or by block hash, within each provider's limits.
+"""`eth_getLogs` queries by block range or block hash, which adapt to each provider's limits.
 
-A node that has pruned its history keeps all headers, and may answer a range with `[]`, or with the logs that it still
-has. So each range comes with a question whose answer cannot be empty: the logs of its witness, a block at its beginning
-whose header says that it has some.
+A pruned node keeps all headers, but may silently return no logs, or only some, for an old range. To detect that, each
+range query is batched with a pruning probe: a query for the logs of a *witness*, the first block in the range whose
+header shows that it has logs.
 """
 
 import re
@@ -27,22 +27,22 @@ from zarathustra.core.types import Address, BlockHash, BlockNumber
 
 FIRST_SPAN: Final = 1_000  # most providers accept a range of this many blocks
 MAX_SPAN: Final = 10_000
-FEW_LOGS: Final = 2_000  # below this a longer range is safe to try; providers stop at 10,000 logs
-FORGET_AFTER: Final = 64  # spans; a longer range is tried again, because the refusal may have had another cause
-SHORTEST_CUT: Final = 100  # no provider is known that cuts off fewer logs without an error
-MAX_TIMEOUTS: Final = 3  # in one scan, without an answer in between: the caller has other work
+FEW_LOGS: Final = 2_000  # with fewer logs, try a longer range; providers stop at 10,000
+FORGET_AFTER: Final = 64  # successful ranges until a rejected length is tried again
+SHORTEST_CUT: Final = 100  # no known provider silently truncates a response with fewer logs
+MAX_TIMEOUTS: Final = 3  # consecutive timeouts before a scan gives up
 PRUNED: Final = "node has pruned the logs of old blocks; use one that keeps them"
 
 _NARROWING: Final = frozenset({Reason.RPC_ERROR, Reason.RPC_TIMEOUT})
-# "Please specify an address in your request": a wrong guess only means that one range has no witness.
+# Matches "Please specify an address in your request". A false match only disables the pruning probe for a while.
 _ADDRESS_WORD: Final = re.compile(r"\baddress", re.IGNORECASE)
 
 
 class Log(NamedTuple):
-    """One log as a node reports it.
+    """An event log as returned by a node.
 
-    `timestamp_s`: its block's time; None if the node does not add it to logs. `is_removed`: its block was reorganised
-    away, which some nodes remember.
+    `timestamp_s` is the block's time, or None if the node does not include it. `is_removed` is set by some nodes for
+    the logs of a block that was reorged.
     """
 
     address: Address
@@ -58,7 +58,7 @@ class Log(NamedTuple):
 
 @dataclass(frozen=True)
 class LogFilter:
-    """Selects the logs from one of `addresses` with one of `first_topics`, followed by `next_topics`; None: any."""
+    """A log filter: any of `addresses`, any of `first_topics`, and then `next_topics`, where None is a wildcard."""
 
     addresses: tuple[Address, ...]
     first_topics: tuple[bytes, ...]
@@ -71,7 +71,7 @@ class LogFilter:
         return {"address": addresses, "topics": [first, *others]}
 
     def may_match(self, bloom: int) -> bool:
-        """Return whether a block with that bloom may have such logs."""
+        """Return whether a block with this bloom filter may contain matching logs."""
         return (
             may_contain_any(bloom, self.addresses)
             and may_contain_any(bloom, self.first_topics)
@@ -79,7 +79,7 @@ class LogFilter:
         )
 
     def matches(self, log: Log) -> bool:
-        """Return whether the filter selects the log."""
+        """Return whether a log matches this filter."""
         first, *rest = log.topics or (b"",)
         is_next = all(wanted in (None, found) for wanted, found in zip(self.next_topics, rest, strict=False))
         is_long = len(rest) >= len(self.next_topics)
@@ -87,15 +87,15 @@ class LogFilter:
 
 
 class EmptyDoubted(Retry):
-    """A node has no logs of a block whose header admits some."""
+    """A node returned no logs for a block whose bloom filter suggests that it has some."""
 
 
 class HistoryPruned(Refused):
-    """A node no longer has the logs of a range's first blocks; those of newer blocks may be right."""
+    """A node has pruned the logs at the start of a block range. It may still serve newer blocks."""
 
 
 class Span(NamedTuple):
-    """The logs of the blocks first … last, in chain order."""
+    """The logs of blocks `first` to `last`, in chain order."""
 
     first: BlockNumber
     last: BlockNumber
@@ -104,27 +104,27 @@ class Span(NamedTuple):
 
 @dataclass
 class Pace:
-    """How many blocks a range may have. Keep one per reader: what a provider refused is not asked again for a while."""
+    """Adaptive block range size for log queries. Keep one per reader, so that it remembers the provider's limit."""
 
     length: int = FIRST_SPAN
-    is_witnessed: bool = True  # some providers refuse logs of all addresses, even those of one block
-    quiet: range = range(0)  # blocks whose headers name no logs: on a quiet chain they are not all read again
-    _ceiling: int | None = None  # the length that was refused last, which is the shortest
-    _served: int = 0  # ranges since the last refusal
+    is_witnessed: bool = True  # whether to probe for pruning; some providers reject queries without an address
+    quiet: range = range(0)  # blocks known to have no logs, so their headers are not fetched again
+    _ceiling: int | None = None  # the most recently rejected length, which is also the shortest
+    _served: int = 0  # successful ranges since the last rejection
 
     def note_refusal(self, length: int) -> None:
-        """Ask for half as many blocks from now on."""
+        """Halve the range size after the provider rejected a range of `length` blocks."""
         self._ceiling = length
         self._served = 0
         self.length = max(1, length // 2)
 
     def note_witness_refusal(self) -> None:
-        """Ask for no witness for a while."""
+        """Turn off the pruning probe for a while, because the provider rejects it."""
         self.is_witnessed = False
         self._served = 0
 
     def note_success(self, log_count: int) -> None:
-        """Ask for more blocks if there were few logs, but not for as many as were refused lately."""
+        """Double the range size if a query returned few logs, but stay below any recently rejected size."""
         self._served += 1
         if self._served >= FORGET_AFTER:
             self._ceiling = None
@@ -136,10 +136,10 @@ class Pace:
 async def fetch_logs_of_block(
     rpc: Rpc, log_filter: LogFilter, block_hash: BlockHash, bloom: int | None = None
 ) -> tuple[Log, ...]:
-    """Return a block's logs in order. Raises Retry(RPC_ERROR) when the node does not know the block.
+    """Return a block's matching logs in order. Raises Retry(RPC_ERROR) if the node does not know the block.
 
-    `bloom`: the header's. If it admits logs of the filter, an endpoint's `[]` does not count: raises EmptyDoubted when
-    no endpoint has any.
+    If the header's `bloom` suggests matching logs, an empty result causes a failover. Raises EmptyDoubted if every
+    endpoint returns an empty result.
     """
     (logs,) = await rpc.call_many([build_block_call(log_filter, block_hash, bloom)])
     return logs  # type: ignore[no-any-return]
@@ -148,7 +148,7 @@ async def fetch_logs_of_block(
 def build_block_call(
     log_filter: LogFilter, block_hash: BlockHash, bloom: int | None, *, is_doubt_raised: bool = True
 ) -> Call:
-    """Build the call for a block's logs. In doubt it raises EmptyDoubted, or else its result is None."""
+    """Build the `eth_getLogs` call for one block. A suspicious empty result raises EmptyDoubted, or becomes None."""
 
     def parse(answer: Any) -> tuple[Log, ...] | None:
         logs = _parse_logs(answer, log_filter, lambda log: log.block_hash == block_hash)
@@ -156,7 +156,9 @@ def build_block_call(
             return logs
         if not is_doubt_raised:
             return None
-        raise EmptyDoubted(Reason.RPC_ERROR, "no logs, but the header's bloom admits some", block=block_hash.hex())
+        raise EmptyDoubted(
+            Reason.RPC_ERROR, "the block's bloom matches, but no logs were returned", block=block_hash.hex()
+        )
 
     return Call("eth_getLogs", ({**log_filter.to_json(), "blockHash": format_data(block_hash)},), parse)
 
@@ -170,11 +172,11 @@ async def fetch_logs_between(
     witness: BlockHash | None = None,
     expected: str | None = None,
 ) -> tuple[Log, ...]:
-    """Return the logs of the blocks first … last. One request; Retry(RPC_ERROR) also when the range is too large.
+    """Fetch the logs of blocks `first` to `last` in one request. Raises Retry(RPC_ERROR) if the range is too large.
 
-    Raises Retry(STALE_HEAD) when the node lacks the last block: of the blocks above its head it would show no logs.
-    Raises HistoryPruned when it has no logs of `witness`, a block that has some. If it has none at all although one of
-    an `expected` event is there, raises Retry(RPC_ERROR).
+    Raises Retry(STALE_HEAD) if the node does not have block `last` yet, because it would silently omit those logs.
+    Raises HistoryPruned if it has no logs for `witness`, a block known to have some. If an event named `expected` must
+    be in the range, an empty result raises Retry(RPC_ERROR).
     """
 
     def parse(answer: Any) -> tuple[Log, ...]:
@@ -186,7 +188,7 @@ async def fetch_logs_between(
     span = {"fromBlock": format_quantity(first), "toBlock": format_quantity(last)}
     asked = Call("eth_getLogs", ({**log_filter.to_json(), **span},), parse)
     checks = [_build_presence_call(last), *([] if witness is None else [_build_witness_call(witness, first)])]
-    *_, logs = await rpc.call_many([*checks, asked])  # together: behind one URL are many nodes
+    *_, logs = await rpc.call_many([*checks, asked])  # one batch, so that the same node serves all calls
     return logs  # type: ignore[no-any-return]
 
 
@@ -199,7 +201,7 @@ def _build_presence_call(number: BlockNumber) -> Call:
 
 
 def _build_witness_call(witness: BlockHash, first: BlockNumber) -> Call:
-    """Build the call for all logs of a block that has some; its bloom cannot tell an address that has them."""
+    """Build the pruning probe: an unfiltered log query for a block that is known to have logs."""
 
     def parse(answer: Any) -> None:
         if answer in (None, []):
@@ -209,9 +211,9 @@ def _build_witness_call(witness: BlockHash, first: BlockNumber) -> Call:
 
 
 async def _find_witness(rpc: Rpc, first: BlockNumber, last: BlockNumber, pace: Pace) -> BlockHash | None:
-    """Return the first block with logs of a range; None if it has none.
+    """Return the hash of the first block in a range that has any logs, or None.
 
-    On a public chain nearly every block has logs, so the first one is asked for alone.
+    On a public chain nearly every block has logs, so the first request fetches only one header.
     """
     begin = pace.quiet.start if first in pace.quiet else first
     start, length = pace.quiet.stop if first in pace.quiet else first, 1
@@ -228,7 +230,7 @@ async def _find_witness(rpc: Rpc, first: BlockNumber, last: BlockNumber, pace: P
 
 
 def _build_witness_search(number: BlockNumber) -> Call:
-    """Build the call for a block's hash; None when its header names no logs. Null means that it is pruned."""
+    """Build a call that returns a block's hash if its bloom is not empty. A missing block raises HistoryPruned."""
 
     def parse(answer: Any) -> BlockHash | None:
         if answer is None:
@@ -244,13 +246,14 @@ def _build_witness_search(number: BlockNumber) -> Call:
 async def scan_spans(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, *, pace: Pace | None = None
 ) -> AsyncIterator[Span]:
-    """Yield the logs of first … last in spans without gaps: shorter after a refusal, longer when there are few logs.
+    """Yield the logs of blocks `first` to `last` in consecutive ranges, adapting the range size to the provider.
 
-    A refusal of any form makes them shorter, down to one block: an error, an HTTP status, an answer cut off, or none in
-    time. The spans agree only on blocks that are not reorganised meanwhile: of other blocks a log may be missing or
-    come twice. Raises Retry when a single block is refused, when no node can be reached or has the blocks, when all
-    limit our rate, and after MAX_TIMEOUTS requests that took too long; `pace` keeps what was learnt for the next scan.
-    Raises HistoryPruned when no node has the logs of old blocks any more.
+    An error, a truncated response or a timeout halves the range, down to one block. Few logs double it. If a reorg
+    happens during the scan, logs of the affected blocks may be missing or repeated. `pace` carries the range size over
+    to the next scan.
+
+    Raises Retry if even a single block is rejected, if no node is reachable or has the blocks, if all nodes rate-limit
+    us, or after MAX_TIMEOUTS timeouts. Raises HistoryPruned if no node still has the old logs.
     """
     pace = pace or Pace()
     start, timeouts = first, 0
@@ -258,7 +261,7 @@ async def scan_spans(
         end = BlockNumber(min(start + pace.length - 1, last))
         try:
             logs = await _fetch_witnessed(rpc, log_filter, start, end, pace)
-        except HistoryPruned:  # shorter ranges begin at the same block
+        except HistoryPruned:  # a shorter range would start at the same block
             raise
         except Retry as error:
             timeouts += error.reason is Reason.RPC_TIMEOUT
@@ -274,7 +277,7 @@ async def scan_spans(
 async def _fetch_witnessed(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, pace: Pace
 ) -> tuple[Log, ...]:
-    """Return the logs of a range, with a witness unless its blocks have none or the provider refuses to answer."""
+    """Fetch a range's logs together with the pruning probe, if the provider supports it and a block has logs."""
     witness = await _find_witness(rpc, first, last, pace) if pace.is_witnessed else None
     try:
         return await _fetch_whole(rpc, log_filter, first, last, witness)
@@ -288,9 +291,9 @@ async def _fetch_witnessed(
 async def _fetch_whole(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, witness: BlockHash | None
 ) -> tuple[Log, ...]:
-    """Return the logs of a range. Raises Retry(RPC_ERROR) when the node cuts off long answers without a word.
+    """Fetch a range's logs, and raise Retry(RPC_ERROR) if the node silently truncated them.
 
-    Then it has more logs after the last one that it sent: that block and those behind it are asked for again.
+    After a long response, the range from its last log's block onwards is queried again, and must have no further logs.
     """
     logs = await fetch_logs_between(rpc, log_filter, first, last, witness=witness)
     if len(logs) < SHORTEST_CUT:
@@ -298,23 +301,25 @@ async def _fetch_whole(
     cut_at = logs[-1].block_number
     rest = await fetch_logs_between(rpc, log_filter, cut_at, last)
     if rest != tuple(log for log in logs if log.block_number == cut_at):
-        raise Retry(Reason.RPC_ERROR, "node cut off the logs of a range", first=first, last=last, logs=len(logs))
+        raise Retry(
+            Reason.RPC_ERROR, "the node truncated the logs of a block range", first=first, last=last, logs=len(logs)
+        )
     return logs
 
 
 def _parse_logs(answer: Any, log_filter: LogFilter, is_wanted: Callable[[Log], bool]) -> tuple[Log, ...]:
-    """Return the logs in order, each once; a log that was not asked for means that the node is broken."""
+    """Parse, sort and deduplicate logs. A log that does not match the query raises Retry(RPC_ERROR)."""
     if not isinstance(answer, list):
-        raise Retry(Reason.RPC_ERROR, "parse logs", answer=repr(answer)[:80])
+        raise Retry(Reason.RPC_ERROR, "the node returned malformed logs", answer=repr(answer)[:80])
 
     logs = [parse_log(item) for item in answer]
     if not all(is_wanted(log) and log_filter.matches(log) for log in logs):
-        raise Retry(Reason.RPC_ERROR, "node sent logs that were not asked for")
-    return tuple(sorted(set(logs), key=_place))
+        raise Retry(Reason.RPC_ERROR, "the node returned logs that do not match the query")
+    return tuple(sorted(set(logs), key=_position))
 
 
 def parse_log(item: Any) -> Log:
-    """Parse one log of an answer. Raises Retry(RPC_ERROR)."""
+    """Parse one JSON-RPC log object. Raises Retry(RPC_ERROR) if it is malformed."""
     topics = parse_items(item, "topics")
     time = item.get("blockTimestamp")
     return Log(
@@ -330,5 +335,5 @@ def parse_log(item: Any) -> Log:
     )
 
 
-def _place(log: Log) -> tuple[int, int]:
+def _position(log: Log) -> tuple[int, int]:
     return log.block_number, log.log_index

@@ -1,6 +1,7 @@
-"""A block's logs from its receipts: the last word where a node's `[]` contradicts the header's bloom.
+"""Reads a block's logs from its receipts, when `eth_getLogs` is empty although the bloom filter matches.
 
-A bloom may name a log that is not there. The receipts prove that: their logs give exactly the header's bloom.
+The match may be a false positive. If the receipts' logs reproduce the header's bloom exactly, we accept them as
+complete.
 """
 
 from collections.abc import Iterable
@@ -17,15 +18,15 @@ from zarathustra.core.types import BlockHash
 
 
 async def fetch_logs_in_receipts(rpc: Rpc, log_filter: LogFilter, block_hash: BlockHash, bloom: int) -> tuple[Log, ...]:
-    """Return a block's logs in order. Raises Retry(RPC_ERROR) unless all are there.
+    """Return a block's matching logs from its receipts. Raises Retry(RPC_ERROR) unless they reproduce `bloom`.
 
-    Not every provider has the receipts of whole blocks. Then the block's logs without a filter prove the same.
+    If the provider does not support `eth_getBlockReceipts`, an unfiltered `eth_getLogs` is used instead.
     """
 
     def prove(items: Iterable[Any]) -> tuple[Log, ...]:
         logs = [parse_log(item) for item in items]
         if compute_bloom(item for log in logs for item in (log.address, *log.topics)) != bloom:
-            raise Retry(Reason.RPC_ERROR, "receipts do not give the header's bloom", block=block_hash.hex())
+            raise Retry(Reason.RPC_ERROR, "the receipts do not match the block's bloom", block=block_hash.hex())
         return tuple(sorted(filter(log_filter.matches, logs), key=lambda log: log.log_index))
 
     def parse_receipts(answer: Any) -> tuple[Log, ...]:
@@ -43,9 +44,9 @@ async def fetch_logs_in_receipts(rpc: Rpc, log_filter: LogFilter, block_hash: Bl
 
 
 def _list_parts(answer: Any, block_hash: BlockHash) -> list[Any]:
-    """Return a block's receipts or logs."""
+    """Check that a result is a list of receipts or logs from the given block, and return it."""
     if not isinstance(answer, list):
-        raise Retry(Reason.RPC_ERROR, "parse receipts", answer=repr(answer)[:80])
+        raise Retry(Reason.RPC_ERROR, "the node returned malformed receipts", answer=repr(answer)[:80])
     if any(parse_data(parse_field(part, "blockHash"), length=32) != block_hash for part in answer):
         raise Retry(Reason.RPC_ERROR, "node sent receipts of another block")
     return answer

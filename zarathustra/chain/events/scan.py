@@ -1,4 +1,4 @@
-"""The chain as the indexer reads it: headers, and the contracts' events with their place in the chain."""
+"""The indexer's chain reader: block headers, and decoded contract events with their positions."""
 
 from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
 from typing import Any, Final, NamedTuple
@@ -51,21 +51,21 @@ from zarathustra.core.task import TaskStatus
 from zarathustra.core.types import Address, BlockHash, BlockNumber, ProjectId, TaskId
 
 NO_PROJECT: Final = ProjectId(0)
-MAX_REMEMBERED_BLOOMS: Final = 1_000  # more blocks than one turn of the follower takes in
-MAX_REMEMBERED_TASKS: Final = 10_000  # an attacker pays for each task; beyond this the oldest are read again
+MAX_REMEMBERED_BLOOMS: Final = 1_000  # more blocks than the follower processes in one pass
+MAX_REMEMBERED_TASKS: Final = 10_000  # the oldest are evicted; flooding the cache costs a task each
 
 
 class ScannedSpan(NamedTuple):
-    """The records after the previous span, up to and including the final block `last`."""
+    """The event records of a finalized block range that ends with block `last`."""
 
     last: Header
     records: tuple[TimedRecord, ...]
 
 
 class ChainScanner:
-    """Reads headers and events of one deployment.
+    """Reads block headers and the contract events of one deployment, for the indexer.
 
-    Its only state are caches: of each task's project, of blooms, and of the ranges that a provider refused.
+    It only keeps caches: each task's project, recent bloom filters, and the provider's range limit.
     """
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
@@ -80,17 +80,17 @@ class ChainScanner:
         self._blooms = BoundedDict[BlockHash, int](MAX_REMEMBERED_BLOOMS)
 
     async def fetch_headers(self, numbers: Sequence[BlockNumber]) -> Sequence[Header]:
-        """Return the headers that are canonical now, in order. Raises Retry(STALE_HEAD) when no node has one."""
+        """Return the canonical headers with these numbers. Raises Retry(STALE_HEAD) if no node has one of them."""
         return await self._rpc.call_many([self._build_header_call(number) for number in numbers])
 
     async def fetch_latest(self) -> Header:
-        """Return the node's head."""
+        """Return the header of the latest block."""
         return await fetch_head(self._rpc)
 
     async def fetch_final(self) -> Header | None:
-        """Return the newest block that the node calls final; None when it knows none, and says so in any form.
+        """Return the header of the latest finalized block, or None if the node reports none.
 
-        A young chain has none, and some nodes never name one; they answer null, or an error.
+        A new chain has no finalized block yet, and some nodes never report one. They return null or an error.
         """
         try:
             return await fetch_header(self._rpc, FINALIZED)
@@ -100,7 +100,7 @@ class ChainScanner:
             return None
 
     async def fetch_blocks(self, headers: Sequence[Header]) -> Sequence[Block]:
-        """Return the blocks with their events. Raises Retry(RPC_ERROR) when one was reorganised away meanwhile."""
+        """Fetch the events of these blocks. Raises Retry(RPC_ERROR) if a block was reorged in the meantime."""
         blooms = [self._blooms.get(header.block_hash) for header in headers]
         calls = [
             build_block_call(self._filter, header.block_hash, bloom, is_doubt_raised=False)
@@ -113,7 +113,7 @@ class ChainScanner:
         ]
 
     async def _fetch_doubted(self, header: Header) -> tuple[Log, ...]:
-        """Return the logs of a block of which a node has none, although the header's bloom admits some."""
+        """Double-check a block that returned no logs despite its bloom filter: try other nodes, then its receipts."""
         bloom = self._blooms[header.block_hash]
         try:
             return await fetch_logs_of_block(self._rpc, self._filter, header.block_hash, bloom)
@@ -121,7 +121,7 @@ class ChainScanner:
             return await fetch_logs_in_receipts(self._rpc, self._filter, header.block_hash, bloom)
 
     async def scan_final(self, first: BlockNumber, last: BlockNumber) -> AsyncGenerator[ScannedSpan, None]:
-        """Yield the events of the final blocks first … last, span by span, without reading every header."""
+        """Yield the events of finalized blocks `first` to `last` by ranges, without fetching every header."""
         async for span in scan_spans(self._rpc, self._filter, first, last, pace=self._pace):
             events = await self._read_events(span.logs)
             times = await self._fetch_times(span.logs)
@@ -129,12 +129,12 @@ class ChainScanner:
             yield ScannedSpan(header, tuple([TimedRecord(event, times[event.block_hash]) for event in events]))
 
     async def _read_events(self, logs: Iterable[Log]) -> tuple[ChainEvent, ...]:
-        """Return the events in order: a task's opening names its project for the facts after it."""
+        """Decode logs one by one in order, because `TaskOpened` gives the project of the task's later events."""
         return tuple([await self._read_event(log) for log in logs])
 
     async def _read_event(self, log: Log) -> ChainEvent:
         decode_fact = self._decoders[log.address].get(log.topics[0])
-        if decode_fact is None:  # another contract's event, by this contract
+        if decode_fact is None:  # the filter also matches another contract's event signature at this address
             raise Retry(Reason.RPC_ERROR, "node sent a log of an unknown event")
 
         fact = decode_fact(log.topics, log.data)
@@ -169,7 +169,7 @@ class ChainScanner:
                 return getattr(fact, "project_id", NO_PROJECT)
 
     async def _find_project_of_task(self, task_id: TaskId) -> ProjectId:
-        """Return a task's project. Its id commits to the project, so the head's answer is right on every branch."""
+        """Return a task's project. The task id commits to the project, so the result is the same on every fork."""
         known = self._projects.get(task_id)
         if known is not None:
             return known
@@ -178,20 +178,20 @@ class ChainScanner:
         view = ViewCall(self._center, "getTask", (task_id,))
         answers = await fetch_views(self._rpc, head.block_hash, [view])
         stored = view.parse_struct(answers[0], StoredTask)
-        if stored.status is TaskStatus.NONE:  # the task's block was reorganised away since its log was read
-            raise Retry(Reason.RPC_ERROR, "find project of task", task_id=task_id.hex())
+        if stored.status is TaskStatus.NONE:  # the task's block was reorged after we read its log
+            raise Retry(Reason.RPC_ERROR, "the node does not know the task", task_id=task_id.hex())
         self._projects[task_id] = stored.project_id
         return stored.project_id
 
     async def _fetch_times(self, logs: Iterable[Log]) -> Mapping[BlockHash, int]:
-        """Return the time of each log's block. Most nodes tell it with the logs."""
+        """Return the timestamp of each log's block. Headers are only fetched if the logs do not include it."""
         known = {log.block_hash: log.timestamp_s for log in logs if log.timestamp_s}
         unknown = sorted({log.block_hash for log in logs} - known.keys())
         headers = await self._rpc.call_many([_build_block_call(block_hash) for block_hash in unknown])
         return known | {header.block_hash: header.timestamp_s for header in headers}
 
     def _build_header_call(self, number: BlockNumber) -> Call:
-        """Build the call for a header that a node has reported. Its bloom is kept, for the logs of that block."""
+        """Build the call for the header of a block that must exist, and cache its bloom filter."""
         call = build_header_call(number)
 
         def parse(answer: Any) -> Header:
@@ -207,19 +207,19 @@ class ChainScanner:
 
 
 def _build_block_call(block_hash: BlockHash) -> Call:
-    """Build the call for the header of exactly this block."""
+    """Build the call that fetches a block header by hash."""
 
     def parse(answer: Any) -> Header:
         header = parse_header(answer)
         if header.block_hash != block_hash:
-            raise Retry(Reason.RPC_ERROR, "node answered another block", asked=block_hash.hex())
+            raise Retry(Reason.RPC_ERROR, "the node returned the wrong block", asked=block_hash.hex())
         return header
 
     return Call("eth_getBlockByHash", (format_data(block_hash), False), parse)
 
 
 def _build_decoders(deployment: Deployment) -> Mapping[Address, Mapping[bytes, DecodeFact]]:
-    """Return the decoders of facts, by contract and first topic. Other events (roles, tokens) are not asked for."""
+    """Build the decoders of indexed events, by contract address and topic. Role and token events are skipped."""
     names = (abi.ADMINISTRATION, abi.GOVERNANCE, abi.ATTESTATION_CENTER)
     contracts = (*map(deployment.get_contract, names), *deployment.markets.values(), *deployment.holdouts.values())
     return {

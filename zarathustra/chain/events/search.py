@@ -1,4 +1,4 @@
-"""Finds events by what they are about: a submission, or an account. Each comes with the time of its block."""
+"""Searches contract events by submission, account or operator."""
 
 from collections.abc import Collection, Iterable, Sequence
 from itertools import takewhile
@@ -28,7 +28,7 @@ from zarathustra.core.facts.timeline import Seen
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, BlockNumber, Cid, OperatorId, ProjectId, SubmissionIndex, Wei
 
-OPENINGS: Final = (0, 1)  # a submission's free tasks; each further one follows a `SubmissionReopened`
+OPENINGS: Final = (0, 1)  # a submission's free tasks; each later task follows a `SubmissionReopened`
 WORD: Final = 32
 MS_PER_SECOND: Final = 1_000
 OF_SUBMISSION: Final = (
@@ -46,7 +46,7 @@ F = TypeVar("F")
 
 
 class EventSearch:
-    """Searches one deployment. All methods raise Retry when no node answers."""
+    """Searches the event logs of one deployment. All methods raise Retry if no node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -59,7 +59,7 @@ class EventSearch:
     async def find_of_submission(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber
     ) -> Sequence[Seen]:
-        """Return what happened to a submission from block `first` on, in the order of the chain."""
+        """Return the events of a submission and its tasks since block `first`, in chain order."""
         market = self._deployment.get_market(project_id)
         logs = await self._scan(market, OF_SUBMISSION, first, (_to_topic(project_id), _to_topic(index)))
         reopened = sum(isinstance(self._decode(log), SubmissionReopened) for log in logs)
@@ -85,7 +85,7 @@ class EventSearch:
         return next((fact.amount for fact in facts if isinstance(fact, RewardWithheld | RewardPaid)), Wei(0))
 
     async def find_commits(self, contributor: Address, first: BlockNumber) -> Sequence[SubmissionCommitted]:
-        """Return an account's commits from block `first` on."""
+        """Return an account's `SubmissionCommitted` events since block `first`."""
         topics = (None, None, contributor.rjust(WORD, b"\0"))
         logs = await self._scan_markets(OF_SUBMISSION[:1], first, topics)
         return [fact for fact in map(self._decode, logs) if isinstance(fact, SubmissionCommitted)]
@@ -95,13 +95,13 @@ class EventSearch:
         return await self._read(await self._scan_markets(("SubmissionRevealed", "MetadataChanged"), first))
 
     async def find_metadata(self, project_id: ProjectId, first: BlockNumber) -> Cid | None:
-        """Return what the owner last changed the metadata to, from block `first` on; None if it never did."""
+        """Return the CID from a project's latest metadata change since block `first`, or None if there was none."""
         market = self._deployment.get_market(project_id)
         logs = await self._scan(market, ("MetadataChanged",), first, (_to_topic(project_id),))
         return Cid(_decode_as(MetadataChanged, market, logs[-1]).metadata_cid) if logs else None
 
     async def find_payments(self, account: Address, first: BlockNumber) -> Sequence[Seen]:
-        """Return what the markets credited and paid to an account from block `first` on."""
+        """Return an account's `Credited` and `Withdrawn` events in all markets since block `first`."""
         topics = (account.rjust(WORD, b"\0"),)
         return await self._read(await self._scan_markets(OF_ACCOUNT, first, topics))
 
@@ -111,12 +111,12 @@ class EventSearch:
         return bool(await self._scan(self._governance, ("OperatorSlashed",), self._deployment.deployed_at, topics))
 
     async def find_settled(self, first: BlockNumber, last: BlockNumber) -> Sequence[TaskSubmitted]:
-        """Return the approvals of all operators in the blocks first … last."""
+        """Return the `TaskSubmitted` events, one for each approved evaluation, in blocks `first` to `last`."""
         logs = await self._scan(self._center, ("TaskSubmitted",), first, last=last)
         return [_decode_as(TaskSubmitted, self._center, log) for log in logs]
 
     async def find_fees(self, operator: OperatorId, first: BlockNumber, last: BlockNumber) -> Sequence[Credited]:
-        """Return what an operator's claims in the blocks first … last credited to its receiver."""
+        """Return the credits that an operator's fee claims produced in blocks `first` to `last`."""
         topic = operator.rjust(WORD, b"\0")
         claims = await self._scan(self._center, ("FeesClaimed",), first, (topic,), last=last)
         for market in self._deployment.later_markets:
@@ -126,7 +126,7 @@ class EventSearch:
         return [fee for claim in claims for fee in await self._find_credits(claim)]
 
     async def _find_credits(self, claim: Log) -> list[Credited]:
-        """Return the credits that follow a claim in its transaction, up to the next claim there."""
+        """Return the `Credited` events of one fee claim: those after it in its transaction, up to the next claim."""
         block = claim.block_number
         claims = await self._scan(self._center, CLAIMS, block, last=block)
         credited = await self._scan_markets(("Credited",), block, last=block)
@@ -144,7 +144,7 @@ class EventSearch:
         *,
         last: BlockNumber | None = None,
     ) -> list[Log]:
-        """As `_scan`, of every market."""
+        """Return the logs of the named events from every market."""
         return [log for market in self._markets for log in await self._scan(market, events, first, topics, last=last)]
 
     async def _scan(
@@ -156,7 +156,7 @@ class EventSearch:
         *,
         last: BlockNumber | None = None,
     ) -> list[Log]:
-        """Read up to block `last`; without it, up to the head. Events that the release lacks never happened."""
+        """Return a contract's logs of the named events, up to `last` or the latest block. Unknown names are ignored."""
         hashes = tuple(entry.hash for entry in contract.abi.events.values() if entry.name in events)
         log_filter = LogFilter((contract.address,), hashes, topics)
         last = (await fetch_head(self._rpc)).number if last is None else last
@@ -169,7 +169,7 @@ class EventSearch:
         headers: list[Header | None] = await self._rpc.call_many([build_header_call(number) for number in numbers])
         times = {header.number: header.timestamp_s for header in headers if header is not None}
         if len(times) < len(numbers):
-            raise Retry(Reason.RPC_ERROR, "node lacks a block whose events it has")
+            raise Retry(Reason.RPC_ERROR, "the node has a block's events but not its header")
         return [
             Seen(self._decode(log), MS_PER_SECOND * times[log.block_number], log.transaction_hash, log.block_number)
             for log in ordered

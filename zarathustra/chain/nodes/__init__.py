@@ -1,1 +1,1 @@
-"""Chain nodes: JSON-RPC with failover, strict readers of its answers, and headers that prove what they say."""
+"""Access to Ethereum RPC nodes: a JSON-RPC client with failover, response validation, and a web3.py provider."""

@@ -1,7 +1,7 @@
-"""Read what a node answers to JSON-RPC requests: results, reverts, rate limits and refusals.
+"""Parse JSON-RPC responses into results, reverts, rate limits and other errors.
 
-Nodes and providers differ in words, codes and HTTP statuses. So an error's words are a hint at most, and only where a
-wrong guess does no harm: what is neither a revert nor a rate limit is a refusal, whatever it says.
+Nodes and providers use different messages, error codes and HTTP statuses. An error's text is therefore only used as a
+hint, and only where a wrong guess is harmless. Any error that is not a revert, a rate limit or a timeout is `Refused`.
 """
 
 import json
@@ -15,18 +15,18 @@ from typing import Any, Final, NamedTuple
 from zarathustra.core.errors import Invalid, Retry, ZarathustraError
 from zarathustra.core.reasons import Reason
 
-REVERT_CODE: Final = 3  # geth, reth, anvil: "execution reverted", with the error's bytes as data
-VM_ERROR_CODE: Final = -32015  # nethermind: the revert's bytes are in the text of `data`
-TOO_MANY_REQUESTS: Final = 429  # HTTP's status; some providers send it as the code of a JSON-RPC error
-REFUSING_STATUSES: Final = frozenset({400, 413})  # with text: this call is refused, for its range or its length
+REVERT_CODE: Final = 3  # geth, reth, anvil: "execution reverted", with the revert data in `data`
+VM_ERROR_CODE: Final = -32015  # Nethermind: the revert data is embedded in the text of `data`
+TOO_MANY_REQUESTS: Final = 429  # an HTTP status, which some providers also use as a JSON-RPC error code
+REFUSING_STATUSES: Final = frozenset({400, 413})  # with a non-JSON body: the range or batch is too large
 FORBIDDEN: Final = 403
-UNAVAILABLE: Final = 503  # a rate limit when it says how long to wait
+UNAVAILABLE: Final = 503  # counts as a rate limit if it has a Retry-After header
 MAX_MESSAGE_LENGTH: Final = 200
-MAX_RETRY_AFTER_S: Final = 3_600.0  # a wrong header must not shut an endpoint out for days
+MAX_RETRY_AFTER_S: Final = 3_600.0  # a bad header must not disable an endpoint for days
 
 _REVERT_WORD: Final = re.compile(r"\brevert", re.IGNORECASE)
-# Each provider has its own code for a rate limit, so only words tell. What limits one call is no rate limit: a batch is
-# asked for in halves, and a range of logs too.
+# Every provider has its own error code for rate limits, so we match the message. A limit on the size of one request is
+# not a rate limit: we split the batch or the block range instead.
 _RATE_WORDS: Final = re.compile(
     r"rate.limit|request.rate|too many requests?|request (count|limit)|requests? (per|limited)|\brps\b|throttl|quota"
     r"|usage limit|(daily|monthly) (limit|cap)|free tier limit|compute units|concurrent requests|no server available"
@@ -34,16 +34,16 @@ _RATE_WORDS: Final = re.compile(
     re.I,
 )
 _CALL_WORDS: Final = re.compile(r"\b(batch|blocks?|range|logs?|results?|response size)\b", re.I)
-_TIMEOUT_WORDS: Final = re.compile(r"\brequest timed? ?out", re.I)  # a plan's: wait, and ask for less
-_FUNDS_WORDS: Final = re.compile(r"insufficient ?funds|exceeds account balance", re.I)  # they only choose the reason
+_TIMEOUT_WORDS: Final = re.compile(r"\brequest timed? ?out", re.I)  # the provider's own time limit
+_FUNDS_WORDS: Final = re.compile(r"insufficient ?funds|exceeds account balance", re.I)  # only sets the reason
 _HEX: Final = re.compile(r"0x(?:[0-9a-fA-F]{2})*\b")
 
 Parse = Callable[[Any], Any]
-"""Turns a node's result into a value. Raises Retry when it is not one: then the next endpoint is asked."""
+"""Parses a JSON-RPC result. It raises Retry if the result is malformed, so that the next endpoint is tried."""
 
 
 def keep(answer: Any) -> Any:
-    """Accept every result as it is, also null."""
+    """Return a JSON-RPC result unchanged, even if it is null. This is the default parser."""
     return answer
 
 
@@ -72,7 +72,7 @@ def take_validators() -> Sequence[Parse]:
 
 
 class Call(NamedTuple):
-    """One method with its parameters, and how its result is parsed."""
+    """A JSON-RPC request: the method, its parameters, and the function that parses its result."""
 
     method: str
     params: tuple[Any, ...]
@@ -80,7 +80,7 @@ class Call(NamedTuple):
 
 
 class CallReverted(Invalid):
-    """The contract refused the call; `data` is its error as ABI bytes, empty when it gave none."""
+    """A contract call reverted. `data` is the ABI-encoded error, or empty if the contract gave none."""
 
     def __init__(self, message: str, data: bytes) -> None:
         super().__init__(Reason.REVERTED, message, data="0x" + data.hex()[:MAX_MESSAGE_LENGTH])
@@ -88,7 +88,7 @@ class CallReverted(Invalid):
 
 
 class RateLimited(Retry):
-    """The endpoint wants fewer requests; `retry_after_s` is how long it asked us to wait, None if it did not say."""
+    """An RPC endpoint is rate-limiting us. `retry_after_s` is the wait that it asked for, or None."""
 
     def __init__(self, message: str, retry_after_s: float | None, **details: object) -> None:
         super().__init__(Reason.RATE_LIMITED, message, **details)
@@ -96,14 +96,14 @@ class RateLimited(Retry):
 
 
 class Refused(Retry):
-    """The endpoint refuses this call, range or batch; its other answers may be right."""
+    """An RPC endpoint rejected one call, block range or batch. It may still serve other requests."""
 
     def __init__(self, message: str, **details: object) -> None:
         super().__init__(Reason.LOW_BALANCE if _FUNDS_WORDS.search(message) else Reason.RPC_ERROR, message, **details)
 
 
 def build_body(calls: Sequence[Call]) -> Any:
-    """Build the request's body: an object for one call, a list for several."""
+    """Build a JSON-RPC request body: an object for one call, or a list for a batch."""
     requests = [
         {"jsonrpc": "2.0", "id": number, "method": call.method, "params": list(call.params)}
         for number, call in enumerate(calls)
@@ -112,7 +112,7 @@ def build_body(calls: Sequence[Call]) -> Any:
 
 
 def parse_response(status: int, headers: Mapping[str, str], content: bytes) -> Any:
-    """Return the JSON in an HTTP response, whatever its status. Raises RateLimited, or Retry(RPC_ERROR)."""
+    """Parse the JSON body of an HTTP response, whatever its status. Raises RateLimited or Retry(RPC_ERROR)."""
     retry_after_s = parse_retry_after(headers.get("Retry-After"), headers.get("Date", ""))
     if status == TOO_MANY_REQUESTS or (status == UNAVAILABLE and retry_after_s is not None):
         raise RateLimited("too many requests", retry_after_s, status=status)
@@ -121,20 +121,20 @@ def parse_response(status: int, headers: Mapping[str, str], content: bytes) -> A
     except (ValueError, RecursionError) as error:
         if status in REFUSING_STATUSES:
             raise Refused(content[:MAX_MESSAGE_LENGTH].decode(errors="replace"), status=status) from error
-        hint = ": does the node take this host's name? (geth: --http.vhosts)" if status == FORBIDDEN else ""
-        raise Retry(Reason.RPC_ERROR, f"answer is not JSON{hint}", status=status) from error
+        hint = ": does the node accept this host name? (geth: --http.vhosts)" if status == FORBIDDEN else ""
+        raise Retry(Reason.RPC_ERROR, f"the response is not JSON{hint}", status=status) from error
     if isinstance(answer, dict | list):
         return answer
-    raise Retry(Reason.RPC_ERROR, "answer is not JSON-RPC", status=status, answer=repr(answer)[:80])
+    raise Retry(Reason.RPC_ERROR, "the response is not JSON-RPC", status=status, answer=repr(answer)[:80])
 
 
 def parse_retry_after(text: str | None, date: str) -> float | None:
-    """Return the seconds in a `Retry-After` header: a number, or a date that is compared with the answer's own."""
+    """Parse a `Retry-After` header into seconds. A date is measured from the response's own `Date` header."""
     if text is None:
         return None
     try:
         seconds = float(text) if text.strip().isdigit() else _seconds_between(date, text)
-    except (ValueError, TypeError):  # TypeError: only one of the two dates names its zone
+    except (ValueError, TypeError):  # TypeError: only one of the two dates has a time zone
         return None
     return min(max(seconds, 0.0), MAX_RETRY_AFTER_S)
 
@@ -149,7 +149,7 @@ def read_results(calls: Sequence[Call], answers: Any) -> list[Any]:
 
 
 def _sort(answers: Any, calls: Sequence[Call]) -> list[Any]:
-    """Return the answers in the order of the calls: nodes may answer a batch in any order."""
+    """Sort a batch's responses into the order of the calls, because nodes may return them in any order."""
     if len(calls) == 1:
         return [answers[0] if isinstance(answers, list) and len(answers) == 1 else answers]
     if not isinstance(answers, list):
@@ -162,7 +162,7 @@ def _sort(answers: Any, calls: Sequence[Call]) -> list[Any]:
         limits = [error for answer in answers if isinstance(error := _find_error(answer), RateLimited)]
         if limits:
             raise limits[0]
-        raise Retry(Reason.RPC_ERROR, "batch is incomplete", answers=len(answers), calls=len(calls))
+        raise Retry(Reason.RPC_ERROR, "the batch response is incomplete", answers=len(answers), calls=len(calls))
     return [by_id[number] for number in range(len(calls))]
 
 
@@ -172,7 +172,7 @@ def _read_result(call: Call, answer: Any) -> Any:
         error.details.setdefault("method", call.method)
         raise error
     if not isinstance(answer, dict) or "result" not in answer:
-        raise Retry(Reason.RPC_ERROR, "answer is not JSON-RPC", method=call.method, answer=repr(answer)[:80])
+        raise Retry(Reason.RPC_ERROR, "the response is not JSON-RPC", method=call.method, answer=repr(answer)[:80])
     return call.parse(answer["result"])
 
 
@@ -182,10 +182,10 @@ def _find_error(answer: Any) -> ZarathustraError | None:
 
 
 def build_error(error: Any) -> ZarathustraError:
-    """Convert the `error` of an answer: a revert, a rate limit, a node that took too long, or a refusal."""
+    """Convert a JSON-RPC `error` object into an exception: a revert, a rate limit, a timeout or `Refused`."""
     details = error if isinstance(error, dict) else {"message": error}
     message, code = str(details.get("message"))[:MAX_MESSAGE_LENGTH], details.get("code")
-    code = code if isinstance(code, int | str) else None  # a list or an object fits into no set
+    code = code if isinstance(code, int | str) else None  # lists and dicts are not hashable
     if code in {REVERT_CODE, VM_ERROR_CODE} or _REVERT_WORD.search(message):
         return CallReverted(message, _read_revert_data(details.get("data")))
     if code == TOO_MANY_REQUESTS or (_RATE_WORDS.search(message) and not _CALL_WORDS.search(message)):
@@ -196,7 +196,7 @@ def build_error(error: Any) -> ZarathustraError:
 
 
 def _read_revert_data(data: Any) -> bytes:
-    """Return the error's bytes; empty if the node sends none. Hardhat wraps them, nethermind puts text before them."""
+    """Extract the revert data from an error, or b"". Hardhat nests it, and Nethermind prefixes it with text."""
     if isinstance(data, dict):
         data = data.get("data")
     found = _HEX.search(data) if isinstance(data, str) else None

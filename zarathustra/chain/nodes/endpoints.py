@@ -1,10 +1,11 @@
-"""The endpoints of one chain: which one is asked next, and which one is left for a while.
+"""Health tracking for RPC endpoints: which endpoint to try next, and which ones to back off from.
 
-An endpoint that fails rests; the others are asked first meanwhile, and it is asked again when none of them answers.
-One that limits our rate, or that serves another chain, is not asked at all before its time.
+An endpoint that fails is tried last until its backoff ends. An endpoint that rate-limits us, or that serves another
+chain, is not used at all during its backoff.
 
-Heads are compared, and nobody but the endpoint itself says that its head is true. So one far above all others counts
-only while nothing speaks against it: two others that move and agree, or that it stands still while another one moves.
+Endpoints whose latest block is far behind the others are also tried last. An endpoint can lie about its latest block,
+so a block number far above all others is distrusted if two other endpoints advance and agree, or if it stalls while
+another endpoint advances.
 """
 
 from collections import deque
@@ -19,19 +20,18 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockNumber
 
-MAX_BATCH: Final = 50  # providers refuse longer batches
-SHORTEST_REST_S: Final = 0.1  # whatever an endpoint asks for
+MAX_BATCH: Final = 50  # providers reject larger batches
+SHORTEST_REST_S: Final = 0.1  # minimum backoff, even if Retry-After asks for less
 FIRST_REST_S: Final = 1.0
-MAX_REST_S: Final = 60.0  # a rest doubles with each failure in a row, up to this
-REMEMBER_S: Final = 600.0  # a limit that an endpoint showed is tried again after this
+MAX_REST_S: Final = 60.0  # the backoff doubles with each consecutive failure, up to this
+REMEMBER_S: Final = 600.0  # how long a reduced batch size is kept
 
-FAR_BEHIND_BLOCKS: Final = 16  # more than two nodes of one network differ by, also where blocks come every 250 ms
-FAR_BEHIND_S: Final = 30.0  # a head that another endpoint had this long ago
-ABSURD_BLOCKS: Final = 1_000  # more than two nodes of one provider are behind together while their heads move
-STILL_LOOKS: Final = 3  # comparisons in a row; a healthy node may show one block twice, where a slot was missed
+FAR_BEHIND_BLOCKS: Final = 16  # more than healthy nodes differ by, even with 250 ms blocks
+FAR_BEHIND_S: Final = 30.0  # an endpoint lags if it lacks a block that another one had this long ago
+ABSURD_BLOCKS: Final = 1_000  # more than two advancing nodes of one provider ever lag together
+STILL_LOOKS: Final = 3  # checks without a new block until a node counts as stalled; a missed slot can cause one
 
-# Failures of the endpoint itself. A refusal of one call says nothing about its other answers, nor does a block that is
-# not there yet.
+# Failures that count against the endpoint. Rejecting one call, or not having a block yet, does not.
 _OWN_FAILURES: Final = frozenset(
     {Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT, Reason.RPC_ERROR, Reason.RATE_LIMITED, Reason.BAD_SETTING}
 )
@@ -39,47 +39,47 @@ _BARRING: Final = frozenset({Reason.RATE_LIMITED, Reason.BAD_SETTING})
 
 
 def validate_url(url: str) -> None:
-    """Raise Invalid(BAD_SETTING) for what cannot be a node's address; the message repeats no API key."""
+    """Raise Invalid(BAD_SETTING) unless the URL is a valid HTTP(S) URL. The error omits it: it may hold an API key."""
     try:
         parts = urlsplit(url)
-        host = (parts.hostname or "").encode("idna")  # as the resolver does, which takes no empty and no long label
+        host = (parts.hostname or "").encode("idna")  # like the resolver, rejects empty and overlong labels
         is_good = parts.scheme in ("http", "https") and bool(host) and parts.port != 0
     except ValueError:
         is_good = False
     if not is_good:
-        raise Invalid(Reason.BAD_SETTING, "an RPC endpoint's address begins with http://host or https://host")
+        raise Invalid(Reason.BAD_SETTING, "an RPC URL must begin with http://host or https://host")
 
 
 @dataclass
 class Endpoint:
-    """One URL, and what is known of the node, or of the nodes, behind it."""
+    """An RPC endpoint's URL and its health: backoff, latest block and batch size limit."""
 
     url: str
-    is_identified: bool = False  # its chain was asked for since it last failed
+    is_identified: bool = False  # its chain id has been checked since its last failure
     rests_until: float = 0.0
-    lags_until: float = 0.0  # as `rests_until`, but a success does not end it
-    is_barred: bool = False  # not asked before `rests_until`, whatever happens to the others
+    lags_until: float = 0.0  # like `rests_until`, but a successful call does not clear it
+    is_barred: bool = False  # not used before `rests_until`, even if all others fail
     head: BlockNumber | None = None
-    still_looks: int = 0  # how many comparisons in a row found the same head as the one before
-    failure: Retry | None = None  # the last one; None after a success
+    still_looks: int = 0  # consecutive comparisons in which its head did not change
+    failure: Retry | None = None  # the most recent failure; None after a success
     _last_head: BlockNumber | None = None
-    _failures: int = 0  # in a row
+    _failures: int = 0  # consecutive
     _batch: int = MAX_BATCH
     _batch_until: float = 0.0
 
     @property
     def host(self) -> str:
-        """Only the host: paths and user info of provider URLs hold API keys."""
+        """The endpoint's host name, which is safe to log. The rest of a provider's URL may contain an API key."""
         return str(urlsplit(self.url).hostname)
 
     def note_success(self) -> None:
-        """Note that a call held."""
+        """Record a successful call, which ends the endpoint's backoff."""
         self._failures = 0
         self.failure = None
         self.rests_until = 0.0
 
     def note_failure(self, error: Retry, now: float) -> None:
-        """Note that a call failed; let the endpoint rest when the failure is its own."""
+        """Record a failed call, and start a backoff if the endpoint itself is at fault."""
         if isinstance(error, Refused) or error.reason not in _OWN_FAILURES:
             return
         self.failure = error
@@ -89,24 +89,24 @@ class Endpoint:
         self.rests_until = now + self._choose_rest(error)
 
     def note_lag(self, now: float) -> None:
-        """Let the endpoint rest because its head is far behind the others', or doubtful."""
+        """Try this endpoint last for a while, because its latest block is far behind or implausible."""
         self.lags_until = now + FAR_BEHIND_S
 
     def count_look(self) -> None:
-        """Count how long the head stands still: once a comparison, before heads are judged."""
+        """Update the count of consecutive checks in which the endpoint's latest block has not changed."""
         self.still_looks = self.still_looks + 1 if self.head == self._last_head else 0
         self._last_head = self.head
 
     def get_rest(self, now: float) -> float:
-        """Return the seconds for which the endpoint should still be left."""
+        """Return the seconds that remain of the endpoint's backoff."""
         return max(0.0, self.rests_until - now, self.lags_until - now)
 
     def get_batch(self, now: float) -> int:
-        """Return how many calls a batch may have here."""
+        """Return the maximum number of calls in one batch for this endpoint."""
         return self._batch if now < self._batch_until else MAX_BATCH
 
     def note_batch(self, length: int, now: float) -> None:
-        """Note that no longer batch was served."""
+        """Limit this endpoint's batches to `length` calls for the next REMEMBER_S seconds."""
         self._batch = min(length, self.get_batch(now))
         self._batch_until = now + REMEMBER_S
 
@@ -118,7 +118,7 @@ class Endpoint:
 
 
 class Endpoints:
-    """All endpoints, and the one that answered last."""
+    """The RPC endpoints of one chain, in failover order."""
 
     def __init__(self, urls: Sequence[str]) -> None:
         self.all = [Endpoint(url) for url in urls]
@@ -126,23 +126,23 @@ class Endpoints:
         self._best_heads: deque[tuple[float, BlockNumber]] = deque()  # (time, highest head), oldest first
 
     def list_usable(self, now: float) -> list[Endpoint]:
-        """Return the endpoints to ask, in order: the one that answered last, the others, then those that rest."""
+        """Return the endpoints in the order to try: the last one that worked, the others, then those in backoff."""
         usable = [item for item in self.all if not (item.is_barred and now < item.rests_until)]
         return sorted(usable, key=lambda item: (item.get_rest(now), item is not self._current))
 
     def prefer(self, endpoint: Endpoint) -> None:
-        """Ask this endpoint first from now on."""
+        """Try this endpoint first from now on."""
         self._current = endpoint
 
     def find_pause(self, now: float) -> float | None:
-        """Return the seconds until an endpoint that limits our rate may be asked again; None if none does."""
+        """Return the seconds until the first rate-limited endpoint can be retried, or None if none is rate-limited."""
         limited = [max(0.0, item.rests_until - now) for item in self.all if _is_limited(item)]
         return min(limited, default=None)
 
     def judge_heads(self, now: float) -> None:
-        """Let those rest whose head is far behind the others', or stands still while the others' moves.
+        """Compare the endpoints' latest blocks, and deprioritize endpoints that lag or have stalled.
 
-        The highest head is the measure, unless it is doubtful: then its endpoint rests, and whom it accused does not.
+        The highest block is the reference. If it is implausible, its endpoint is deprioritized instead of the others.
         """
         known = sorted((item for item in self.all if item.head is not None), key=_get_head)
         for item in known:
@@ -158,14 +158,14 @@ class Endpoints:
                 item.note_lag(now)
 
     def _forget_heads_above(self, believed: Sequence[Endpoint]) -> None:
-        """Take back what a doubtful head said about the others."""
+        """Discard an implausibly high block number, and stop treating the other endpoints as lagging."""
         highest = _get_head(believed[-1])
         self._best_heads = deque(seen for seen in self._best_heads if seen[1] <= highest)
         for item in believed:
             item.lags_until = 0.0
 
     def _find_expected(self, best: BlockNumber, now: float) -> int:
-        """Return the lowest head that is not behind, when `best` is the highest one."""
+        """Return the lowest block number that does not count as lagging, given the highest one, `best`."""
         self._best_heads.append((now, best))
         while len(self._best_heads) > 1 and self._best_heads[1][0] <= now - FAR_BEHIND_S:
             self._best_heads.popleft()
@@ -174,7 +174,7 @@ class Endpoints:
 
 
 def _is_last_doubtful(known: Sequence[Endpoint]) -> bool:
-    """Return whether the others speak against the highest head. `known`: by their heads, the highest one last."""
+    """Return whether the highest reported block is implausible. `known` is sorted by block number, ascending."""
     if len(known) < 2:
         return False
     *others, highest = known
@@ -183,7 +183,8 @@ def _is_last_doubtful(known: Sequence[Endpoint]) -> bool:
         return False
     if highest.still_looks >= STILL_LOOKS and any(item.still_looks < highest.still_looks for item in others):
         return True
-    moving = [_get_head(item) for item in others if item.head and item.still_looks < STILL_LOOKS]  # 0: it still syncs
+    # Head 0: still syncing.
+    moving = [_get_head(item) for item in others if item.head and item.still_looks < STILL_LOOKS]
     return ahead > ABSURD_BLOCKS and any(later - earlier <= FAR_BEHIND_BLOCKS for earlier, later in pairwise(moving))
 
 

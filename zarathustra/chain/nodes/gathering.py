@@ -1,8 +1,8 @@
-"""Asks together what is asked for in the same moment: at each new block, a service looks at all of its tasks.
+"""Automatic batching of concurrent JSON-RPC calls. A service checks all its tasks at each new block.
 
 call ─┐
-call ─┼─ same turn of the event loop ─▶ one request ─▶ each its own results
-call ─┘                                       ╰─ fails: each asks alone, and gets its own error
+call ─┼─ same event loop iteration ─▶ one batch request ─▶ each caller gets its own results
+call ─┘                                      ╰─ on failure, each caller retries alone and gets its own error
 """
 
 import asyncio
@@ -15,40 +15,40 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.types import BlockNumber
 
-SENDING: Final = "eth_sendRawTransaction"  # never together: asked for again alone, it would be refused as known
+SENDING: Final = "eth_sendRawTransaction"  # never batched: a retry would be rejected as a duplicate
 
 
 @dataclass
 class _Batch:
-    """What is asked together. `answering` starts when nobody can join any more."""
+    """Calls that share one request. `answering` is the request's task, which starts once the batch is closed."""
 
     calls: list[Call] = field(default_factory=list)
     answering: asyncio.Task[list[Any]] | None = None
 
 
 class GatheringRpc(Rpc):
-    """An `Rpc` over another one, with the same results and errors in fewer requests. Safe for concurrent use."""
+    """An `Rpc` wrapper that merges concurrent calls into batch requests. Results and errors are unchanged."""
 
     def __init__(self, rpc: Rpc) -> None:
         self._rpc = rpc
         self._open: _Batch | None = None
 
     def require_block(self, number: BlockNumber) -> None:
-        """See `Rpc.require_block`."""
+        """Require that reads of the latest state include this block. See `Rpc.require_block`."""
         self._rpc.require_block(number)
 
     async def call(self, method: str, *params: Any, parse: Parse = keep) -> Any:
-        """See `Rpc.call`."""
+        """Make one JSON-RPC call, batched with concurrent calls unless it broadcasts a transaction."""
         if method == SENDING:
             return await self._rpc.call(method, *params, parse=parse)
         return await super().call(method, *params, parse=parse)
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        """See `Rpc.call_many`."""
+        """Make several JSON-RPC calls in one batch with any concurrent calls, and return their results in order."""
         batch = self._open = self._open or _Batch()
         first = len(batch.calls)
         batch.calls += calls
-        await asyncio.sleep(0)  # the others' turn to join
+        await asyncio.sleep(0)  # let concurrent callers join
         if self._open is batch:
             self._open = None
         if len(batch.calls) == len(calls):
@@ -56,14 +56,14 @@ class GatheringRpc(Rpc):
 
         if batch.answering is None:
             batch.answering = asyncio.create_task(self._rpc.call_many(batch.calls))
-            batch.answering.add_done_callback(_look)
-        await asyncio.wait({batch.answering})  # not `await batch.answering`: who is cancelled must not end it
+            batch.answering.add_done_callback(_retrieve_exception)
+        await asyncio.wait({batch.answering})  # unlike a plain await, a cancelled caller does not cancel the task
         if isinstance(batch.answering.exception(), ZarathustraError):
             return await self._rpc.call_many(calls)
         return batch.answering.result()[first : first + len(calls)]
 
 
-def _look(answering: "asyncio.Future[list[Any]]") -> None:
-    """See how it ended: if all askers have left, asyncio would log an error that nobody has."""
+def _retrieve_exception(answering: "asyncio.Future[list[Any]]") -> None:
+    """Mark a task's exception as retrieved, so that asyncio does not log it if all callers were cancelled."""
     if not answering.cancelled():
         answering.exception()

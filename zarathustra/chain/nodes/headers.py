@@ -1,7 +1,7 @@
-"""Block headers in the bytes that their hash covers: the proof of a block's PREVRANDAO, from which seeds are derived.
+"""RLP-encoded block headers, which prove a block's PREVRANDAO to the contract that derives seeds from it.
 
-No node has to offer raw headers: they are built from the answer to `eth_getBlockByNumber`, and used only if they hash
-to the block's hash. A fork that adds a field needs a line here; a header that lacks it fails that comparison.
+Nodes need not serve raw headers, so we rebuild them from `eth_getBlockByNumber` and check them against the block hash.
+If a hard fork adds a header field, add it here, or that check will fail.
 """
 
 from collections.abc import Mapping
@@ -15,7 +15,7 @@ from zarathustra.core.keccak import keccak
 from zarathustra.core.reasons import Reason
 from zarathustra.core.types import ZERO32, BlockNumber
 
-# The fields in their order (Yellow Paper, EIP-1559, 4895, 4844, 4788, 7685, 7928, 7843). Numbers are quantities.
+# Header fields (Yellow Paper, EIP-1559, 4895, 4844, 4788, 7685, 7928, 7843): the integer ones, then all in RLP order.
 NUMBERS: Final = frozenset(
     {
         "difficulty",
@@ -54,15 +54,15 @@ FIELDS: Final = (
     "blockAccessListHash",
     "slotNumber",
 )
-FRONTIER_FIELDS: Final = 15  # every header has these; the later ones are missing before their fork
+FRONTIER_FIELDS: Final = 15  # every header has the first 15 fields; hard forks added the rest
 
 
 async def fetch_seed_header(rpc: Rpc, number: BlockNumber) -> SeedHeader:
-    """Return the header of the block that is canonical now at that number.
+    """Fetch the RLP-encoded header and the PREVRANDAO of the canonical block with this number.
 
-    Raises Retry(NO_SEED) while the node does not have the block, and Retry(RPC_ERROR) when it answers another block or
-    fields that do not hash to the block's hash. Raises Invalid(NO_RANDOMNESS) for a block without randomness, which the
-    contract refuses too: the first block, or any block of a chain that has no beacon chain.
+    Raises Retry(NO_SEED) if the node does not have the block yet, and Retry(RPC_ERROR) if it returns the wrong block or
+    fields that do not match the block hash. Raises Invalid(NO_RANDOMNESS) if PREVRANDAO is zero, as in the genesis
+    block or on a chain without a beacon chain. The contract rejects such blocks too.
     """
     header: SeedHeader = await rpc.call(
         "eth_getBlockByNumber", format_quantity(number), False, parse=lambda answer: _parse_seed_header(answer, number)
@@ -74,9 +74,9 @@ async def fetch_seed_header(rpc: Rpc, number: BlockNumber) -> SeedHeader:
 
 def _parse_seed_header(answer: Any, number: BlockNumber) -> SeedHeader:
     if answer is None:
-        raise Retry(Reason.NO_SEED, "read seed block", number=number)
+        raise Retry(Reason.NO_SEED, "the node does not have the seed block yet", number=number)
     if parse_quantity(parse_field(answer, "number")) != number:
-        raise Retry(Reason.RPC_ERROR, "node answered another block", number=number)
+        raise Retry(Reason.RPC_ERROR, "the node returned the wrong block", number=number)
     encoded = encode_header(answer)
     if keccak(encoded) != parse_data(parse_field(answer, "hash"), length=32):
         raise Retry(Reason.RPC_ERROR, "block's fields do not hash to its hash", number=number)
@@ -84,7 +84,7 @@ def _parse_seed_header(answer: Any, number: BlockNumber) -> SeedHeader:
 
 
 def encode_header(answer: Mapping[str, Any]) -> bytes:
-    """Return the RLP of a header in a node's answer. Raises Retry(RPC_ERROR) when a field is malformed or missing."""
+    """RLP-encode the header of a JSON-RPC block. Raises Retry(RPC_ERROR) if a field is malformed or missing."""
     import rlp
 
     present = [name for name in FIELDS[FRONTIER_FIELDS:] if answer.get(name) is not None]

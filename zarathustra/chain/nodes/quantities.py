@@ -1,7 +1,7 @@
-"""Format JSON-RPC's hex, and parse it strictly: a node that answers anything else is broken.
+"""Format and strictly parse the hex quantities and hex data of Ethereum's JSON-RPC.
 
-An indexer that catches up parses millions of these values, so no regular expression runs. Python's own parsers accept
-more than JSON-RPC does (spaces, signs, underscores); what they skip shows in the length or in the characters.
+The indexer parses millions of these values when it catches up, so we avoid regular expressions. Python's parsers also
+accept spaces, signs and underscores, which we detect by checking the length or the characters.
 """
 
 from contextlib import suppress
@@ -25,40 +25,42 @@ def format_data(data: bytes) -> str:
 
 
 def parse_quantity(text: Any, *, bits: int = 256) -> int:
-    """Parse a hex quantity of at most so many bits. Raises Retry(RPC_ERROR): another node may answer correctly.
+    """Parse a hex quantity of at most `bits` bits. Raises Retry(RPC_ERROR), so that another node is tried.
 
-    The specification forbids leading zeros. They are accepted: some nodes send them, and the number is still clear.
+    The specification forbids leading zeros, but some nodes send them, so they are accepted.
     """
     if isinstance(text, str) and text[:2] == PREFIX and len(text) <= MAX_QUANTITY_LENGTH:
         with suppress(ValueError):
             if text.isalnum() and text.isascii() and not (number := int(text, 16)) >> bits:
                 return number
-    raise Retry(Reason.RPC_ERROR, "parse quantity", answer=repr(text)[:80])
+    raise Retry(Reason.RPC_ERROR, "the node returned an invalid hex quantity", answer=repr(text)[:80])
 
 
 def parse_data(text: Any, *, length: int | None = None) -> bytes:
-    """Parse hex data, of exactly `length` bytes when given. Raises Retry(RPC_ERROR)."""
+    """Parse hex data, which must have exactly `length` bytes if that is given. Raises Retry(RPC_ERROR)."""
     data = None
     if isinstance(text, str) and text[:2] == PREFIX:
         with suppress(ValueError):
             data = bytes.fromhex(text[2:])
     if data is None or len(text) != len(PREFIX) + 2 * len(data):
-        raise Retry(Reason.RPC_ERROR, "parse data", answer=repr(text)[:80])
+        raise Retry(Reason.RPC_ERROR, "the node returned invalid hex data", answer=repr(text)[:80])
     if length is not None and len(data) != length:
-        raise Retry(Reason.RPC_ERROR, "parse data of wrong length", length=len(data), expected=length)
+        raise Retry(Reason.RPC_ERROR, "the node returned data of the wrong length", length=len(data), expected=length)
     return data
 
 
 def parse_field(answer: Any, name: str) -> Any:
-    """Return one field of a JSON object. Raises Retry(RPC_ERROR) when the answer is not an object or lacks it."""
+    """Return a field of a JSON-RPC result. Raises Retry(RPC_ERROR) if the result is not an object with that field."""
     if not isinstance(answer, dict) or name not in answer:
-        raise Retry(Reason.RPC_ERROR, "read field of answer", field=name, answer=repr(answer)[:80])
+        raise Retry(Reason.RPC_ERROR, "the node's response is missing a field", field=name, answer=repr(answer)[:80])
     return answer[name]
 
 
 def parse_items(answer: Any, name: str) -> list[Any]:
-    """Return one field of a JSON object that must be a list. Raises Retry(RPC_ERROR)."""
+    """Return a list-valued field of a JSON-RPC result. Raises Retry(RPC_ERROR) if it is missing or not a list."""
     items = parse_field(answer, name)
     if not isinstance(items, list):
-        raise Retry(Reason.RPC_ERROR, "read list in answer", field=name, answer=repr(items)[:80])
+        raise Retry(
+            Reason.RPC_ERROR, "a field of the node's response is not a list", field=name, answer=repr(items)[:80]
+        )
     return items

@@ -1,12 +1,12 @@
-"""JSON-RPC over HTTP, with failover. Only this module talks to chain nodes.
+"""JSON-RPC client over HTTP, with failover between endpoints. web3.py sends its requests through it.
 
-A call is made when its *parsed* result holds: nonsense, or null where a value must be, is a failure like any other. It
-goes to the endpoint that answered last. When that one fails or refuses (rate, range, a block that it does not have),
-the others are asked in order, because one node's failure says nothing about the chain. A revert does, so no other
-endpoint is asked. `endpoints` says which endpoints are left for a while.
+A call only succeeds if its result parses: a malformed result, or an unexpected null, is a failure like any other. Each
+call goes to the endpoint that last worked. If that endpoint fails or rejects it (rate limit, range too large, missing
+block), the others are tried in order. A revert is a valid response and causes no failover. The `endpoints` module
+tracks backoff.
 
-    call ─▶ endpoint: is it of our chain? ─▶ request ─▶ parse ─▶ result
-                 ╰─ fails: the next endpoint     ╰─ batch refused: its halves, down to single calls
+      call ─▶ endpoint: check the chain id ─▶ request ─▶ parse ─▶ result
+                   ╰─ failure: next endpoint     ╰─ batch rejected: split in halves, down to single calls
 """
 
 import asyncio
@@ -43,12 +43,12 @@ if TYPE_CHECKING:
 __all__ = ["MAX_BATCH", "Call", "CallReverted", "HttpRpc", "Rpc", "keep", "validate_chain_id"]
 
 DEFAULT_TIMEOUT_S: Final = 10.0
-MAX_ANSWER_BYTES: Final = 64 * 1024 * 1024  # a hostile or broken endpoint must not fill the memory
-MAX_HOPS: Final = 4  # from one address to the next
+MAX_ANSWER_BYTES: Final = 64 * 1024 * 1024  # so that a malicious or broken endpoint cannot exhaust memory
+MAX_HOPS: Final = 4  # requests for one call, counting redirects
 REDIRECTING_STATUSES: Final = frozenset({301, 302, 307, 308})
-LAGS_S: Final = (0.2, 0.4, 0.8, 1.6)  # between two questions for a block that one node has
-FOLLOWING_S: Final = 5.0  # in which all nodes of a provider get a block
-HEADS_EVERY_S: Final = 15.0  # between two comparisons of the endpoints' heads
+LAGS_S: Final = (0.2, 0.4, 0.8, 1.6)  # retry delays for a block that only some nodes have yet
+FOLLOWING_S: Final = 5.0  # time for a new block to reach all of a provider's nodes
+HEADS_EVERY_S: Final = 15.0  # interval between comparisons of the endpoints' latest blocks
 FIRST_HEADS_S: Final = 2.0  # how long the first call waits for the first comparison
 
 ObserveRequest = Callable[[str, str, float, bool], None]
@@ -56,7 +56,7 @@ ObserveRequest = Callable[[str, str, float, bool], None]
 
 
 class Rpc(Protocol):
-    """What the chain library needs from a node. Each kind inherits what it does as all others do."""
+    """Interface of a JSON-RPC client. Implementations inherit from it, and only need to define `call_many`."""
 
     @cached_property
     def w3(self) -> "AsyncWeb3[Any]":
@@ -69,35 +69,36 @@ class Rpc(Protocol):
         return build_web3(self)
 
     async def call(self, method: str, *params: Any, parse: Parse = keep) -> Any:
-        """Return the parsed result of one call.
+        """Make one JSON-RPC call and return its parsed result.
 
-        Raises CallReverted when the call reverts. Raises Retry: RPC_UNREACHABLE when no endpoint can be reached,
-        RPC_TIMEOUT when none answers in time, RATE_LIMITED when all want us to wait, otherwise what one said.
+        Raises CallReverted if the call reverts. Otherwise failures raise Retry: RPC_UNREACHABLE if no endpoint can be
+        reached, RPC_TIMEOUT if none responds in time, RATE_LIMITED if all rate-limit us, or else an endpoint's own
+        error.
         """
         (result,) = await self.call_many([Call(method, params, parse)])
         return result
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        """Return the parsed results in order, in as few round trips as the endpoint allows. Raises as `call`.
+        """Make several calls in as few round trips as possible, and return the results in order. Raises like `call`.
 
-        The results come from one endpoint; where it refuses batches, its head may move between them.
+        All results come from one endpoint. If the batch has to be split, a new block may arrive between its parts.
         """
         ...
 
     def require_block(self, number: BlockNumber) -> None:
-        """Take no answer about the head from a node that lacks this block. A user's own web3.py asks whom it likes."""
+        """Require that reads of the latest state come from a node that has this block. By default, do nothing."""
         return
 
 
 def ignore_request(_method: str, _host: str, _seconds: float, _is_success: bool) -> None:
-    """Do nothing: the default observer."""
+    """Default request observer, which does nothing."""
 
 
 class HttpRpc(Rpc):
-    """The endpoints of one chain. Use it as an async context manager. Safe for concurrent use.
+    """JSON-RPC client with failover between HTTP endpoints. An async context manager, safe for concurrent use.
 
-    With `chain_id`, no endpoint of another chain is ever asked for anything else. With several endpoints, their heads
-    are compared every `heads_every_s` seconds.
+    If `chain_id` is given, endpoints that serve another chain are not used. If there are several endpoints, their
+    latest blocks are compared every `heads_every_s` seconds.
     """
 
     def __init__(
@@ -141,7 +142,7 @@ class HttpRpc(Rpc):
             self._session = None
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        """See `Rpc.call_many`. What no node has yet is asked for again: some of those behind one URL get it later."""
+        """Make several calls with failover. Calls for a block that no node has yet are retried for a few seconds."""
         if _now() < self._required_until and any("latest" in call.params for call in calls):
             _, *results = await self._ask_for_all([Call("eth_blockNumber", (), self._check_head), *calls])
             return results
@@ -159,9 +160,10 @@ class HttpRpc(Rpc):
         return await self._ask_in_turn(calls)
 
     def require_block(self, number: BlockNumber) -> None:
-        """Take no answer about the head from a node that lacks this block, until all should have it.
+        """For the next few seconds, reject reads of the latest state from nodes that do not have this block.
 
-        Behind one URL are many nodes. One of them has told how a transaction ended; another one would still deny that.
+        A provider balances one URL over many nodes. After one of them returned a receipt, another may still serve the
+        state from before that transaction.
         """
         self._required, self._required_until = number, _now() + FOLLOWING_S
 
@@ -170,15 +172,15 @@ class HttpRpc(Rpc):
             raise Retry(Reason.STALE_HEAD, "node lacks a block that another one has", number=self._required)
 
     def require_chain(self, chain_id: int) -> None:
-        """Use no endpoint of another chain from now on."""
+        """From now on, use only endpoints that report this chain id."""
         self._chain_id = chain_id
         for endpoint in self._endpoints.all:
             endpoint.is_identified = False
 
-    # ---- which endpoint
+    # ---- choosing an endpoint
 
     async def _ask_in_turn(self, calls: Sequence[Call]) -> list[Any]:
-        """Ask the endpoints in turn; wait for one that limits our rate if that takes no longer than a slow answer."""
+        """Try each endpoint in order. If one is rate-limited, wait for it as long as the request timeout allows."""
         await self._wait_for_heads()
         deadline = _now() + self._timeout_s
         has_waited = False
@@ -190,7 +192,7 @@ class HttpRpc(Rpc):
                 except Retry as error:
                     length = min(len(calls), endpoint.get_batch(_now()))
                     if has_waited and length > 1 and isinstance(error, RateLimited):
-                        endpoint.note_batch(length // 2, _now())  # it counts each call of a batch
+                        endpoint.note_batch(length // 2, _now())  # the limit counts each call in a batch
                     endpoint.note_failure(error, _now())
                     failures.append(error)
             pause_s = self._endpoints.find_pause(_now())
@@ -203,7 +205,7 @@ class HttpRpc(Rpc):
         try:
             await self._identify(endpoint)
             results = await self._ask_batches(endpoint, calls)
-        except CallReverted:  # the node answered correctly
+        except CallReverted:  # a revert is a valid response
             self._note_success(endpoint)
             raise
         self._note_success(endpoint)
@@ -214,41 +216,41 @@ class HttpRpc(Rpc):
         self._endpoints.prefer(endpoint)
 
     async def _identify(self, endpoint: Endpoint) -> None:
-        """Ask for the endpoint's chain, once until it fails. Raises Retry(BAD_SETTING) when it is another one."""
+        """Check an endpoint's chain id on first use and after a failure. Raises Retry(BAD_SETTING) on a mismatch."""
         if self._chain_id is not None and not endpoint.is_identified:
             await self._ask(endpoint, [build_identification(self._chain_id)])
             endpoint.is_identified = True
 
     async def _watch_heads(self) -> None:
-        """Compare the endpoints' heads until cancelled."""
+        """Periodically compare the endpoints' latest blocks, until cancelled."""
         while True:
-            await asyncio.gather(*map(self._look, self._endpoints.all))
+            await asyncio.gather(*map(self._probe_head, self._endpoints.all))
             self._endpoints.judge_heads(_now())
             self._has_heads.set()
             await asyncio.sleep(self._heads_every_s)
 
-    async def _look(self, endpoint: Endpoint) -> None:
+    async def _probe_head(self, endpoint: Endpoint) -> None:
         endpoint.head = None
         if endpoint not in self._endpoints.list_usable(_now()):
             return
-        endpoint.is_identified = False  # behind one URL, the node may be another one than before
+        endpoint.is_identified = False  # the URL may now lead to a different node
         try:
             await self._identify(endpoint)
             (endpoint.head,) = await self._ask(endpoint, [Call("eth_blockNumber", (), _parse_number)])
         except Retry as error:
             endpoint.note_failure(error, _now())
         except CallReverted:
-            return  # no node answers so: its head stays unknown
+            return  # a nonsensical response, so its head stays unknown
 
     async def _wait_for_heads(self) -> None:
         if self._watch is not None and not self._has_heads.is_set():
             with contextlib.suppress(TimeoutError):
                 await asyncio.wait_for(self._has_heads.wait(), min(FIRST_HEADS_S, self._timeout_s))
 
-    # ---- one endpoint
+    # ---- requests to one endpoint
 
     async def _ask_batches(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
-        """Ask in batches of the length that the endpoint serves, and wait when it has enough after some of them."""
+        """Send calls in batches of the size that the endpoint accepts. If it rate-limits us midway, wait and retry."""
         results: list[Any] = []
         while len(results) < len(calls):
             batch = calls[len(results) : len(results) + endpoint.get_batch(_now())]
@@ -263,18 +265,18 @@ class HttpRpc(Rpc):
         return results
 
     async def _ask_batch(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
-        """Ask for all calls at once, or for the halves of a batch that is refused in any form."""
+        """Send calls as one batch. If the endpoint rejects the batch, split it in half and send each half."""
         try:
             return await self._ask(endpoint, calls)
         except Retry as error:
             half = len(calls) // 2
-            if len(calls) > 2 and error.reason is Reason.RPC_TIMEOUT:  # two are not slow for being two
-                endpoint.note_batch(half, _now())  # the next attempt is shorter; waiting for both halves takes too long
+            if len(calls) > 2 and error.reason is Reason.RPC_TIMEOUT:  # splitting a pair would not make it faster
+                endpoint.note_batch(half, _now())  # shrink the next attempt; retrying now would take too long
             if not half or error.reason is not Reason.RPC_ERROR:
                 raise
         results = await self._ask_batch(endpoint, calls[:half]) + await self._ask_batch(endpoint, calls[half:])
-        if not any(map(_names_block, calls)):  # else another node may have answered the second half
-            endpoint.note_batch(len(calls) - half, _now())  # only now: a single call may have been at fault
+        if not any(map(_names_block, calls)):  # otherwise a lagging node may have caused the failure
+            endpoint.note_batch(len(calls) - half, _now())  # both halves worked, so the size was at fault
         return results
 
     async def _ask(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
@@ -286,7 +288,7 @@ class HttpRpc(Rpc):
             is_success = True
             return results
         except CallReverted:
-            is_success = True  # the node answered correctly
+            is_success = True  # a revert is a valid response
             raise
         except Retry as error:
             error.details.setdefault("host", endpoint.host)
@@ -300,17 +302,17 @@ class HttpRpc(Rpc):
         try:
             return await _exchange(self._session, endpoint.url, body)
         except (aiohttp.ClientPayloadError, aiohttp.ServerDisconnectedError) as error:
-            raise Retry(Reason.RPC_ERROR, "answer is cut off", error=type(error).__name__) from error
+            raise Retry(Reason.RPC_ERROR, "the response was cut off", error=type(error).__name__) from error
         except TimeoutError as error:
-            raise Retry(Reason.RPC_TIMEOUT, "ask node", seconds=self._timeout_s) from error
-        except (aiohttp.ClientError, OSError, ValueError) as error:  # ValueError: sent to what is no address
-            raise Retry(Reason.RPC_UNREACHABLE, "ask node", error=type(error).__name__) from error
+            raise Retry(Reason.RPC_TIMEOUT, "the RPC request timed out", seconds=self._timeout_s) from error
+        except (aiohttp.ClientError, OSError, ValueError) as error:  # ValueError: a redirect to an invalid URL
+            raise Retry(Reason.RPC_UNREACHABLE, "cannot reach the RPC endpoint", error=type(error).__name__) from error
 
 
 async def validate_chain_id(rpc: Rpc, chain_id: int) -> None:
-    """Raise Invalid(BAD_SETTING) unless a node is on that chain. Call it before anything is read or signed.
+    """Raise Invalid(BAD_SETTING) unless an endpoint has this chain id. Call it before reading or signing anything.
 
-    From then on, no endpoint of another chain is asked for anything else.
+    Afterwards, endpoints that serve another chain are not used.
     """
     if isinstance(rpc, HttpRpc):
         rpc.require_chain(chain_id)
@@ -323,19 +325,19 @@ async def validate_chain_id(rpc: Rpc, chain_id: int) -> None:
 
 
 def build_identification(chain_id: int) -> Call:
-    """Build the call that raises Retry(BAD_SETTING) on a node of another chain: another endpoint may be of ours."""
+    """Build an `eth_chainId` call that raises Retry(BAD_SETTING) on a mismatch, so that another endpoint is tried."""
 
     def parse(answer: Any) -> int:
         found = parse_quantity(answer)
         if found != chain_id:
-            raise Retry(Reason.BAD_SETTING, "RPC endpoint is of another chain", found=found, expected=chain_id)
+            raise Retry(Reason.BAD_SETTING, "the RPC endpoint serves another chain", found=found, expected=chain_id)
         return found
 
     return Call("eth_chainId", (), parse)
 
 
 def _names_block(call: Call) -> bool:
-    """Return whether a call is about a block that it names by its hash: a node has shown it."""
+    """Return whether a call refers to a block by hash, which means that some node already has that block."""
     return any(isinstance(param, dict) and "blockHash" in param for param in call.params)
 
 
@@ -344,10 +346,10 @@ def _parse_number(answer: Any) -> BlockNumber:
 
 
 async def _exchange(session: aiohttp.ClientSession, address: str, body: Any) -> Any:
-    """Post a request, and return the JSON that came back.
+    """POST a JSON-RPC request and return the parsed JSON response.
 
-    It is posted a second time when the server closes the connection instead: one that was kept may just have ended. And
-    it is posted again where a server sends us elsewhere: as browsers do, aiohttp would get that page, not post to it.
+    The request is repeated once if the server closes the connection, because a keep-alive connection may just have
+    expired. Redirects are followed by hand, because aiohttp would turn the POST into a GET.
     """
     url = URL(address)
     for hop in range(MAX_HOPS):
@@ -359,7 +361,7 @@ async def _exchange(session: aiohttp.ClientSession, address: str, body: Any) -> 
         except (aiohttp.ServerDisconnectedError, aiohttp.ClientOSError) as error:
             if hop or isinstance(error, aiohttp.ClientConnectorError):
                 raise
-    raise Retry(Reason.RPC_ERROR, "node's address leads from one to the next")
+    raise Retry(Reason.RPC_ERROR, "the RPC endpoint redirects too many times")
 
 
 async def _read_bounded(response: aiohttp.ClientResponse) -> bytes:
@@ -367,12 +369,12 @@ async def _read_bounded(response: aiohttp.ClientResponse) -> bytes:
     async for chunk in response.content.iter_any():
         content += chunk
         if len(content) > MAX_ANSWER_BYTES:
-            raise Retry(Reason.RPC_ERROR, "answer is too long", limit=MAX_ANSWER_BYTES)
+            raise Retry(Reason.RPC_ERROR, "the response is too long", limit=MAX_ANSWER_BYTES)
     return bytes(content)
 
 
 def _pick_failure(failures: Sequence[Retry]) -> Retry:
-    """Prefer what a node answered: it says more than another node's silence."""
+    """Choose the most informative of the endpoints' errors. An error response says more than a failed connection."""
     for reason in (Reason.LOW_BALANCE, Reason.RPC_ERROR, Reason.RATE_LIMITED):
         for failure in failures:
             if failure.reason is reason:

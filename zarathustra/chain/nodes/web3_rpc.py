@@ -1,7 +1,4 @@
-"""The nodes behind a user's own web3.py: its provider and its middleware answer our requests.
-
-It imports no web3: whoever has such an object has imported it.
-"""
+"""Adapter that sends our JSON-RPC requests through a user's own web3.py provider and middleware."""
 
 import asyncio
 import inspect
@@ -13,12 +10,12 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 
-# It looks for names of accounts, which we never send, and fails on a block's hash (web3 8.0).
+# The ENS middleware is left out: we never send names, and it fails on a block hash parameter (web3 8.0).
 NAME_SERVICE: Final = "ens_name_to_address"
 
 
 class Web3Rpc(Rpc):
-    """The nodes of a `Web3` or an `AsyncWeb3`. Answers are parsed as strictly as those of our own endpoints."""
+    """An `Rpc` over a user's `Web3` or `AsyncWeb3`. Responses are validated as strictly as in `HttpRpc`."""
 
     def __init__(self, w3: Any) -> None:
         self._w3 = w3
@@ -26,7 +23,7 @@ class Web3Rpc(Rpc):
         self._middleware = type(w3.middleware_onion)([layer for layer in layers if layer[1] != NAME_SERVICE])
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        """See `Rpc.call_many`. One call after the other: not every provider has batches."""
+        """Make the calls one by one, because not every web3.py provider supports batches."""
         return [read_results([call], _to_plain(await self._ask(call)))[0] for call in calls]
 
     async def _ask(self, call: Call) -> Any:
@@ -37,11 +34,13 @@ class Web3Rpc(Rpc):
             return await asyncio.to_thread(request, call.method, list(call.params))
         except Exception as error:
             cause = f"{type(error).__name__}: {error}"
-            raise Retry(Reason.RPC_UNREACHABLE, "ask web3's provider", method=call.method, error=cause) from error
+            raise Retry(
+                Reason.RPC_UNREACHABLE, "the web3.py provider failed", method=call.method, error=cause
+            ) from error
 
 
 def _to_plain(value: Any) -> Any:
-    """Return plain JSON: web3's middleware makes objects with attributes of it, and bytes of hashes."""
+    """Convert web3.py's `AttributeDict` and `HexBytes` values back to plain JSON."""
     if isinstance(value, Mapping):
         return {name: _to_plain(item) for name, item in value.items()}
     if isinstance(value, bytes):

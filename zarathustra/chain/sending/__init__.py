@@ -1,1 +1,1 @@
-"""Transactions of one key: their fees, their place among those that wait, and how they end."""
+"""Sending transactions from one account: fees, nonces, replacement and receipts."""

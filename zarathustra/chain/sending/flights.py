@@ -1,4 +1,4 @@
-"""One transaction on its way: what is sent, what is recorded before, and what is known of one nonce meanwhile."""
+"""Data types for the stages of a transaction: unsigned, about to be broadcast, pending and mined."""
 
 from collections.abc import Awaitable, Callable
 from dataclasses import dataclass, field
@@ -15,10 +15,11 @@ NO_VALUE: Final = Wei(0)
 
 @dataclass(frozen=True)
 class Transaction:
-    """A transaction to send; `to` None creates a contract.
+    """An unsigned transaction. If `to` is None, it deploys a contract.
 
-    `least_gas`: for a call that does more when the chain's state moves between its estimate and its block.
-    `max_gas`: for a call that runs untrusted code. If the estimate is higher, sending raises Invalid(GAS_CAP).
+    `least_gas` is a minimum gas limit, for calls whose cost can grow between the estimate and inclusion in a block.
+    `max_gas` is a maximum, for calls that run untrusted code: if the estimate exceeds it, sending raises
+    Invalid(GAS_CAP).
     """
 
     to: Address | None
@@ -30,7 +31,7 @@ class Transaction:
 
 @dataclass(frozen=True)
 class Intent:
-    """A transaction about to be broadcast. It is recorded first: after a crash it is known what may have been sent."""
+    """A signed transaction, recorded before its broadcast so that we know after a crash what may have been sent."""
 
     sender: Address
     nonce: int
@@ -48,51 +49,51 @@ class Mined:
 
 
 RecordIntent = Callable[[Intent], Awaitable[None]]
-"""Called before every broadcast. It may raise Retry, because another process uses the key: then nothing is sent."""
+"""Called before every broadcast. To prevent it, for example because another process uses the key, raise Retry."""
 
 
 @dataclass(frozen=True)
 class Sent:
-    """What was broadcast of one payment. All of it has one nonce, so at most one of the hashes is ever mined."""
+    """The transaction hashes broadcast for one payment. They share a nonce, so at most one can be mined."""
 
     nonce: int
     hashes: tuple[bytes, ...]
 
 
 class SentElsewhere(Retry):
-    """Another process has sent the payment, with another nonce: watch its transaction instead."""
+    """Another process has already sent this payment with a different nonce. Wait for that transaction instead."""
 
 
 class Journal(Protocol):
-    """Keeps what was broadcast of one payment, for all processes that try it: it must be made once."""
+    """Record of a payment's broadcasts, shared between processes, that makes the payment idempotent."""
 
     def read(self) -> Sent | None:
-        """Return what may have been mined; None if nothing was broadcast yet."""
+        """Return the transactions that were broadcast for this payment, or None if there are none yet."""
         ...
 
     async def record(self, intent: Intent) -> None:
-        """Add what is about to be broadcast. Raises SentElsewhere."""
+        """Record a transaction before its broadcast. Raises SentElsewhere if another process sent the payment."""
         ...
 
     def forget(self, sent: Sent) -> None:
-        """Forget what can never be mined, unless another process has added to it meanwhile."""
+        """Remove transactions that can no longer be mined, unless another process has added one in the meantime."""
         ...
 
 
 @dataclass
 class Flight:
-    """One nonce between allocation and receipt. Any of the hashes that were broadcast for it may be mined."""
+    """A pending transaction: one nonce and every hash broadcast for it, any of which may be mined."""
 
     transaction: Transaction
     nonce: int
     gas: int
     fees: Fees
     hashes: list[bytes] = field(default_factory=list)
-    sent_at: BlockNumber | None = None  # the head when it was first watched, or sent again
+    sent_at: BlockNumber | None = None  # latest block when we began to wait, or last rebroadcast
     journal: Journal | None = None
-    odd_since: float | None = None  # since when nodes contradict each other, or what was sent
+    odd_since: float | None = None  # when the node's nonce count first disagreed with ours
 
     def note(self, transaction_hash: bytes) -> None:
-        """Note a hash that may be mined from now on."""
+        """Add the hash of a broadcast that may be mined."""
         if transaction_hash not in self.hashes:
             self.hashes.append(transaction_hash)

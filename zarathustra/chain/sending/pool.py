@@ -1,10 +1,10 @@
-"""What the nodes know of one account's transactions: the state that decides what to send next.
+"""Queries for an account's nonces, pending transactions and receipts, and for current gas fees.
 
-Clients have no common words or codes for why they refuse a transaction. So nobody reads their words: it is asked
-whether they know the transaction, and how far the account's nonces are mined or waiting.
+Clients have no standard messages or codes for rejecting a transaction, so we never parse them. Instead we ask whether
+the node knows the transaction, and what the account's mined and pending nonces are.
 
-While geth indexes its transactions, it answers an error in place of null for one that it does not find. So a refusal
-means "none that I know of yet": no receipt, and nothing about whether the transaction exists.
+While geth builds its transaction index, it returns an error instead of null for an unknown hash. We treat that as "no
+receipt yet", and as no evidence of whether the transaction exists.
 """
 
 from collections.abc import Sequence
@@ -23,11 +23,11 @@ from zarathustra.core.types import Address, BlockNumber, Wei
 
 PENDING: Final = "pending"
 BASE_FEE_HEADROOM: Final = 2  # the base fee doubles in six full blocks
-LEAST_TIP: Final = 10**6  # geth's blocks have no transaction that pays less; other nodes name 0 where many pay none
+LEAST_TIP: Final = 10**6  # geth's minimum priority fee; other nodes may suggest 0
 
 
 class FoundReceipt(NamedTuple):
-    """The receipt of a transaction that is in a block."""
+    """The receipt of a mined transaction, with its status and logs."""
 
     receipt: Receipt
     has_succeeded: bool
@@ -35,22 +35,22 @@ class FoundReceipt(NamedTuple):
 
 
 class Progress(NamedTuple):
-    """What became of the transactions of one nonce."""
+    """The state of a pending transaction: its receipt if mined, the account's nonce, and the latest block."""
 
     found: FoundReceipt | None
-    mined_count: int  # of the account's transactions: the next nonce to be mined
-    block: BlockNumber  # the head
+    mined_count: int  # the account's transaction count, which is the next nonce to be mined
+    block: BlockNumber  # the latest block
 
 
 class AccountView:
-    """Reads one account's nonces and transactions. All methods raise Retry when no node answers."""
+    """Reads one account's nonces and transactions. All methods raise Retry if no node responds."""
 
     def __init__(self, rpc: Rpc, address: Address) -> None:
         self._rpc = rpc
         self._address: Any = address  # web3.py has its own type for the same 20 bytes
 
     async def is_any_known(self, hashes: Sequence[bytes]) -> bool | None:
-        """Return whether a node has one of these transactions, waiting or mined; None if it cannot tell yet."""
+        """Return whether the node knows any of these transactions, pending or mined, or None if it cannot tell yet."""
         calls = [Call("eth_getTransactionByHash", (format_data(item),), _parse_presence) for item in hashes]
         try:
             return any(await self._rpc.call_many(calls))
@@ -58,24 +58,24 @@ class AccountView:
             return None
 
     async def count_mined(self) -> int:
-        """Return the account's next nonce after all its mined transactions."""
+        """Return the account's transaction count at the latest block, which is the next nonce to be mined."""
         return await self._rpc.w3.eth.get_transaction_count(self._address, LATEST)
 
     async def count_pending(self) -> int:
-        """Return the account's next nonce after those that wait without a gap, as far as the node tells."""
+        """Return the account's transaction count including pending transactions, as far as the node knows them."""
         try:
             return await self._rpc.w3.eth.get_transaction_count(self._address, PENDING)
-        except Refused:  # some providers do not have that tag
+        except Refused:  # some providers do not support the "pending" tag
             return await self.count_mined()
 
     async def fetch_balance(self) -> Wei:
-        """Return the account's balance at the head."""
+        """Return the account's ETH balance at the latest block."""
         return Wei(await self._rpc.w3.eth.get_balance(self._address, LATEST))
 
     async def fetch_fees(self) -> Fees:
-        """Return the fees with which a transaction is mined soon.
+        """Return EIP-1559 fees that should get a transaction mined soon.
 
-        Some clients have no method for the tip, or answer null: what gas costs has the tip in it.
+        If the node does not support `eth_maxPriorityFeePerGas`, the priority fee is the gas price minus the base fee.
         """
         base = Call("eth_getBlockByNumber", (LATEST, False), _parse_base_fee)
         try:
@@ -89,7 +89,7 @@ class AccountView:
         return Fees(Wei(base_fee * BASE_FEE_HEADROOM + tip), Wei(tip))
 
     async def fetch_progress(self, hashes: Sequence[bytes]) -> Progress:
-        """Return what became of these transactions, all of one nonce."""
+        """Look for a receipt of any of these transactions, which share a nonce, and read the account's nonce."""
         receipts = [Call("eth_getTransactionReceipt", (format_data(item),), parse_receipt) for item in hashes]
         account = [
             Call("eth_getTransactionCount", (format_data(self._address), LATEST), parse_quantity),
@@ -97,7 +97,7 @@ class AccountView:
         ]
         try:
             *answers, count, block = await self._rpc.call_many([*receipts, *account])
-        except Refused:  # one that is not found hides the one that is
+        except Refused:  # an error for one unknown hash fails the whole batch
             answers = [await self._fetch_if_any(call) for call in receipts]
             count, block = await self._rpc.call_many(account)
         found = next((receipt for receipt in answers if receipt is not None), None)
@@ -112,7 +112,7 @@ class AccountView:
 
 
 def parse_receipt(answer: Any) -> FoundReceipt | None:
-    """Parse a receipt; None when there is none, or when its transaction still waits. Raises Retry(RPC_ERROR)."""
+    """Parse a transaction receipt. Return None if the transaction is unknown or pending. Raises Retry(RPC_ERROR)."""
     if answer is None or parse_field(answer, "blockNumber") is None:
         return None
     receipt = Receipt(
@@ -125,7 +125,7 @@ def parse_receipt(answer: Any) -> FoundReceipt | None:
 
 
 def parse_hash_of(expected: bytes) -> Parse:
-    """Parse the answer to a broadcast: nothing but the transaction's own hash says that it was taken."""
+    """Build a parser for `eth_sendRawTransaction` that accepts only the expected transaction hash as success."""
 
     def parse(answer: Any) -> bytes:
         sent = parse_data(answer, length=32)

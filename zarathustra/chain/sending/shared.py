@@ -1,8 +1,8 @@
-"""Sends together what is sent in the same moment: at a new block, several certificates may be due.
+"""Batches concurrent items into one transaction. Several certificates can become due in the same block.
 
-thing ─┐
-thing ─┼─ same turn of the event loop ─▶ one transaction ─▶ to each the receipt, with its part of the gas
-thing ─┘                                        ╰─ fails: each is sent alone, and gets its own error
+item ─┐
+item ─┼─ same event loop iteration ─▶ one transaction ─▶ each caller gets the receipt, with its share of gas
+item ─┘                                      ╰─ on failure, each item is sent alone and gets its own error
 """
 
 import asyncio
@@ -19,48 +19,48 @@ T = TypeVar("T")
 
 @dataclass
 class _Batch(Generic[T]):
-    """What is sent together. `sending` starts when nothing can join any more."""
+    """Items that share one transaction. `sending` is its task, which starts once the batch is closed."""
 
-    things: list[T] = field(default_factory=list)
+    items: list[T] = field(default_factory=list)
     waiting: int = 0
     sending: asyncio.Task[Receipt] | None = None
 
 
 class SharedSender(Generic[T]):
-    """Sends things of one kind, in fewer transactions than things. Safe for concurrent use."""
+    """Merges items that are submitted concurrently into one transaction. Safe for concurrent use."""
 
     def __init__(self, send: Callable[[Sequence[T]], Awaitable[Receipt]], *, most: int) -> None:
-        """`send` makes one transaction for up to `most` things: all of them take effect, or none."""
+        """`send` must submit up to `most` items in one atomic transaction."""
         self._send = send
         self._most = most
         self._open: _Batch[T] = _Batch()
 
     async def send(self, thing: T) -> Receipt:
-        """Return once it is mined. Raises as `send` does for this thing alone."""
+        """Send an item and return the receipt once it is mined. Raises only errors that this item causes by itself."""
         batch = self._join(thing)
         try:
-            await asyncio.sleep(0)  # the others' turn to join
+            await asyncio.sleep(0)  # let concurrent callers join
             if self._open is batch:
                 self._open = _Batch()
-            if len(batch.things) > 1:
+            if len(batch.items) > 1:
                 with suppress(ZarathustraError):
                     return await self._send_together(batch)
         finally:
             batch.waiting -= 1
             if batch.sending is not None and not batch.waiting:
-                batch.sending.cancel()  # nobody waits for it
+                batch.sending.cancel()  # no caller is waiting any more
         return await self._send([thing])
 
     def _join(self, thing: T) -> _Batch[T]:
-        if len(self._open.things) == self._most:
+        if len(self._open.items) == self._most:
             self._open = _Batch()
-        self._open.things.append(thing)
+        self._open.items.append(thing)
         self._open.waiting += 1
         return self._open
 
     async def _send_together(self, batch: _Batch[T]) -> Receipt:
         if batch.sending is None:
-            batch.sending = asyncio.ensure_future(self._send(batch.things))
-        await asyncio.wait({batch.sending})  # not `await batch.sending`: who is cancelled must not end it
+            batch.sending = asyncio.ensure_future(self._send(batch.items))
+        await asyncio.wait({batch.sending})  # unlike a plain await, a cancelled caller does not cancel the task
         receipt = batch.sending.result()
-        return replace(receipt, gas_used=receipt.gas_used // len(batch.things))
+        return replace(receipt, gas_used=receipt.gas_used // len(batch.items))

@@ -1,13 +1,13 @@
-"""Transactions of one key: simulate, sign, send, raise the fees until mined.
+"""Sends transactions from one account: simulate, sign, broadcast, and bump the fees until mined.
 
-simulate ─ refused → Invalid(REVERTED, error=…), nothing was sent
+simulate ─ reverts → Invalid(REVERTED, error=…), and nothing is sent
    │
-allocate nonce ─ sign ─ record intent ─ broadcast          under a lock: nonces are sent in order
-   │                                       └─ refused → ask the chain: is the transaction known? is its nonce used?
-   │                                                    is another one waiting? then the same nonce, fees + 12.5 %
-   │                                                    do earlier nonces wait? then it waits until one is mined
-watch ─ receipt → status 1: done · status 0: Invalid(REVERTED)
-   └─ stuck for N blocks → same nonce, fees + 12.5 %, record intent, broadcast again
+allocate nonce ─ sign ─ record intent ─ broadcast      under a lock, so that nonces go out in order
+   │                                       └─ rejected → is the transaction known, or its nonce already used?
+   │                                                     is another pending with this nonce? fees +12.5%
+   │                                                     are earlier nonces pending? wait until one is mined
+wait ─ receipt → status 1: done; status 0: Invalid(REVERTED)
+   └─ stuck for N blocks → same nonce, fees +12.5%, record intent, broadcast again
 """
 
 import asyncio
@@ -41,37 +41,37 @@ if TYPE_CHECKING:
 
 __all__ = ["DEFAULT_POLL_S", "NO_VALUE", "Fees", "Intent", "Mined", "Sender", "Transaction"]
 
-GAS_MARGIN_PERCENT: Final = 25  # state moves between estimate and inclusion; unused gas is not paid
+GAS_MARGIN_PERCENT: Final = 25  # the state can change before inclusion, and unused gas is free
 DEFAULT_STUCK_BLOCKS: Final = 3
 DEFAULT_POLL_S: Final = 1.0
-DEFAULT_PATIENCE_S: Final = 30.0  # nodes count a nonce before they serve its receipt, and some are behind others
-DEFAULT_MAX_FEE: Final = Wei(500 * 10**9)  # per gas; high fees must not empty the operator's account
-MAX_BROADCASTS: Final = 30  # of one replacement: 1.125^30 is 34 times the first fee
-# Refusals in a row for which the chain's state gives no reason. The pool may be full, or want more than the market's
-# fees: 1.125^8 is 2.6 times as much. Anything else does not change by paying more.
+DEFAULT_PATIENCE_S: Final = 30.0  # a nonce can show before its receipt does, and some nodes lag
+DEFAULT_MAX_FEE: Final = Wei(500 * 10**9)  # per gas; a fee spike must not drain the operator's account
+MAX_BROADCASTS: Final = 30  # for one replacement; 1.125^30 is 34 times the first fee
+# Consecutive rejections that the chain's state does not explain. The mempool may be full or demand a higher fee, so we
+# go up to 1.125^8 = 2.6 times the fee. Beyond that, paying more is unlikely to help.
 MAX_UNEXPLAINED: Final = 8
 
-MAX_RESTARTS: Final = 5  # each means that another process used the nonce; with one sender per key, at most one
+MAX_RESTARTS: Final = 5  # retries after another process used our nonce
 TRANSFER_GAS: Final = 21_000
-NO_NONCE: Final = -1  # before one is allocated
+NO_NONCE: Final = -1  # no nonce has been allocated yet
 
-# After these, nobody knows whether a node took the transaction.
-_LOST_ANSWERS: Final = frozenset({Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT, Reason.RATE_LIMITED})
+# After these errors, we cannot know whether a node accepted the transaction.
+_NO_RESPONSE: Final = frozenset({Reason.RPC_UNREACHABLE, Reason.RPC_TIMEOUT, Reason.RATE_LIMITED})
 
 
-class NonceTaken(Exception):  # noqa: N818  # never leaves a sender: `send` starts again with a new nonce
-    """Another transaction of this key was mined with the nonce. `next_nonce`: the first free one, if it is known."""
+class NonceTaken(Exception):  # noqa: N818  # internal: `send` retries with a new nonce
+    """A different transaction from this account was mined with our nonce. `next_nonce` is the next free one."""
 
     def __init__(self, next_nonce: int | None = None) -> None:
         self.next_nonce = next_nonce
 
 
-class _Crowded(Retry):
-    """The pool has earlier transactions of this key, and does not take one more."""
+class _MempoolLimit(Retry):
+    """The mempool rejected a transaction while earlier transactions from this account are still pending."""
 
 
 class Signer(Protocol):
-    """Signs transactions: eth_account's `LocalAccount`, or a hardware wallet behind the same two names."""
+    """A transaction signer: eth_account's `LocalAccount`, or a hardware wallet with the same interface."""
 
     @property
     def address(self) -> str:
@@ -79,15 +79,14 @@ class Signer(Protocol):
         ...
 
     def sign_transaction(self, transaction_dict: dict[str, Any]) -> Any:
-        """Return an object with `raw_transaction` and `hash`."""
+        """Sign a transaction, and return an object with `raw_transaction` and `hash`."""
         ...
 
 
 class Sender:
-    """Sends the transactions of one key. Safe for concurrent use.
+    """Sends transactions from one account and manages its nonces. Safe for concurrent use.
 
-    Nothing else may use the key's nonces: create one sender per key. `on_intent` is called before every broadcast.
-    The secret key is never logged.
+    Create only one sender per key. `on_intent` is called before every broadcast. The secret key is never logged.
     """
 
     def __init__(
@@ -102,7 +101,7 @@ class Sender:
         patience_s: float = DEFAULT_PATIENCE_S,
         max_fee: Wei = DEFAULT_MAX_FEE,
     ) -> None:
-        """`signer`: a secret key, or what signs with one."""
+        """`signer` is either a raw secret key or a `Signer`."""
         self._rpc = rpc
         self._account = _load_account(signer) if isinstance(signer, bytes) else signer
         self._view = AccountView(rpc, self.address)
@@ -113,9 +112,9 @@ class Sender:
         self._patience_s = patience_s
         self._max_fee = max_fee
         self._lock = asyncio.Lock()
-        self._next_nonce: int | None = None  # None: ask the chain first
+        self._next_nonce: int | None = None  # None: read it from the chain
         self._in_flight: set[int] = set()
-        self._pause: asyncio.Task[None] | None = None  # until the next poll
+        self._pause: asyncio.Task[None] | None = None  # shared sleep until the next poll
 
     @property
     def address(self) -> Address:
@@ -123,44 +122,48 @@ class Sender:
         return Address(bytes.fromhex(self._account.address[2:]))
 
     async def simulate(self, transaction: Transaction) -> bytes:
-        """Return what the call would return at the head. Raises Invalid(REVERTED) with the error's name as `error`."""
-        with explain_reverts("simulate transaction"):
+        """Run a transaction with `eth_call` at the latest block. Raises Invalid(REVERTED) with the error's name."""
+        with explain_reverts("the transaction would revert"):
             return bytes(await self._rpc.w3.eth.call(self._to_request(transaction), LATEST))
 
     async def send(self, transaction: Transaction, *, may_restart: bool = True) -> Mined:
-        """Simulate, send, and return once mined. Once it is sent there is no time limit, whether a node answers or not.
+        """Simulate and send a transaction, and wait until it is mined. After the broadcast there is no timeout.
 
-        When another transaction of the key takes the nonce, it is sent with the next one; not with `may_restart` False,
-        for a call that must not happen twice: the other transaction may be the same call by an earlier process.
+        If another transaction from this account takes the nonce, this one is sent again with the next nonce. Pass
+        `may_restart=False` for a call that must not happen twice: the other transaction may be the same call, sent by
+        an earlier process.
 
-        Pools bound how many transactions of an account wait: of one that is delegated (EIP-7702), they take one. So
-        what is refused while earlier ones wait is offered again when one of them is mined.
+        Mempools limit an account's pending transactions, to just one for an EIP-7702 delegated account. A transaction
+        that is rejected while earlier ones are pending is therefore retried when one of them is mined.
 
-        Raises Invalid(REVERTED) when the simulation or the mined transaction reverts, Retry when no node accepts it,
-        and with the fact `is_nonce_taken` when the nonce was taken. Cancelling stops only the watch: the transaction
-        may still be mined, or be replaced by the next one.
+        Raises Invalid(REVERTED) if the simulation or the mined transaction reverts. Raises Retry if no node accepts the
+        transaction, or, with the detail `is_nonce_taken`, if its nonce was taken. Cancelling only stops the wait: the
+        transaction may still be mined, or be replaced by the next one.
         """
         for _ in range(MAX_RESTARTS if may_restart else 1):
             with suppress(NonceTaken):
-                return await self._fly(transaction)
+                return await self._send_new(transaction)
         sender = format_data(self.address)
         raise Retry(Reason.RPC_ERROR, "another process uses this key's nonces", sender=sender, is_nonce_taken=True)
 
     async def send_once(self, transaction: Transaction, journal: Journal) -> Mined:
-        """Send a payment, or go on with what other processes sent of it: it is mined once. Raises as `send`.
+        """Send a payment idempotently: if the journal shows an earlier broadcast, resume it. Raises like `send`.
 
-        `transaction` may differ from theirs, by what does not change the payment: it replaces what is not mined yet.
+        `transaction` may differ from the earlier one in details that do not affect the payment. It replaces the earlier
+        one if that is still pending.
         """
         for _ in range(MAX_RESTARTS):
             sent = journal.read()
             try:
-                return await (self._take_up(transaction, sent, journal) if sent else self._fly(transaction, journal))
+                return await (
+                    self._resume(transaction, sent, journal) if sent else self._send_new(transaction, journal)
+                )
             except NonceTaken:
                 if sent is not None:
                     journal.forget(sent)
             except SentElsewhere:
                 pass
-            except (Invalid, Refused):  # too few coins for a second payment, if the first was mined just now
+            except (Invalid, Refused):  # the balance may be too low because the first payment was just mined
                 mined = await self.find_mined(journal)
                 if mined is None:
                     raise
@@ -168,7 +171,7 @@ class Sender:
         raise Retry(Reason.RPC_ERROR, "other programs use this key's nonces", sender=format_data(self.address))
 
     async def find_mined(self, journal: Journal) -> Mined | None:
-        """Return the payment if it is mined already, by whatever process."""
+        """Return the payment in the journal if it has been mined successfully, whichever process sent it."""
         sent = journal.read()
         found = (await self._view.fetch_progress(sent.hashes)).found if sent else None
         return Mined(found.receipt, found.logs) if found and found.has_succeeded else None
@@ -180,12 +183,12 @@ class Sender:
 
     # ---- nonces
 
-    async def _fly(self, transaction: Transaction, journal: Journal | None = None) -> Mined:
-        """Take one nonce from allocation to receipt."""
-        return await self._land(await self._take_off(transaction, journal))
+    async def _send_new(self, transaction: Transaction, journal: Journal | None = None) -> Mined:
+        """Broadcast a transaction with a new nonce, and wait for its receipt."""
+        return await self._confirm(await self._submit(transaction, journal))
 
-    async def _take_up(self, transaction: Transaction, sent: Sent, journal: Journal) -> Mined:
-        """Take the nonce of another process to its receipt. Raises NonceTaken if it paid nothing."""
+    async def _resume(self, transaction: Transaction, sent: Sent, journal: Journal) -> Mined:
+        """Wait for a payment that another process broadcast. Raises NonceTaken if it reverted or was replaced."""
         progress = await self._view.fetch_progress(sent.hashes)
         if progress.found is not None:
             if not progress.found.has_succeeded:
@@ -197,10 +200,10 @@ class Sender:
             if progress.mined_count <= flight.nonce and await self._view.is_any_known(sent.hashes) is False:
                 await self._broadcast(flight)
             self._in_flight.add(flight.nonce)
-        return await self._land(flight)
+        return await self._confirm(flight)
 
-    async def _land(self, flight: Flight) -> Mined:
-        """Watch a flight up to its receipt. After any failure the next nonce is read from the chain."""
+    async def _confirm(self, flight: Flight) -> Mined:
+        """Wait for a pending transaction's receipt. After any failure, the next nonce is read from the chain again."""
         try:
             return await self._watch(flight)
         except BaseException:
@@ -209,8 +212,11 @@ class Sender:
         finally:
             self._in_flight.discard(flight.nonce)
 
-    async def _take_off(self, transaction: Transaction, journal: Journal | None) -> Flight:
-        """Simulate and launch, and do both again when the pool first wants one of those in flight to land."""
+    async def _submit(self, transaction: Transaction, journal: Journal | None) -> Flight:
+        """Simulate and broadcast a transaction.
+
+        If the mempool limits this account, retry after an earlier one is mined.
+        """
         while True:
             _, gas, fees = await asyncio.gather(
                 self.simulate(transaction), self._estimate_gas(transaction), self._view.fetch_fees()
@@ -218,23 +224,23 @@ class Sender:
             try:
                 flight = Flight(transaction, NO_NONCE, gas, fees.capped(self._max_fee), journal=journal)
                 return await self._launch(flight)
-            except _Crowded:
-                await self._wait_for_landing()  # without the lock: those in flight may need it
+            except _MempoolLimit:
+                await self._wait_for_any_pending()  # outside the lock, which pending transactions may need
 
-    async def _wait_for_landing(self) -> None:
-        """Wait until one of the transactions in flight is mined or given up."""
+    async def _wait_for_any_pending(self) -> None:
+        """Wait until one of this sender's pending transactions is mined or abandoned."""
         waiting = frozenset(self._in_flight)
         while waiting and waiting <= self._in_flight:
             await self._wait_for_poll()
 
     async def _launch(self, flight: Flight) -> Flight:
-        """Allocate a nonce and broadcast; on failure the nonce is free again."""
+        """Allocate a nonce and broadcast the transaction. The nonce is released if that fails."""
         async with self._lock:
             flight.nonce = await self._find_nonce()
             try:
                 await self._broadcast(flight)
             except BaseException as error:
-                # Behind one URL are many nodes: the next one to be asked may still count too few.
+                # Keep the count that we saw: the provider's next node may lag and report a lower one.
                 self._next_nonce = error.next_nonce if isinstance(error, NonceTaken) else None
                 raise
             self._in_flight.add(flight.nonce)
@@ -243,8 +249,8 @@ class Sender:
 
     async def _find_nonce(self) -> int:
         if self._next_nonce is None:
-            # Counts mined transactions only: an earlier process's pending one is replaced, not waited for. But one may
-            # only seem to wait, on a node that is behind others.
+            # Use the mined count, so that a pending transaction of an earlier process is replaced instead of awaited. A
+            # lagging node can make a mined transaction look pending, so check once more in that case.
             mined = await self._view.count_mined()
             if not self._in_flight and await self._view.count_pending() > mined:
                 await self._wait_for_poll()
@@ -257,10 +263,11 @@ class Sender:
     # ---- sending
 
     async def _broadcast(self, flight: Flight) -> None:
-        """Send the transaction at its fees, or at the lowest higher ones that the pool accepts.
+        """Broadcast a transaction, bumping its fees until the mempool accepts it.
 
-        Returns when it was sent, or may have been: then the watch finds out. Raises Retry when no node takes it, and
-        _Crowded when the cause may be those before it: it cannot be mined before them, whatever it pays.
+        Also returns if the outcome is unknown, because polling for the receipt will settle that. Raises Retry if no
+        node accepts it. Raises _MempoolLimit if earlier pending transactions may be the cause, since higher fees cannot
+        overtake them.
         """
         unexplained = 0
         for _ in range(MAX_BROADCASTS):
@@ -276,23 +283,23 @@ class Sender:
                 flight.note(transaction_hash)
                 return
             except Retry as error:
-                if await self._is_taken(flight, transaction_hash, error):
+                if await self._may_be_mined(flight, transaction_hash, error):
                     flight.note(transaction_hash)
                     return
                 is_replacing = await self._is_nonce_waiting(flight)
                 if not is_replacing and any(nonce < flight.nonce for nonce in self._in_flight):
-                    raise _Crowded(error.reason, error.message, **error.details) from error
+                    raise _MempoolLimit(error.reason, error.message, **error.details) from error
                 unexplained = 0 if is_replacing else unexplained + 1
                 if unexplained > MAX_UNEXPLAINED or not await self._may_pay_more(flight):
                     raise
             flight.fees = flight.fees.bumped().capped(self._max_fee)
-        raise Retry(Reason.RPC_ERROR, "replace pending transaction", nonce=flight.nonce)
+        raise Retry(Reason.RPC_ERROR, "could not replace the pending transaction", nonce=flight.nonce)
 
-    async def _is_taken(self, flight: Flight, transaction_hash: bytes, error: Retry) -> bool:
-        """Return whether this transaction, or an earlier one of the flight, may be mined despite the failure.
+    async def _may_be_mined(self, flight: Flight, transaction_hash: bytes, error: Retry) -> bool:
+        """After a failed broadcast, return whether this transaction, or an earlier version of it, may still be mined.
 
-        Raises `NonceTaken` when another process's transaction was mined, and the failure itself when no node has this
-        transaction and none of them refused it.
+        Raises NonceTaken if another process's transaction was mined with the nonce. Re-raises `error` if no response
+        arrived and the node does not know the transaction.
         """
         try:
             is_known = await self._view.is_any_known([transaction_hash])
@@ -300,23 +307,23 @@ class Sender:
                 return True
             mined_count = await self._view.count_mined()
         except Retry:
-            if error.reason in _LOST_ANSWERS:
-                return True  # and now nobody can tell
+            if error.reason in _NO_RESPONSE:
+                return True  # the outcome is unknown
             raise
         if mined_count > flight.nonce:
             if flight.hashes or is_known is None:
-                return True  # this or an earlier broadcast of the nonce may be what was mined: the watch finds out
+                return True  # one of our broadcasts may be the mined one; polling will tell
             raise NonceTaken(mined_count) from error
-        if error.reason in _LOST_ANSWERS:
+        if error.reason in _NO_RESPONSE:
             raise error
         return False
 
     async def _is_nonce_waiting(self, flight: Flight) -> bool:
-        """Return whether a transaction of this nonce waits in the pool: only higher fees replace it."""
+        """Return whether a transaction with this nonce is already pending, so that only higher fees can replace it."""
         return await self._view.count_pending() > flight.nonce
 
     async def _may_pay_more(self, flight: Flight) -> bool:
-        """Return whether the fees may still be raised, and whether the account holds what it offers now."""
+        """Return whether the fees are below the cap and the account can afford the transaction at its current fees."""
         cost = flight.transaction.value + flight.gas * flight.fees.max_fee
         return flight.fees.max_fee < self._max_fee and await self._view.fetch_balance() >= cost
 
@@ -336,10 +343,10 @@ class Sender:
         signed = self._account.sign_transaction(fields)
         return bytes(signed.raw_transaction), bytes(signed.hash)
 
-    # ---- watching
+    # ---- waiting for the receipt
 
     async def _watch(self, flight: Flight) -> Mined:
-        """Wait for a receipt of any of the hashes; raise the fees when none comes. Nodes may fail meanwhile."""
+        """Poll for a receipt, and bump the fees if the transaction is stuck. Node failures are retried forever."""
         while True:
             try:
                 mined = await self._check_progress(flight)
@@ -350,32 +357,32 @@ class Sender:
             await self._wait_for_poll()
 
     async def _wait_for_poll(self) -> None:
-        """Wait for the next poll. All transactions in flight have it in common, so that they ask together."""
+        """Sleep until the next poll. All pending transactions share one timer, so that their requests are batched."""
         if self._pause is None or self._pause.done():
             self._pause = asyncio.create_task(asyncio.sleep(self._poll_s))
-        await asyncio.wait({self._pause})  # not `await self._pause`: one that is cancelled must not wake the others
+        await asyncio.wait({self._pause})  # unlike a plain await, a cancelled caller does not cancel the timer
 
     async def _check_progress(self, flight: Flight) -> Mined | None:
         progress = await self._view.fetch_progress(flight.hashes)
         if progress.found is not None:
-            return await self._judge_receipt(progress.found, flight)
+            return await self._handle_receipt(progress.found, flight)
         sent_at = flight.sent_at = progress.block if flight.sent_at is None else flight.sent_at
         if progress.mined_count != flight.nonce and progress.mined_count not in self._in_flight:
-            await self._judge_odd_count(flight, progress.mined_count)
+            await self._handle_nonce_mismatch(flight, progress.mined_count)
         elif progress.block - sent_at >= self._stuck_blocks:
             flight.sent_at = progress.block
             await self._send_again(flight)
         return None
 
-    async def _judge_odd_count(self, flight: Flight, mined_count: int) -> None:
-        """Handle a transaction count of the account that matches none of this sender's nonces.
+    async def _handle_nonce_mismatch(self, flight: Flight, mined_count: int) -> None:
+        """Handle an account nonce that matches none of this sender's pending transactions.
 
-        The node may only be behind, so wait for `patience_s` first. If the count is above this nonce, the nonce was
-        used, but the node has no receipt for our hashes: receipts can be late, and sending again could act twice. So
-        another process used it only if the node knows none of our transactions either. If the count is below, a
-        reorganisation dropped an earlier transaction, and this one cannot be mined before another one takes that nonce.
+        The node may just be lagging, so first wait for `patience_s`. A higher count means that our nonce was used
+        although we have no receipt. Receipts can be late and resending could act twice, so we conclude that another
+        process used the nonce only if the node knows none of our hashes. A lower count means that a reorg dropped an
+        earlier transaction, and the gap must be filled before this one can be mined.
         """
-        if not self._is_odd_for_long(flight):
+        if not self._is_patience_over(flight):
             return
         if mined_count > flight.nonce:
             if await self._view.is_any_known(flight.hashes) is not False:
@@ -384,45 +391,45 @@ class Sender:
         await self._fill_gap(mined_count, flight.fees)
         flight.odd_since = None
 
-    def _is_odd_for_long(self, flight: Flight) -> bool:
+    def _is_patience_over(self, flight: Flight) -> bool:
         now = asyncio.get_running_loop().time()
         flight.odd_since = now if flight.odd_since is None else flight.odd_since
         return now - flight.odd_since >= self._patience_s
 
     async def _fill_gap(self, nonce: int, fees: Fees) -> None:
-        """Send an empty transaction to the own address with that nonce."""
+        """Fill a nonce gap with an empty transaction to our own address."""
         filler = Flight(Transaction(self.address, b""), nonce, TRANSFER_GAS, fees)
         async with self._lock:
-            with suppress(NonceTaken):  # then there is no gap any more
+            with suppress(NonceTaken):  # the gap is already closed
                 await self._broadcast(filler)
 
     async def _send_again(self, flight: Flight) -> None:
-        """Raise the fees; at the limit send the same bytes, because a pool may have dropped them."""
+        """Rebroadcast with higher fees. At the fee cap, resend it unchanged in case the mempool dropped it."""
         if flight.fees.max_fee < self._max_fee:
             fees = await self._view.fetch_fees()
             flight.fees = flight.fees.bumped().raised_to(fees).capped(self._max_fee)
         await self._broadcast(flight)
 
-    async def _judge_receipt(self, found: FoundReceipt, flight: Flight) -> Mined:
+    async def _handle_receipt(self, found: FoundReceipt, flight: Flight) -> Mined:
         if not found.has_succeeded:
             raise await self._explain_failure(flight, found.receipt.block_number)
         self._rpc.require_block(found.receipt.block_number)
         return Mined(found.receipt, found.logs)
 
     async def _explain_failure(self, flight: Flight, block: BlockNumber) -> Invalid:
-        """Find why a transaction failed: not in the receipt, but the same call on its block usually fails alike.
+        """Find out why a mined transaction reverted by replaying it at its block, since receipts have no revert data.
 
-        Nodes refuse the call in other words than a revert when its gas or the account's money does not suffice, or when
-        they lack the block's state: for good, or for a moment.
+        The replay can fail without a revert if gas or balance is too low, or if the node lacks that block's state. This
+        may be temporary, so it is retried for `patience_s`.
         """
         try:
             await self._rpc.w3.eth.call(self._to_request(flight.transaction), block)
         except CallReverted as error:
-            return explain_revert(error, "mine transaction")
+            return explain_revert(error, "the mined transaction reverted")
         except Refused:
-            if not self._is_odd_for_long(flight):
+            if not self._is_patience_over(flight):
                 raise
-        return Invalid(Reason.REVERTED, "mine transaction", error="UnknownError", block=block)
+        return Invalid(Reason.REVERTED, "the mined transaction reverted", error="UnknownError", block=block)
 
     # ---- node
 
@@ -431,15 +438,15 @@ class Sender:
         return {**request, "value": transaction.value}  # type: ignore[typeddict-item]  # web3.py has its own Wei
 
     async def _estimate_gas(self, transaction: Transaction) -> int:
-        # At the head, like the simulation. By default some nodes estimate on top of pending transactions. One that an
-        # earlier process left there, and that this transaction replaces, would make them refuse.
-        with explain_reverts("estimate gas"):
+        # Estimate at the latest block, like the simulation. Some nodes default to the pending state, where an earlier
+        # process's transaction, which this one replaces, could make the estimate revert.
+        with explain_reverts("the gas estimate reverted"):
             gas = await self._rpc.w3.eth.estimate_gas(self._to_request(transaction), LATEST)
         limit = max(transaction.least_gas, gas * (100 + GAS_MARGIN_PERCENT) // 100)
         if transaction.max_gas is None:
             return limit
         if gas > transaction.max_gas:
-            raise Invalid(Reason.GAS_CAP, "estimate gas", needed=gas, cap=transaction.max_gas)
+            raise Invalid(Reason.GAS_CAP, "the call needs too much gas", needed=gas, cap=transaction.max_gas)
         return min(limit, transaction.max_gas)
 
 

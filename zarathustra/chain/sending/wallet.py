@@ -1,7 +1,7 @@
-"""Transactions of people, whose wallet may send from the same account, or sign for us.
+"""Transaction senders for users' accounts, which a wallet may use at the same time or may sign for.
 
-It is a node's own account, a browser's, or behind a middleware of web3.py. Asked by `eth_sendTransaction`, it chooses
-nonce and fees itself. So nothing is sent again there, and the hash of what was sent is known only afterwards.
+The wallet can be a node's unlocked account, a browser wallet or web3.py middleware. With `eth_sendTransaction` it
+chooses the nonce and fees itself, so we never rebroadcast, and only learn the hash afterwards.
 """
 
 import asyncio
@@ -21,29 +21,30 @@ from zarathustra.core.types import Address
 from zarathustra.telemetry.log import get_logger
 
 WALLETS_FEES: Final = Fees(NO_VALUE, NO_VALUE)
-MAX_MISSES: Final = 30  # polls after which a transaction that no node knows counts as replaced
-ASKED: Final = bytes(32)  # in a journal, the hash of what a wallet was asked to send, until it answers
-REVEALS: Final = (b"\xde\x4e\x14\x3b", b"\x67\x6d\xba\x41")  # `reveal`, `revealFor`: a bond is lost without them
-WAITS: Final = "another transaction of this account waits: let it be mined, or cancel it in its wallet"
+MAX_MISSES: Final = 30  # polls after which an unknown transaction counts as replaced
+ASKED: Final = bytes(32)  # placeholder hash in the journal until the wallet responds
+REVEALS: Final = (b"\xde\x4e\x14\x3b", b"\x67\x6d\xba\x41")  # `reveal`, `revealFor`: a late one loses the bond
+WAITS: Final = "this account has a pending transaction: wait until it is mined, or cancel it in your wallet"
 
 
 class PersonSender(Sender):
-    """Sends from a person's account. What its owner has sent elsewhere is waited for, and replaced only by a reveal.
+    """Sender for a user's account. It waits for transactions sent from elsewhere instead of replacing them.
 
-    It may be the same call by an earlier command, so what must not happen twice is refused then: see `Sender.send`.
+    Only a reveal may replace one. The other transaction may be the same call from an earlier command, so calls that
+    must not happen twice are rejected after such a wait: see `Sender.send`.
     """
 
     async def fetch_next_nonce(self) -> int:
-        await self._let_others_land()
+        await self._wait_for_others()
         return await super().fetch_next_nonce()
 
     async def _launch(self, flight: Flight) -> Flight:
-        if await self._let_others_land(flight.transaction):
+        if await self._wait_for_others(flight.transaction):
             raise NonceTaken
         return await super()._launch(flight)
 
-    async def _let_others_land(self, transaction: Transaction | None = None) -> bool:
-        """Return whether one that this sender did not send had to be waited for."""
+    async def _wait_for_others(self, transaction: Transaction | None = None) -> bool:
+        """Wait for this account's pending transactions from other programs, and return whether there were any."""
         mined = first = await self._view.count_mined()
         with suppress(TimeoutError):
             async with asyncio.timeout(self._patience_s):
@@ -61,25 +62,25 @@ class PersonSender(Sender):
         return False
 
     def _count_own(self) -> int:
-        """Return the nonce after all that this sender has sent, as far as it knows."""
+        """Return the nonce that follows this sender's own transactions, as far as it knows."""
         return self._next_nonce or max(self._in_flight, default=NO_NONCE) + 1
 
 
 class WalletSender(PersonSender):
-    """Sends the transactions of an account whose key only its wallet has."""
+    """Sender that uses `eth_sendTransaction`, for an account whose key is held by a wallet or node."""
 
     def __init__(self, rpc: Rpc, address: Address, *, chain_id: int, poll_s: float = DEFAULT_POLL_S) -> None:
         super().__init__(rpc, _Wallet(format_data(address)), chain_id=chain_id, on_intent=_ignore, poll_s=poll_s)
 
     async def send(self, transaction: Transaction, *, may_restart: bool = True) -> Mined:
-        """Simulate, let the wallet send, and return once mined.
+        """Simulate a transaction, have the wallet send it, and wait until it is mined.
 
-        Raises Invalid(REVERTED), and Retry when the wallet refuses, or its owner has put another transaction in place.
+        Raises Invalid(REVERTED) if it reverts, and Retry if the wallet rejects it or the user replaces it.
         """
         return await self._wait(await self._ask_wallet(transaction))
 
     async def send_once(self, transaction: Transaction, journal: Journal) -> Mined:
-        """Send a payment unless the journal names it; then wait for that one. Raises as `send`."""
+        """Send a payment idempotently: if the journal already has one, wait for that instead. Raises like `send`."""
         sent = journal.read()
         if sent is None:
             flight = await self._ask_wallet(transaction, journal)
@@ -87,16 +88,16 @@ class WalletSender(PersonSender):
             sent = Sent(flight.nonce, tuple(flight.hashes))
         try:
             return await self._wait(Flight(transaction, sent.nonce, 0, WALLETS_FEES, list(sent.hashes)))
-        except ZarathustraError:  # it has failed or was replaced: the next one asks the wallet again
+        except ZarathustraError:  # it reverted or was replaced, so the next attempt asks the wallet again
             journal.forget(sent)
             raise
 
     async def _ask_wallet(self, transaction: Transaction, journal: Journal | None = None) -> Flight:
-        self._next_nonce = None  # whoever asks for it waits for what the wallet sends
+        self._next_nonce = None  # so that `fetch_next_nonce` waits for the wallet's transaction
         await self.simulate(transaction)
         gas = await self._estimate_gas(transaction)
-        nonce = await self._view.count_pending()  # before: afterwards nothing may fail until the journal has the hash
-        if journal is not None:  # the answer may be lost, and the wallet pay all the same
+        nonce = await self._view.count_pending()  # now, so that nothing can fail between sending and journaling
+        if journal is not None:  # the wallet may pay even if its response is lost
             await journal.record(Intent(self.address, nonce, ASKED, transaction.to, WALLETS_FEES))
         try:
             sent_hash = await self._rpc.w3.eth.send_transaction({**self._to_request(transaction), "gas": gas})
@@ -109,10 +110,10 @@ class WalletSender(PersonSender):
     async def _wait(self, flight: Flight) -> Mined:
         misses = 0
         while misses < MAX_MISSES:
-            with suppress(Retry):  # it may be mined all the same
+            with suppress(Retry):  # it may still be mined
                 progress = await self._view.fetch_progress(flight.hashes)
                 if progress.found is not None:
-                    return await self._judge_receipt(progress.found, flight)
+                    return await self._handle_receipt(progress.found, flight)
                 is_past = progress.mined_count > flight.nonce
                 misses = misses + 1 if is_past and await self._view.is_any_known(flight.hashes) is False else 0
             await asyncio.sleep(self._poll_s)
@@ -128,4 +129,4 @@ class _Wallet:
 
 
 async def _ignore(_intent: Intent) -> None:
-    """Log nothing: the wallet keeps its own list."""
+    """Skip recording a broadcast, because the wallet keeps its own history."""

@@ -156,7 +156,7 @@ async def test_call__endless_answer__is_given_up() -> None:
     async with serve(stream) as node, HttpRpc([node.url]) as rpc:
         with pytest.raises(Retry) as caught:
             await rpc.call("a")
-    assert caught.value.message == "answer is too long"
+    assert caught.value.message == "the response is too long"
 
 
 # ---- batches

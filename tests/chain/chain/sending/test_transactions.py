@@ -131,7 +131,7 @@ async def test_send__mined_but_reverted__says_so_and_the_nonce_is_used(rpc: Http
     await until(lambda: _has_pending(rpc, 2))
     await mine(rpc, 1)
     (refused,) = [result for result in await sending if isinstance(result, Invalid)]
-    assert (refused.reason, refused.message) == (Reason.REVERTED, "mine transaction")
+    assert (refused.reason, refused.message) == (Reason.REVERTED, "the mined transaction reverted")
     assert refused.details["error"] == "EmptyRevert"
     assert [await sender.fetch_next_nonce() for sender in senders] == [2, 1]
 

@@ -50,7 +50,7 @@ async def test_scan_final__task_was_reorganised_away__retry() -> None:
     node = ContractNode(events=[(70, TaskExpired(name_task("gone")))])
     store_task(node, name_task("gone"), status=TaskStatus.NONE)
     node.events.pop()
-    with pytest.raises(Retry, match="find project of task"):
+    with pytest.raises(Retry, match="does not know the task"):
         await scan(node)
 
 
@@ -73,7 +73,7 @@ async def test_scan_final__node_answers_another_block__refused() -> None:
     node = ContractNode(events=[(11, JAILED)])
     find_block = node.rpc.answers["eth_getBlockByNumber"]
     node.rpc.answers["eth_getBlockByHash"] = lambda _hash, is_full: find_block(hex(12), is_full)
-    with pytest.raises(Retry, match="another block"):
+    with pytest.raises(Retry, match="wrong block"):
         await scan(node)
 
 

@@ -88,7 +88,7 @@ async def test_find_named_files__node_lacks_the_block_of_an_event__retry() -> No
     node.rpc.answers["eth_getBlockByNumber"] = lambda name, full: (
         None if name == hex(20) and node.count_calls("eth_getLogs") else find_block(name, full)
     )
-    with pytest.raises(Retry, match="lacks a block"):
+    with pytest.raises(Retry, match="not its header"):
         await search.find_named_files(FIRST)
 
 

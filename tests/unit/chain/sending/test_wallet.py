@@ -44,7 +44,7 @@ class WalletPool(FakePool):
         self.offered.append((0, 100 * GWEI))
         self.waiting[len(self.mined)] = Waiting(name, 100 * GWEI, GWEI)
         if self.loses_answers:
-            raise Retry(Reason.RPC_UNREACHABLE, "ask web3's provider")
+            raise Retry(Reason.RPC_UNREACHABLE, "the web3.py provider failed")
         return name
 
 
@@ -112,7 +112,7 @@ def test_fetch_next_nonce__browser_and_wallet_have_sent__counts_theirs_once_mine
 
     async def play() -> tuple[int, int]:
         sender = build_sender(pool, poll_s=1)
-        with pytest.raises(Retry, match="let it be mined"):
+        with pytest.raises(Retry, match="wait until it is mined"):
             await sender.fetch_next_nonce()
         mine_all(pool)
         nonce = await sender.fetch_next_nonce()

@@ -33,7 +33,10 @@ def main() -> None:
 
 
 def report_batch(size: int) -> None:
-    """Print a batch compared with one by one. Each run takes another digest: the backend remembers what it read."""
+    """Compare batch verification with single checks.
+
+    Each run signs a new digest, because the backend caches its inputs.
+    """
     batches: dict[int, list[float]] = {bad: [] for bad in BAD}
     single = []
     for _ in range(REPEATS):
@@ -55,7 +58,7 @@ def report_batch(size: int) -> None:
 
 
 def measure_batch(signed: Sequence[Signed], digest: Digest, bad: Sequence[int]) -> float:
-    """Return the milliseconds to name the bad members, which signed with another's key."""
+    """Return the milliseconds needed to find the `bad` signatures in a batch, each made with another member's key."""
     forged = list(signed)
     for place in bad:
         forged[place] = Signed(signed[place].public_key, signed[place - 1].signature)
@@ -79,7 +82,7 @@ def verify_singly(signed: Sequence[Signed], digest: Digest) -> None:
 
 
 def measure_ms(call: Callable[[], object], runs: int = 3) -> float:
-    """Return the shortest of `runs`: other work of the machine only adds time."""
+    """Return the shortest time of several runs, because other load on the machine can only add time."""
     times = []
     for _ in range(runs):
         started = time.perf_counter()

@@ -1,15 +1,16 @@
-"""Measures what transactions cost, with the real market: `python -m benchmarks.gas`.
+"""Measures the gas of each transaction on the real contracts: `python -m benchmarks.gas`.
 
-It runs on anvil (Prague) and, where a geth is installed, on geth's development chain (Osaka). Each figure is that of a
-whole transaction from cold storage: 21,000, calldata and execution, less refunds. New slots are words of storage that
-were empty. "Attestation" is the execution alone of a later settlement, without the market: what EigenLayer's figure is.
+It runs on anvil (Prague) and, if geth is installed, on geth's development chain (Osaka). Each figure is for a whole
+transaction with cold storage: 21,000, calldata and execution, less refunds. New slots are storage words that were zero.
+"Attestation" is only the execution of a later settlement, without the market, which is comparable with EigenLayer's
+figure.
 
-No figures of other networks are published. Those printed are derived:
+Other networks publish no figures, so the printed ones are derived:
 
-- EigenLayer: the precompiles and cold storage that its `BLSSignatureChecker` uses for one quorum, and nothing else: no
-  calldata, no task, no other instruction. So its transactions cost more. With 3 of 3 operators this is less than the
-  precompiles alone cost that every check of a BLS12-381 signature needs; the last line says what they cost.
-- Othentic: an estimate for 67 of 100 operators from the design of its contracts, which keep each operator's key.
+- EigenLayer: only the precompiles and cold storage that its `BLSSignatureChecker` uses for one quorum, so its
+  transactions cost more. With 3 of 3 operators, this is less than the precompiles that any BLS12-381 signature check
+  needs, whose cost is on the last line.
+- Othentic: an estimate for 67 of 100 operators, from the design of its contracts, which store each operator's key.
 """
 
 import asyncio
@@ -41,7 +42,7 @@ BLS12_381_HASH: Final = 2 * 23_800 + 600  # two maps to the curve, and their sum
 
 @dataclass(frozen=True)
 class Settled:
-    """One project's settlements. `attestation`: execution of the last one without the market; None if unknown."""
+    """The gas of one project's settlements. `attestation` is the last one's execution without the market, if known."""
 
     baseline: Cost
     first: Cost
@@ -73,7 +74,7 @@ async def measure(chain: DevelopmentChain) -> None:
 
 
 async def settle_project(market: Market, signers: int, single: dict[str, Cost]) -> Settled:
-    """Settle a new project's baseline, its first improvement and the next one; note the other transactions."""
+    """Settle a new project's baseline and two improvements, and record the other transactions' gas in `single`."""
     project_id, single["createProject, with its first task"] = await market.create_project()
     baseline = await market.settle(signers, gain=Micro(0))
     improved = []

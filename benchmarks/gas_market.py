@@ -1,6 +1,6 @@
-"""A market on a development chain whose every role one program plays, with real keys and signatures.
+"""Test harness for the gas benchmark: plays every role of a market on a development chain, with real signatures.
 
-Every transaction gets a block of its own, so the newest block says what the last call cost.
+Every transaction gets its own block, so the newest block shows what the last call cost.
 """
 
 import asyncio
@@ -51,7 +51,7 @@ SALT: Final = b"\x5a" * 32
 ACTIVATION_BLOCKS: Final = 1
 NO_STORE: Final = "http://127.0.0.1:9"  # no artefact is read or written
 
-# As long as real ones: calldata is paid by the byte.
+# CIDs of realistic length, because calldata costs gas per byte.
 ARTEFACT: Final = Cid("bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy")
 REPORT: Final = Cid("bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e")
 
@@ -71,7 +71,7 @@ PARAMS: Final = build_params(
 
 @dataclass(frozen=True)
 class Cost:
-    """What one transaction paid, and how many empty words of storage it filled."""
+    """A transaction's gas, and the number of storage words that it changed from zero."""
 
     gas: int
     new_slots: int
@@ -79,7 +79,7 @@ class Cost:
 
 @dataclass(frozen=True)
 class Keys:
-    """Both keys of one operator."""
+    """An operator's ECDSA signing key and BLS voting key."""
 
     signing: EcdsaSecretKey
     voting: BlsSecretKey
@@ -133,9 +133,9 @@ class Market:
         return project_id, await fetch_cost(self.rpc)
 
     async def settle(self, signers: int, *, gain: Micro) -> Cost:
-        """Approve an evaluation of each open task by the first operators of the set, in one transaction.
+        """Settle all open tasks in one transaction, with the votes of the first `signers` operators.
 
-        The operator whose turn it is posts.
+        The operator whose turn it is sends the transaction.
         """
         tasks = self.owner.reader.tasks
         found = [await tasks.fetch_task(task_id) for task_id in sorted(await tasks.fetch_open_tasks())]
@@ -153,9 +153,9 @@ class Market:
         return await fetch_cost(self.rpc)
 
     async def _take_turn(self, operators: tuple[Operator, ...]) -> tuple[Operator, Sender]:
-        """Return whose turn it is in the next block, and its account, filled."""
+        """Return the operator whose turn it is in the next block, and a funded sender for its account."""
         tasks = self.owner.reader.tasks
-        # Whose turn it is must be known before its account is filled, which may take a block.
+        # Funding the poster's account may take a block, so look one block further ahead.
         next_block = BlockNumber(await tasks.fetch_block_number() + 2)
         poster = turn_of(operators, next_block, await tasks.fetch_turn_blocks())
         await self.chain.fund(self.rpc, Address(poster.operator_id), PURSE)
@@ -204,7 +204,7 @@ class Contributor:
     project_id: ProjectId
 
     async def commit(self) -> Cost:
-        """Enter a hidden challenger."""
+        """Commit to a model, and return the gas cost."""
         deployment = self.market.network.deployment
         commitment = digests.commitment(
             deployment.chain_id, deployment.model_submission, self.project_id, self.client.address, ARTEFACT, SALT
@@ -213,7 +213,7 @@ class Contributor:
         return await fetch_cost(self.market.rpc)
 
     async def reveal(self, index: SubmissionIndex) -> Cost:
-        """Show the challenger; at the head of the queue this opens its task."""
+        """Reveal the model, and return the gas cost. At the head of the queue this also opens its task."""
         await self.client.market.reveal(self.project_id, index, ARTEFACT, SALT)
         return await fetch_cost(self.market.rpc)
 
@@ -255,9 +255,9 @@ def build_sender(chain: DevelopmentChain, rpc: Rpc, key: EcdsaSecretKey) -> Send
 
 
 async def fetch_attestation_gas(rpc: Rpc) -> int:
-    """Return what the newest transaction, a certificate, executed for without its last call, which tells the market.
+    """Return the execution gas of the newest transaction, a certificate, without its final call to the market.
 
-    Neither its calldata nor the 21,000 of every transaction is in it. anvil only: geth answers no traces over HTTP.
+    Calldata and the base 21,000 are excluded. This works only on anvil, because geth serves no traces over HTTP.
     """
     block = await rpc.call("eth_getBlockByNumber", LATEST, False)
     frame = await rpc.call("debug_traceTransaction", block["transactions"][0], {"tracer": "callTracer"})
@@ -267,9 +267,9 @@ async def fetch_attestation_gas(rpc: Rpc) -> int:
 
 
 async def fetch_cost(rpc: Rpc) -> Cost:
-    """Return what the newest transaction cost.
+    """Return the newest transaction's gas, and the number of storage words that it changed from zero.
 
-    The node names the storage that the same call touches on the block before. A word is new if it was zero there.
+    The node's access list for the same call on the previous block gives the storage words to compare.
     """
     block = await rpc.call("eth_getBlockByNumber", LATEST, True)
     (sent,) = block["transactions"]

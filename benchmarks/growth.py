@@ -1,8 +1,8 @@
-"""Measures what ten times as much costs each service that keeps it: `python -m benchmarks.growth`.
+"""Measures how each service scales with ten times as much state: `python -m benchmarks.growth`.
 
-Tasks, projects, votes, facts and dead letters come from everybody, and most of them stay. So each piece of work below
-is done once among N of them and once among 10 N, each in a process of its own. Ten times as many may take ten times as
-long; where only the new ones should matter, the time must not grow.
+Anyone can create tasks, projects, votes, events and dead letters, and most of them are kept. So each workload runs once
+with N of them and once with 10 N, in separate processes. It may take ten times as long, except where only the new items
+should matter: there the time must not grow.
 """
 
 import asyncio
@@ -74,7 +74,7 @@ ALICE: Final = Address(b"\xa1" * 20)
 
 @dataclass
 class Watch:
-    """What the measured work took."""
+    """Stopwatch that records a workload's CPU time and memory."""
 
     milliseconds: float = 0
     mebibytes: float = 0
@@ -82,7 +82,7 @@ class Watch:
     @contextmanager
     def measure(self) -> Iterator[None]:
         gc.collect()
-        gc.freeze()  # what was there before the work is not searched for garbage within it
+        gc.freeze()  # keeps the garbage collector from scanning the setup's objects
         begun = time.process_time()
         yield
         self.milliseconds = 1_000 * (time.process_time() - begun)
@@ -92,7 +92,7 @@ Measure = Callable[[int, Watch], Awaitable[None]]
 
 
 async def take_over(count: int, watch: Watch, *, knows_them: bool) -> None:
-    """A signer takes the lease, on whose topic are all votes of the operator."""
+    """Measure a signer that takes over the lease, and reads all of its operator's votes from the lease topic."""
     broker, backend = open_broker(), load_backend(FAST)
     with TemporaryDirectory() as folder:
         log = Path(folder) / "votes.sqlite"
@@ -111,7 +111,7 @@ async def take_over(count: int, watch: Watch, *, knows_them: bool) -> None:
 
 
 async def fold_tasks(count: int, watch: Watch) -> None:
-    """An aggregator looks at the tasks that it holds, in blocks in which nothing happens to them."""
+    """Measure an aggregator that checks its tasks over several idle blocks."""
     async with open_chain(count) as (chain, driver):
         tasks = [await chain.fetch_task(task_id) for task_id in await chain.fetch_open_tasks()]
         by_id = {task.task_id: task for task in tasks}
@@ -138,7 +138,7 @@ async def fold_tasks(count: int, watch: Watch) -> None:
 
 
 async def follow_tasks(count: int, watch: Watch) -> None:
-    """A performer follows open tasks, in blocks in which nothing happens to them."""
+    """Measure a performer that follows open tasks over several idle blocks."""
     async with open_chain(count) as (chain, driver):
         seeds, signer = driver.build_seeds(confirmations=1), EcdsaSigner(KEYS.ecdsa, DOMAIN)
 
@@ -172,7 +172,7 @@ async def follow_tasks(count: int, watch: Watch) -> None:
 
 
 async def sweep(count: int, watch: Watch) -> None:
-    """A keeper sweeps again and again over tasks and projects where nothing is due."""
+    """Measure a keeper's repeated sweeps over tasks and projects with nothing due."""
     async with open_chain(count) as (chain, driver):
         chain.project_count = count
         ports = KeeperPorts(
@@ -193,7 +193,7 @@ async def sweep(count: int, watch: Watch) -> None:
 
 
 async def hear_facts(count: int, watch: Watch) -> None:
-    """A notifier hears new facts, after many others."""
+    """Measure a notifier that handles new events after many earlier ones."""
     with TemporaryDirectory() as folder:
         connection = open_file(Path(folder) / "outbox.sqlite")
         rules = Rules({"team": Channel("team", Secret("json://team"))}, {"all": Rule("all", "team", NAMES)})
@@ -214,7 +214,7 @@ async def hear_facts(count: int, watch: Watch) -> None:
 
 
 async def put_back(count: int, watch: Watch) -> None:
-    """A service puts back what comes behind a record that waits, as while a webhook is away."""
+    """Measure requeuing the records behind one that is being retried, as during a webhook outage."""
     lanes, lane = Lanes(lambda: 0, patience_ms=1), (Topic.CHAIN_EVENTS, b"")
     with watch.measure():
         for offset in range(count):
@@ -224,7 +224,7 @@ async def put_back(count: int, watch: Watch) -> None:
 
 
 async def list_letters(count: int, watch: Watch) -> None:
-    """An operator lists the dead letters of a service."""
+    """Measure listing a service's dead letters."""
     delivery = Delivery(Record(Topic.EVALUATIONS, bytes(32), bytes(500)), 0, 0, 0)
     error = Invalid(Reason.BAD_ENVELOPE, "envelope is signed by another key")
     letters = [Delivery(build_dead_letter(delivery, error, topic="dlq"), 0, number, 0) for number in range(count)]
@@ -234,7 +234,7 @@ async def list_letters(count: int, watch: Watch) -> None:
 
 
 async def project_submissions(count: int, watch: Watch) -> None:
-    """A portal takes in new submissions of a project that has many others."""
+    """Measure a portal that indexes new submissions to a project that already has many."""
     chain = MarketChain()
     chain.mine(*publish())
 
@@ -276,7 +276,7 @@ def _noted_memory(watch: Watch) -> Iterator[None]:
 
 @asynccontextmanager
 async def open_chain(count: int) -> AsyncIterator[tuple[FakeChain, ChainDriver]]:
-    """Open a chain with as many tasks, whose seeds are not due for long."""
+    """Open a fake chain with `count` tasks whose seed blocks are far in the future."""
     chain, store = FakeChain(OPERATORS), MemoryStore()
     for number in range(count):
         task = await open_task(chain, store, number=number)
@@ -286,7 +286,7 @@ async def open_chain(count: int) -> AsyncIterator[tuple[FakeChain, ChainDriver]]
 
 
 def measure(name: str, count: int) -> None:
-    """Do one piece of work in this process, and print what it took."""
+    """Run one workload in this process, and print its time and memory."""
     configure_logging("benchmark", level="ERROR")
     watch = Watch()
     with _noted_memory(watch):
@@ -303,7 +303,7 @@ def main() -> None:
 
 
 def _measure_apart(name: str, count: int) -> tuple[float, float]:
-    """Measure in another process: memory that was used once stays with a process."""
+    """Run a workload in a new process, because a process keeps the memory that it has once used."""
     command = [sys.executable, "-m", "benchmarks.growth", name, str(count)]
     done = subprocess.run(command, check=True, capture_output=True, text=True)  # noqa: S603  our own module
     milliseconds, mebibytes = json.loads(done.stdout)

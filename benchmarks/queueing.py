@@ -1,8 +1,8 @@
-"""Measures how long a task waits behind other projects' long ones: `python -m benchmarks.queueing`.
+"""Measures how long a short task waits behind other projects' long ones: `python -m benchmarks.queueing`.
 
-An operator's performer and validator ask one evaluator with one worker. Each task of three projects takes it 15
-minutes; then one comes that takes a second. Time is simulated, so the machine does not matter. Beside it stands the
-order of arrival, as if all tasks were of one project.
+An operator's performer and validator share one evaluator with one worker. Three projects queue tasks of 15 minutes
+each, and then a task of one second arrives. Time is simulated, so the machine does not matter. The comparison is first
+come, first served, as if all tasks belonged to one project.
 """
 
 import asyncio
@@ -29,7 +29,7 @@ SEED: Final = Seed(bytes(32))
 
 
 def build_assessors(files: MemoryStore) -> tuple[Assessor, Assessor]:
-    """Return the performer's and the validator's, which share an evaluator."""
+    """Build the performer's and the validator's assessors, which share one evaluator."""
     models = ModelEvaluator()
     worker = asyncio.Lock()
 
@@ -47,7 +47,7 @@ def build_assessors(files: MemoryStore) -> tuple[Assessor, Assessor]:
 
 
 async def measure(projects: int) -> float:
-    """Return how many seconds the short task takes, which is of project 0."""
+    """Return the seconds until a short task finishes, behind the long tasks of `projects` projects."""
     files, chain = MemoryStore(), FakeChain(seal_operators(make_keys(0)))
     assessors = build_assessors(files)
     waiting = []

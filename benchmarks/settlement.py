@@ -1,9 +1,9 @@
-"""Measures what the services take, beyond blocks and evaluation: `python -m benchmarks.settlement [COUNT]`.
+"""Measures the latency that the services add to a settlement: `python -m benchmarks.settlement [COUNT]`.
 
-Runs a development network and settles COUNT submissions one after the other. Per submission:
+It runs a development network and settles COUNT submissions in sequence. For each submission it measures:
 
-    seed block deep enough ──▶ certificate sent        time of the services, less the evaluation
-    reveal mined ──▶ settled                           time that a contributor waits, with blocks
+      seed block confirmed ──▶ certificate sent          the services' time, without the evaluation
+      reveal mined ──▶ settled                           the time that a contributor waits, including blocks
 """
 
 import asyncio
@@ -40,7 +40,7 @@ HEAD_POLL_S = 0.02
 
 @dataclass(frozen=True)
 class Timing:
-    """One submission, in seconds."""
+    """The timings of one submission in seconds. `line` is the services' time, without the evaluation."""
 
     line: float
     evaluation: float
@@ -62,7 +62,7 @@ class HeadWatch:
 
 
 async def age_operator_set(devnet: Devnet, block_time_s: int) -> None:
-    """Let the operator set be as old as usual: a young one is read again each time, because it may be reorganised."""
+    """Mine enough blocks for the operator set to be cached. A recent set is read each time, in case of a reorg."""
     await devnet.rpc.call("anvil_mine", hex(CACHE_DEPTH), hex(block_time_s))
 
 

@@ -1,7 +1,7 @@
-"""What it costs to start: `python -m benchmarks.startup`. CPU seconds and memory, beside a Python that does nothing.
+"""Measures the startup CPU time and memory of commands and services: `python -m benchmarks.startup`.
 
-Each command and each service's imports run five times in new processes; the least counts, because other work on the
-machine only adds.
+The comparison is a Python process that does nothing. Each case runs five times in new processes, and the minimum
+counts, because other load on the machine can only add time.
 """
 
 import os
@@ -20,7 +20,7 @@ MIB: Final = 1024  # ru_maxrss is in KiB
 
 @dataclass(frozen=True)
 class Cost:
-    """What one process used."""
+    """The CPU time and peak memory of one process."""
 
     cpu_seconds: float
     memory_mib: float

@@ -1,8 +1,8 @@
-"""What a stranger pays, beside what it costs the others: `python -m benchmarks.stranger`.
+"""Compares what an attacker pays with the harm that it does to others: `python -m benchmarks.stranger`.
 
-A contributor submits to a simulated network of three operators, while a stranger fills every place, queue and read that
-it can reach. Gas is that of the real contracts on anvil; requests to the others' nodes are priced as gas
-(`REQUEST_GAS`).
+A contributor submits to a simulated network of three operators, while an attacker floods every slot, queue and read
+that it can reach. Gas is measured on the real contracts on anvil. Requests to the victims' RPC nodes are converted to
+gas with `REQUEST_GAS`.
 """
 
 import tempfile
@@ -24,7 +24,7 @@ ATTACKS: Final[Mapping[str, Disturb]] = {
 
 
 def run(stage: Stage, disturb: Disturb | None = None) -> Bill:
-    """Play one run in simulated time."""
+    """Run one scenario in simulated time, and return what each side paid."""
 
     async def play_once() -> Bill:
         async with open_simnet(stage) as net:

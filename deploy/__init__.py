@@ -1,1 +1,1 @@
-"""How the services run elsewhere than in the development network: images, compose, Helm, dashboards and alerts."""
+"""Deployment files: the Docker image, Docker Compose, the Helm chart, Grafana dashboards and Prometheus alerts."""

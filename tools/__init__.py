@@ -1,1 +1,1 @@
-"""The project's own tools: install what it needs, check all of it, compare what is generated."""
+"""Development tools that install dependencies, run the checks, and generate documents."""

@@ -9,7 +9,7 @@ from typing import Any
 
 from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 
-# Elsewhere no library could be loaded, so the compiler is not downloaded and the engine computes with numpy.
+# Other platforms cannot load the libraries, so they skip the compiler and the engine falls back to NumPy.
 HAS_KERNELS = sys.platform == "linux" and platform.machine() in ("x86_64", "aarch64")
 
 
@@ -19,7 +19,10 @@ class KernelsHook(BuildHookInterface):  # type: ignore[type-arg]
         return list(project["dependency-groups"]["compiler"]) if HAS_KERNELS else []
 
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
-        """A wheel with the libraries is tagged `py3-none-any`: it has all targets, and they link against nothing."""
+        """Compile the kernels.
+
+        The wheel stays `py3-none-any`, because it has all targets and they link against nothing.
+        """
         if HAS_KERNELS:
             subprocess.run([sys.executable, Path(self.root, "tools/kernels.py")], check=True)
             build_data["artifacts"].append("/zarathustra/scoring/float32/lib/kernels-*.so")

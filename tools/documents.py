@@ -1,7 +1,7 @@
-"""What can rot is generated: the pages below `docs/reference`, `docs/ops.md`, and the signatures on contracts' pages.
+"""Generates the documents that would otherwise go stale: `docs/reference`, `docs/ops.md`, and contract signatures.
 
 python -m tools.documents            write them
-python -m tools.documents --check    name those that differ from what would be written
+python -m tools.documents --check    list those that are out of date
 """
 
 import argparse
@@ -34,7 +34,7 @@ PACKAGES = ("zarathustra", "services")
 
 
 def build_documents(root: Path) -> Mapping[Path, str]:
-    """Every generated file, relative to the repository at `root`, with the text that it should have."""
+    """Build the text of every generated file, by its path relative to the repository at `root`."""
     contracts = {contract: Path("docs/contracts") / f"{contract}.md" for contract in PAGES}
     return {
         Path("docs/ops.md"): build_ops(),
@@ -54,7 +54,7 @@ def build_documents(root: Path) -> Mapping[Path, str]:
 
 
 def read_sources(root: Path) -> Mapping[str, str]:
-    """The source text of every module of the library and the services, by its dotted name."""
+    """Read the source of every module in the library and the services, by its dotted name."""
     paths = (path for package in PACKAGES for path in sorted((root / package).rglob("*.py")))
     return {
         ".".join(path.relative_to(root).with_suffix("").parts).removesuffix(".__init__"): _read(path) for path in paths
@@ -62,12 +62,12 @@ def read_sources(root: Path) -> Mapping[str, str]:
 
 
 def find_stale(root: Path, documents: Mapping[Path, str]) -> list[Path]:
-    """The generated files that are missing or differ."""
+    """List the generated files that are missing or out of date."""
     return [path for path, text in documents.items() if _read(root / path) != text]
 
 
 def main() -> int:
-    """Exit status 1, with the names, when `--check` finds a file that differs."""
+    """Write the documents. With `--check`, list the stale ones instead and exit with 1 if there are any."""
     parser = argparse.ArgumentParser(prog="python -m tools.documents", description=__doc__)
     parser.add_argument("--check", action="store_true", help="compare, write nothing")
     is_check = parser.parse_args().check
@@ -84,7 +84,7 @@ def main() -> int:
 
 
 def _read(path: Path) -> str:
-    """The file's text; empty when there is none yet."""
+    """Read a text file; empty if it does not exist yet."""
     return path.read_text(encoding="utf-8") if path.exists() else ""
 
 

@@ -1,4 +1,4 @@
-"""Whether the committed protobuf code and the pages' `wallet.js` are what `make generate` would write now."""
+"""Checks that the committed protobuf code and the portal's `wallet.js` match what `make generate` would write."""
 
 import os
 import subprocess
@@ -16,7 +16,7 @@ SCRIPT = "wallet.js"
 
 
 def main() -> int:
-    """Exit status 1, with the names, when a file differs."""
+    """List the stale files, and exit with 1 if there are any."""
     with tempfile.TemporaryDirectory() as folder:
         sources = sorted(str(path) for path in PROTO.rglob("*.proto"))
         command = [sys.executable, "-m", "grpc_tools.protoc", "-I", str(PROTO)]
@@ -34,7 +34,7 @@ def main() -> int:
 
 
 def build_script(target: Path) -> None:
-    """Build what the portal's pages do with a wallet, as one file for browsers."""
+    """Bundle the portal's wallet scripts into one file for browsers."""
     path = f"{BIN}{os.pathsep}{os.environ['PATH']}"  # npm runs `node` from there
     command = [str(BIN / "npm"), "run", "--silent", "build", "--prefix", str(PORTAL / "wallet"), "--"]
     subprocess.run([*command, f"--outfile={target}"], check=True, env={**os.environ, "PATH": path})

@@ -1,9 +1,8 @@
-"""The stores' conformance suite on a real Kubo: `python -m tools.kubo`, a part of the nightly run.
+"""Runs the store conformance suite against a real Kubo node: `python -m tools.kubo`, part of the nightly run.
 
-Kubo is the program that the variable KUBO names. Without one it is built from the Go module proxy into `.cache`, which
-takes minutes, once. Where neither is possible the run says what it skipped, and why.
-
-The node listens on loopback, joins no network, and ends with the run.
+The variable KUBO names the program. Without it, Kubo is built once from the Go module proxy into `.cache`, which takes
+minutes. If that fails too, the suite is skipped with the reason. The node listens on loopback, joins no network, and
+stops with the run.
 """
 
 import os
@@ -34,11 +33,11 @@ SOURCE: Final = f'//go:build tools\n\npackage tools\n\nimport _ "{PACKAGE}"\n'
 
 
 class NoKuboError(Exception):
-    """There is no Kubo, and none can be built."""
+    """Kubo is not installed, and cannot be built."""
 
 
 def main() -> int:
-    """Return the exit status of the suite; 0 where it has to be skipped."""
+    """Run the suite, and return its exit status; 0 if it has to be skipped."""
     try:
         program = find_kubo()
     except NoKuboError as error:
@@ -50,7 +49,7 @@ def main() -> int:
 
 
 def find_kubo(environment: Mapping[str, str] = os.environ, built: Path = BUILT) -> Path:
-    """Return the path of Kubo, and build it if it must be. Raises NoKuboError."""
+    """Return the path of Kubo, building it if necessary. Raises NoKuboError."""
     path = environment.get("PATH", "")
     if named := environment.get(BINARY_VARIABLE):
         if found := shutil.which(named, path=path):
@@ -79,7 +78,7 @@ def build_kubo(go: str, built: Path) -> None:
 
 @contextmanager
 def run_node(program: Path) -> Iterator[str]:
-    """Run a new node while the context is open; gives the address of its RPC."""
+    """Run a fresh Kubo node within the context, and yield the URL of its RPC API."""
     with tempfile.TemporaryDirectory() as folder, open(Path(folder, "log"), "wb") as log:
         environment = {"PATH": os.environ["PATH"], "HOME": folder, "IPFS_PATH": folder, "IPFS_TELEMETRY": "off"}
         # The profile binds free ports of loopback and knows no other node.
@@ -97,7 +96,7 @@ def run_node(program: Path) -> Iterator[str]:
 
 
 def wait_for_address(node: subprocess.Popen[bytes], file: Path) -> str:
-    """Return the URL that the node writes, as a multiaddress, once it listens. Raises RuntimeError if it never does."""
+    """Wait until the node listens, and return the URL from its `api` file. Raises RuntimeError on a timeout."""
     deadline = time.monotonic() + START_SECONDS
     while node.poll() is None and time.monotonic() < deadline:
         if file.exists() and (text := file.read_text()):

@@ -1,7 +1,7 @@
-"""Models from a hub become projects and answer as before: `python -m tools.models`, a part of the nightly run.
+"""Tests that Hugging Face models keep their outputs as projects: `python -m tools.models`, part of the nightly run.
 
-Their libraries are installed into `.cache`, beside the project's own packages and not among them, and the models are
-fetched from huggingface.co into `.cache` too. Without the hub the tests are skipped.
+The models and their libraries are downloaded into `.cache`, apart from the project's own packages. If huggingface.co is
+unreachable, the tests are skipped.
 """
 
 import os
@@ -15,7 +15,7 @@ from tools.paths import ROOT
 
 PACKAGES: Final = ROOT / ".cache" / "hub" / "packages"
 HOME: Final = ROOT / ".cache" / "hub" / "home"
-LOCK: Final = ROOT / "locks" / "models.txt"  # what the libraries need and `.venv` lacks, named one by one
+LOCK: Final = ROOT / "locks" / "models.txt"  # the libraries' dependencies that `.venv` lacks
 SUITES: Final = (
     "tests/unit/sdk/test_public_models.py",
     "tests/unit/sdk/test_torch_language.py",
@@ -27,7 +27,7 @@ FETCH: Final = (
     "from huggingface_hub import snapshot_download as fetch; fetch({0!r}, revision={1!r}, allow_patterns={2!r})"
 )
 
-# What the suite loads, each at a revision of its own, and the files that it needs.
+# The models that the tests load, each with its pinned revision and the files that it needs.
 MODELS: Final = {
     "timm/resnet18.a1_in1k": ("491b427b45c94c7fb0e78b5474cc919aff584bbf", "config.json", "model.safetensors"),
     "sentence-transformers/all-MiniLM-L6-v2": (

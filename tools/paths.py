@@ -1,4 +1,4 @@
-"""Where things are in the repository."""
+"""The path of the repository's root."""
 
 from pathlib import Path
 

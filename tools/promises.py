@@ -1,4 +1,4 @@
-"""The public interface that programs written for a release rely on: the SDK, the commands and the portal's routes.
+"""Snapshots the public interface that users of a release rely on: the SDK, the commands and the portal's routes.
 
 `tests/golden/promises` has a snapshot for each release, and a test checks that today's code still offers all of it. To
 record a release, run this in its checkout:
@@ -23,7 +23,7 @@ import click
 import zarathustra
 from zarathustra.moved import MOVED, RENAMED
 
-# Beside the modules of `zarathustra.sdk`: what the guides name.
+# Modules outside `zarathustra.sdk` that the guides mention.
 DOCUMENTED: Final = (
     "zarathustra.core.errors",
     "zarathustra.core.outcomes",
@@ -38,29 +38,31 @@ IS: Final = " is "
 
 @dataclass(frozen=True)
 class Promises:
-    """`offers` must stay. `needs` must not grow for what was offered: no argument may become required.
+    """A release's public interface: what it `offers`, which must stay, and its required arguments, `needs`.
 
-    Of an argument of Python's that was there before, its lost default says that.
+    No argument of anything offered may become required. For an existing Python argument, this shows up as a lost
+    default.
     """
 
     offers: frozenset[str]
     needs: frozenset[str]
 
     def find_broken(self, now: "Promises") -> list[str]:
-        """Return what `now` lacks, and what it needs in addition."""
+        """List what the interface `now` no longer offers, and the arguments that it newly requires."""
         added = [need for need in now.needs - self.needs if need.partition(NEEDS)[0] in self.offers]
         return sorted([*(self.offers - now.offers), *(need for need in added if not self.tells(need))])
 
     def tells(self, need: str) -> bool:
-        """Whether the need is of an argument that a function had: `f needs a` follows from `f(a)`."""
+        """Return whether a required argument already existed: `f needs a` is implied by `f(a)`."""
         place, _, name = need.partition(NEEDS)
         return f"{place}({name})" in self.offers
 
 
 def read_promises(*, is_baseline: bool = False) -> Promises:
-    """Read what this release offers.
+    """Collect this release's public interface.
 
-    A baseline leaves out what a module only imports. Later the name may come from elsewhere, if its old place has it.
+    A baseline leaves out names that a module only imports. In later releases a name may be defined elsewhere, as long
+    as its old module still has it.
     """
     facts = {*_read_python(is_baseline), *_read_commands(), *_read_routes()}
     needs = frozenset(fact for fact in facts if NEEDS in fact)
@@ -68,16 +70,16 @@ def read_promises(*, is_baseline: bool = False) -> Promises:
 
 
 def load_promises(file: Path) -> Promises:
-    """Load what another release offered."""
+    """Load the snapshot of another release's interface."""
     content = json.loads(file.read_text(encoding="utf-8"))
     offers = frozenset(content["offers"])
     return Promises(offers | {fact.partition(IS)[0] for fact in offers}, frozenset(content["needs"]))
 
 
 def dump_promises(promises: Promises) -> str:
-    """Format for `load_promises`: a line a promise, so that a difference can be read.
+    """Serialize an interface for `load_promises`, with one entry per line for readable diffs.
 
-    `f(a) is number 0` says `f(a)` too, and that says `f needs a`, unless there is a default.
+    Implied entries are omitted: `f(a) is number 0` implies `f(a)`, which implies `f needs a` unless it has a default.
     """
     told = {fact.partition(IS)[0] for fact in promises.offers if IS in fact}
     needs = [need for need in promises.needs if not promises.tells(need)]

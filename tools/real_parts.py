@@ -25,18 +25,18 @@ GETH: Final = "github.com/ethereum/go-ethereum/cmd/geth"
 
 
 class NoPartError(Exception):
-    """A program cannot be had here."""
+    """A program cannot be installed on this machine."""
 
 
 def main() -> int:
-    """Print the variables that name the programs, as a shell takes them."""
+    """Install the programs, and print shell `export` lines with their paths."""
     for name, place in install_parts().items():
         print(f"export {name}={place}")
     return 0
 
 
 def install_parts(environment: Mapping[str, str] = os.environ, folder: Path = FOLDER) -> dict[str, str]:
-    """Install what no variable names yet; return the variables that name it. Says on stderr what cannot be had."""
+    """Install each program whose variable is not set yet, and return the new variables. Failures go to stderr."""
     folder.mkdir(parents=True, exist_ok=True)
     named: dict[str, str] = {}
     for name, install in PARTS.items():
@@ -50,7 +50,7 @@ def install_parts(environment: Mapping[str, str] = os.environ, folder: Path = FO
 
 
 def install_geth(folder: Path) -> Path:
-    """Build the release with which the tests were run."""
+    """Build the geth version that the devnet pins."""
     if not (program := folder / "geth").exists():
         source = (ROOT / "devnet" / "parts" / "geth.py").read_text(encoding="utf-8")
         (version,) = re.findall(r'^VERSION: Final = "(.+?)"', source, re.MULTILINE)
@@ -69,7 +69,7 @@ def install_promtool(folder: Path) -> Path:
 
 
 def install_kubernetes(folder: Path) -> Path:
-    """Install everything of conda-forge; return the folder of the programs."""
+    """Install all the conda-forge programs, and return their folder."""
     conda = folder / "conda"
     if not (conda / "bin" / "kube-apiserver").exists():
         channel = ("--channel", "conda-forge", "--override-channels")
@@ -78,7 +78,7 @@ def install_kubernetes(folder: Path) -> Path:
 
 
 def install_kubo(folder: Path) -> Path:
-    """Return the program. `tools.kubo` builds one where this cannot be had."""
+    """Install Kubo from conda-forge, and return its path. If this fails, `tools.kubo` builds it."""
     return install_kubernetes(folder) / "ipfs"
 
 
@@ -91,7 +91,7 @@ PARTS: Final[Mapping[str, Callable[[Path], Path]]] = {
 
 
 def run(program: str, *arguments: str, directory: Path = ROOT, environment: Mapping[str, str] | None = None) -> None:
-    """Run an installer. Raises NoPartError if it is missing or fails, with the end of what it said."""
+    """Run an installer. Raises NoPartError, with the end of its output, if it is missing or fails."""
     if (found := shutil.which(program)) is None:
         raise NoPartError(f"{program} is not installed")
     command: Sequence[str] = (found, *arguments)

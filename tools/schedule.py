@@ -1,7 +1,7 @@
-"""Runs commands side by side, as many as the machine has cores for, and tells how each ended.
+"""Runs commands in parallel, up to the number of cores, and reports each one's result.
 
-Commands start in the order given; each waits until its cores are free. What a command prints is shown in one piece when
-it has ended.
+Commands start in the given order, and each waits until enough cores are free. A command's output is printed in one
+piece when it ends.
 """
 
 import asyncio
@@ -23,14 +23,14 @@ KILL_AFTER_S = 10.0  # a command that ignores SIGTERM for longer is killed
 
 @dataclass(frozen=True)
 class Check:
-    """One command. `tier` is what `--only` names."""
+    """A command to run as a check. `--only` selects checks by their `tier`."""
 
     name: str
     tier: str
     command: Sequence[str]
     directory: Path = ROOT
     cores: int = 1
-    deadline_s: float = 2_400.0  # three gates side by side on two cores need 1,000; a check that hangs must end
+    deadline_s: float = 2_400.0  # ends a hung check; three `make test` runs on two cores need 1,000
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
@@ -39,17 +39,17 @@ class Result:
     check: Check
     is_passed: bool
     seconds: float
-    skipped: int = 0  # tests that the command says it skipped
+    skipped: int = 0  # the number of skipped tests in the command's output
 
 
 async def run_checks(checks: Sequence[Check], *, cores: int, environment: Mapping[str, str]) -> list[Result]:
-    """Run all of them; the results in the order of `checks`. Cancelled, it ends what runs."""
-    floor = _Floor(cores)
+    """Run all checks, and return their results in the same order. Cancelling this stops the running ones."""
+    slots = _Cores(cores)
     tasks = []
     try:
         for check in checks:
-            await floor.enter(check)
-            tasks.append(asyncio.create_task(_run(check, floor, environment)))
+            await slots.enter(check)
+            tasks.append(asyncio.create_task(_run(check, slots, environment)))
         return list(await asyncio.gather(*tasks))
     finally:
         for task in tasks:
@@ -57,8 +57,8 @@ async def run_checks(checks: Sequence[Check], *, cores: int, environment: Mappin
         await asyncio.gather(*tasks, return_exceptions=True)
 
 
-class _Floor:
-    """The cores that are taken."""
+class _Cores:
+    """Semaphore that counts the free cores."""
 
     def __init__(self, cores: int) -> None:
         self._cores = cores
@@ -79,13 +79,13 @@ class _Floor:
         return min(check.cores, self._cores)
 
 
-async def _run(check: Check, floor: _Floor, environment: Mapping[str, str]) -> Result:
+async def _run(check: Check, slots: _Cores, environment: Mapping[str, str]) -> Result:
     started = time.monotonic()
     with tempfile.TemporaryFile() as output:
         try:
             status = await _run_command(check, output.fileno(), environment)
         finally:
-            await floor.leave(check)
+            await slots.leave(check)
         seconds = time.monotonic() - started
         output.seek(0)
         text = output.read().decode(errors="replace").rstrip()
@@ -95,13 +95,13 @@ async def _run(check: Check, floor: _Floor, environment: Mapping[str, str]) -> R
 
 
 def count_skipped(output: str) -> int:
-    """The number of skipped tests in the last summary of pytest or forge; 0 where there is none."""
+    """Parse the number of skipped tests from the last summary of pytest or forge; 0 if there is none."""
     counts = re.findall(r"\b(\d+) skipped\b", output)
     return int(counts[-1]) if counts else 0
 
 
 async def _run_command(check: Check, output: int, environment: Mapping[str, str]) -> int | None:
-    """The exit status; None when the deadline passed."""
+    """Run a check's command, and return its exit status; None if it timed out."""
     process = await asyncio.create_subprocess_exec(
         *check.command,
         cwd=check.directory,
@@ -109,7 +109,7 @@ async def _run_command(check: Check, output: int, environment: Mapping[str, str]
         stdin=subprocess.DEVNULL,
         stdout=output,
         stderr=output,
-        start_new_session=True,  # so that the whole family can be ended
+        start_new_session=True,  # so that its whole process group can be stopped
     )
     try:
         return await asyncio.wait_for(process.wait(), check.deadline_s)
@@ -117,11 +117,11 @@ async def _run_command(check: Check, output: int, environment: Mapping[str, str]
         return None
     finally:
         if process.returncode is None:
-            await _end_family(process)
+            await _stop_group(process)
 
 
-async def _end_family(process: asyncio.subprocess.Process) -> None:
-    """SIGTERM, then SIGKILL, to the command and all it started."""
+async def _stop_group(process: asyncio.subprocess.Process) -> None:
+    """Send SIGTERM, and then SIGKILL, to a command's process group."""
     with suppress(ProcessLookupError):
         os.killpg(process.pid, signal.SIGTERM)
         try:

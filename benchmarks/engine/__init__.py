@@ -1,1 +1,1 @@
-"""The float32 engine beside ONNX Runtime and torch."""
+"""Speed benchmarks that compare the float32 engine with ONNX Runtime and torch."""

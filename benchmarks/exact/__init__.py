@@ -1,1 +1,1 @@
-"""Exact arithmetic: its time, and its bits on other libraries, threads and processors."""
+"""Checks that the bit-exact engines give the same bits with other libraries, thread counts and CPUs."""

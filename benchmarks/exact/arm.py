@@ -48,7 +48,7 @@ def _create(folder: Path, *packages: str) -> None:
 
 
 def compare() -> list[str]:
-    """Return the names of the digests that differ there."""
+    """Return the names of the digests that differ on the emulated ARM CPU."""
     command = [*COMMAND, "-c", PROGRAM]
     environment = {"PYTHONPATH": str(ROOT), "PYTHONDONTWRITEBYTECODE": "1", "PATH": os.environ["PATH"]}
     run = subprocess.run(command, env=environment, capture_output=True, text=True, check=True)  # noqa: S603

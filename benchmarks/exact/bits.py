@@ -1,9 +1,9 @@
-"""Counts how many bits differ when random networks run on other libraries, threads and batches. None should.
+"""Counts the random networks whose output bits depend on the array library, threads or batch size. None should.
 
-    python -m benchmarks.exact.bits             10,000 networks
-    python -m benchmarks.exact.bits 100         so many
+      python -m benchmarks.exact.bits             10,000 networks
+      python -m benchmarks.exact.bits 100         100 networks
 
-Each runs with 1 and 2 threads: over numpy in batches of three sizes, and over torch.
+Each network runs with 1 and 2 threads, on NumPy with three batch sizes and on torch.
 """
 
 import json
@@ -21,10 +21,10 @@ from benchmarks.exact.networks import Family, build_network
 from zarathustra.scoring.legacy_exact.graph import Graph
 
 NETWORKS = 10_000
-PART = 500  # of them in each process
+PART = 500  # networks per process
 PROCESSES = 4
 SAMPLES = 20
-RUNS = (("numpy", SAMPLES), ("numpy", 13), ("numpy", 7), ("array_api_compat.torch", SAMPLES))  # in batches of so many
+RUNS = (("numpy", SAMPLES), ("numpy", 13), ("numpy", 7), ("array_api_compat.torch", SAMPLES))  # library, batch size
 THREADS = (1, 2)
 
 
@@ -40,7 +40,7 @@ def main(count: int) -> None:
 
 
 def compare_part(count: int, start: int) -> list[set[str]]:
-    """Return the different digests that each network of a part has."""
+    """Return the set of distinct digests of each network in one chunk."""
     runs = [run_child(threads, start, min(start + PART, count)) for threads in THREADS]
     return [set(chain.from_iterable(digests)) for digests in zip(*runs, strict=True)]
 

@@ -1,6 +1,6 @@
-"""Every op on all kinds of input that part the processors, libraries and kernels of inexact sums.
+"""Test cases for every op, on the kinds of input for which inexact sums differ between CPUs, libraries and kernels.
 
-python -m benchmarks.exact.cases            a digest of the outputs of each case, as JSON
+python -m benchmarks.exact.cases            prints a digest of each case's outputs, as JSON
 """
 
 import hashlib
@@ -75,7 +75,7 @@ CASES = [
 ]
 
 Change = Callable[[Values, np.random.Generator], Values]
-# Of inputs and weights, from values within ±2. All this arithmetic is the same everywhere.
+# Transformations of inputs and weights, which start within ±2. They give the same bits on every machine.
 KINDS: Mapping[str, Change] = {
     "plain": lambda x, random: x,
     "of all sizes": lambda x, random: np.ldexp(x, random.integers(-90, 30, x.shape)),
@@ -105,7 +105,7 @@ def digest_cases(xp: Namespace = np, batch: int = SAMPLES) -> dict[str, str]:
 
 
 def digest_outputs(graph: Graph, samples: Samples, batch: int) -> str:
-    """Return a digest of what a model gives for the samples in such batches: empty if that is not finite."""
+    """Hash a model's outputs for the samples, computed in batches of `batch`; empty if an output is not finite."""
     count = len(next(iter(samples.values())))
     parts = ({name: x[start : start + batch] for name, x in samples.items()} for start in range(0, count, batch))
     try:
@@ -138,7 +138,7 @@ def encode(inputs: Sequence[object], nodes: Sequence[Mapping[str, object]], engi
 def draw(
     architecture: Architecture, change: Change, random: np.random.Generator, samples: int
 ) -> tuple[Tensors, Samples]:
-    """Draw weights that a parameters file could hold, and inputs, of one kind."""
+    """Sample valid weights and inputs for an architecture, transformed by `change`."""
     tensors: Tensors = {}
     for name, spec in (architecture.tensors | architecture.base_tensors).items():
         weights = np.clip(change(random.random(spec.shape) * 4 - 2, random), -MAX_MAGNITUDE, MAX_MAGNITUDE)

@@ -29,7 +29,7 @@ SPECIALS = np.array([0.0, -0.0, 2.0**-149, -(2.0**-126), 2.0**-40, 88.7, -104.0,
 VALUES: Sequence[Change] = (
     *(KINDS["plain"],) * 8,
     *KINDS.values(),
-    lambda x, random: np.ldexp(x, random.integers(-150, 1, x.shape)),  # float32's denormals, and products that are
+    lambda x, random: np.ldexp(x, random.integers(-150, 1, x.shape)),  # denormal values and products
     lambda x, random: np.ldexp(x, random.integers(0, 127)),  # overflows on the way
     lambda x, random: np.round(x),  # ties, and zeros of both signs
     lambda x, random: np.where(random.random(x.shape) < 0.03, random.choice(SPECIALS, x.shape), x),

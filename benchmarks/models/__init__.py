@@ -1,1 +1,1 @@
-"""Models and evaluators: what judging them takes, and how sure a judgement is."""
+"""Benchmarks of model evaluation: its time and memory, its determinism, and its statistical error rates."""

@@ -1,4 +1,4 @@
-"""Every op with its arguments and shapes at both ends of what they may be, for `costs`."""
+"""Corner cases of every op, with the smallest and largest arguments and shapes, for the `costs` benchmark."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -14,7 +14,7 @@ Shapes = tuple[tuple[int, ...], ...]
 
 @dataclass(frozen=True)
 class Case:
-    """One op on inputs of these shapes. Some are refused: an op need not take every corner."""
+    """One op with its arguments and input shapes. Some cases are invalid, because not every op allows every corner."""
 
     op: str
     arguments: Arguments
@@ -26,7 +26,7 @@ class Case:
 
 
 def build_corners(engine: str) -> Iterator[tuple[Case, Architecture]]:
-    """Yield each case that is not refused, with the architecture whose only node is its op."""
+    """Yield each valid case, with an architecture whose only node is its op."""
     for case in list_corners():
         try:
             yield case, parse_architecture(_build_document(case, engine))
@@ -35,7 +35,7 @@ def build_corners(engine: str) -> Iterator[tuple[Case, Architecture]]:
 
 
 def list_corners() -> Iterator[Case]:
-    """Every op, in all combinations of small and large."""
+    """Yield every op with all combinations of small and large arguments."""
     yield from _list_convolutions()
     yield from _list_pools()
     yield from _list_layers()

@@ -1,13 +1,14 @@
-"""Measures how well the closed forms in `zarathustra/formats` bound the real time of each op.
+"""Measures how well the cost formulas in `zarathustra/formats` bound the real time of each op.
 
-    python -m benchmarks.models.costs                 every op at the corners of its arguments, for each engine
-    python -m benchmarks.models.costs float32         for one engine: `float32`, `exact` or `cpu`
-    python -m benchmarks.models.costs float32 Conv2d  one op
+      python -m benchmarks.models.costs                 every op at the corners of its arguments, for each engine
+      python -m benchmarks.models.costs float32         for one engine: `float32`, `exact` or `cpu`
+      python -m benchmarks.models.costs float32 Conv2d  one op
 
-A figure is measured time divided by what the closed form says: 1.00 is exact, and less means that the op is faster. The
-worst are first. More than 2 is a fault of the closed form: a task within the work budget might not end in time.
-Time is CPU time, in multiples of that of a large float64 matrix product in the same run, so that neither the speed nor
-the load of a machine counts. Libraries have the environment of the engine's worker. `search` tries whole graphs.
+Each figure is the measured time divided by the formula's estimate, with the worst first. 1.00 is exact, and less means
+that the op is faster. More than 2 is a bug in the formula: a task within the work budget might not finish in time.
+
+Time is CPU time relative to a large float64 matrix product in the same run, so the machine's speed and load do not
+matter. Libraries get the same environment as in the engine's worker. `search` tests whole graphs.
 """
 
 import os
@@ -50,7 +51,7 @@ def main(arguments: Sequence[str]) -> None:
 
 
 def measure_corners(engine: str, ops: Sequence[str]) -> Iterator[tuple[float, object]]:
-    """Yield each case that is not refused, with its measured time relative to the closed form."""
+    """Yield each valid case with the ratio of its measured time to its estimated cost."""
     prepare = prepare_torch if engine == CPU else prepare_exact
     flop_seconds = measure_flop(engine)
     corners = (pair for pair in build_corners(engine) if not ops or pair[0].op in ops)
@@ -59,7 +60,7 @@ def measure_corners(engine: str, ops: Sequence[str]) -> Iterator[tuple[float, ob
         act = prepare(architecture, build_tensors(architecture), draw_inputs(architecture, samples))
         expected = flop_seconds * (samples * architecture.work + architecture.batch_work)
         ratio = measure(act, repeats=1) / expected
-        if ratio > 1:  # possibly not the op's fault: a busy machine empties its caches
+        if ratio > 1:  # may be noise, because a busy machine evicts the caches
             ratio = min(ratio, measure(act) / expected, measure(act) / expected)
         yield ratio, case
 
@@ -75,7 +76,7 @@ def measure_flop(engine: str) -> float:
 
 
 def measure(act: Act, *, repeats: int = REPEATS) -> float:
-    """Return the least CPU time of some runs: all else that happens on the machine can only add to it."""
+    """Return the shortest CPU time of several runs, because other load on the machine can only add time."""
     act()
     times = []
     for _ in range(repeats):
@@ -109,20 +110,20 @@ def prepare_torch(architecture: Architecture, tensors: Tensors, inputs: Inputs) 
 
 
 def build_tensors(architecture: Architecture) -> Tensors:
-    """Draw small parameters; a variance is not negative."""
+    """Sample small weights, all positive so that variances are valid."""
     random = np.random.default_rng(0)
     return {name: random.random(spec.shape, np.float32) / np.float32(4) for name, spec in architecture.tensors.items()}
 
 
 def draw_inputs(architecture: Architecture, samples: int) -> Inputs:
-    """Draw samples, every other one so small that a processor could take 100 times as long for it."""
+    """Sample inputs. Every second one is denormal, which can be 100 times slower on a CPU."""
     random = np.random.default_rng(0)
     rows = architecture.nodes[0].arguments.get("num_embeddings")
     if isinstance(rows, int):
         return {item.id: random.integers(0, rows, (samples, *item.shape)) for item in architecture.inputs}
     inputs = {item.id: random.standard_normal((samples, *item.shape)) for item in architecture.inputs}
     for values in inputs.values():
-        values[1::2] *= 1e-310  # torch takes it for zero, and grids do so in sums
+        values[1::2] *= 1e-310  # torch flushes these to zero, and exact sums round them to zero
     return inputs
 
 

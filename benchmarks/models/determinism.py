@@ -1,11 +1,12 @@
-"""Measures how far a model's score differs between kernels, threads, batches and versions, and what the pins cost.
+"""Measures how a score on the legacy torch engine varies with kernels, threads, batch size and torch version.
 
-    python -m benchmarks.models.determinism                   on this machine, with the installed torch
-    python -m benchmarks.models.determinism --torch FOLDER    and one from `pip install --target FOLDER torch==…`
+      python -m benchmarks.models.determinism                   on this machine, with the installed torch
+      python -m benchmarks.models.determinism --torch FOLDER    and one from `pip install --target FOLDER torch==…`
 
-Each row is a process with other settings. A spread is the largest difference of a model's score from the pinned
-process, 10⁻⁶; operators agree up to the project's tolerance, 2 as proposed. It is given for honest models, for hostile
-ones that the guard lets pass, and for those that it refuses.
+Each row is a process with different settings, and also shows what pinning the settings costs in time. The spread is the
+largest difference between a model's score and that of the pinned process, in millionths. Operators must agree within
+the project's tolerance, for which we propose 2. The spread is given for honest models, for hostile ones that pass the
+engine's stability check, and for hostile ones that it rejects.
 """
 
 import argparse
@@ -32,14 +33,14 @@ from zarathustra.scoring.worker_environment import PINS
 
 ROUNDS = 16
 WIDTH = 1024  # of the honest model that consists of matrix products
-EFFECTS = (1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 1e-1)  # of a hostile model's coin on its output
+EFFECTS = (1e-6, 1e-5, 1e-4, 1e-3, 1e-2, 1e-1)  # how much a hostile model's rounding noise moves its output
 HONEST, PASSED, REFUSED = "honest", "hostile, passed", "hostile, refused"
 THREADS = {name: PINS[name] for name in PINS if name.endswith("_THREADS")}
 
 
 @dataclass(frozen=True)
 class Process:
-    """What differs from a worker. `batch` is the number of samples at one time; 0 is what the closed form says."""
+    """The settings of a measured process. A `batch` of 0 means the batch size that the cost formula chooses."""
 
     environment: Mapping[str, str]
     threads: int = 1
@@ -61,7 +62,7 @@ PROCESSES: Mapping[str, Process] = {
 
 @dataclass(frozen=True)
 class Measurement:
-    """What one process found: for each model its mean score, and processor time of the honest ones."""
+    """One process's results: each model's mean score, the honest models' CPU time, and the rejected models."""
 
     torch: str
     scores: Mapping[str, float]
@@ -113,7 +114,7 @@ def measure(process: Process) -> Measurement:
 
 
 def score_models(threads: int, batch: int) -> Measurement:
-    """Score every model, and ask the guard for its verdict on the hostile ones."""
+    """Score every model, and record which hostile ones the engine's stability check rejects."""
     import torch
 
     from zarathustra.scoring.legacy_torch.engine import configure_torch
@@ -137,7 +138,7 @@ def score_models(threads: int, batch: int) -> Measurement:
 
 
 def score_official(model: Architecture, evaluation: Evaluator, tensors: Tensors, batch: int) -> float:
-    """Return the mean score, in micro, without the guard."""
+    """Return a model's mean score in millionths, without the stability check."""
     from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
     from zarathustra.scoring.metrics import score_rounds
 
@@ -178,7 +179,7 @@ def list_honest() -> Iterator[Model]:
 
 
 def list_hostile() -> Iterator[Model]:
-    """Yield models whose output is a coin that each processor tosses in its own way, with smaller and larger stakes."""
+    """Yield models that amplify CPU-dependent rounding errors into their output, by various amounts."""
     for source in SOURCES:
         for effect in EFFECTS:
             raw, parameters = coin_model(effect, source=source)

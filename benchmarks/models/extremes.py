@@ -1,4 +1,4 @@
-"""Handwritten graphs that once exceeded their price. Most are too large or too special for a random search to meet."""
+"""Handwritten graphs that once exceeded their cost estimate. A random search would not find most of them."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from typing import Any, Final

@@ -1,12 +1,12 @@
-"""What long work takes: a language model with 17 million parameters, and a policy that plays a thousand episodes.
+"""Measures long evaluations: a language model with 17 million parameters, and a policy that plays 1,000 episodes.
 
-    python -m benchmarks.models.long_models               both
-    python -m benchmarks.models.long_models language      CPU seconds a sequence of 1,024 tokens, and the memory
-    python -m benchmarks.models.long_models policy        CPU seconds for 1,008 episodes of 1,000 steps, jailed
-    python -m benchmarks.models.long_models evaluation    minutes for 256 sequences: two models, jailed, side by side
+      python -m benchmarks.models.long_models               both
+      python -m benchmarks.models.long_models language      CPU seconds per sequence of 1,024 tokens, and the memory
+      python -m benchmarks.models.long_models policy        CPU seconds for 1,008 episodes of 1,000 steps, sandboxed
+      python -m benchmarks.models.long_models evaluation    minutes for 256 sequences: two sandboxed models in parallel
 
-The naive method holds all weights of attention at one time: three such layers then took 1.2 CPU seconds and 427 MiB,
-and by blocks of queries 0.8 seconds and 179 MiB.
+For comparison, three attention layers took 1.2 CPU seconds and 427 MiB with the whole attention matrix in memory, and
+0.8 seconds and 179 MiB with blocks of queries.
 """
 
 import asyncio
@@ -52,7 +52,7 @@ def measure_language() -> None:
     architecture = parse_architecture(raw)
     graph = build_graph(architecture, parse_parameters(build_random_parameters(raw, seed=1), architecture.tensors))
     text = np.random.default_rng(1).integers(0, VOCABULARY, (SEQUENCES + 1, LENGTH + 1))
-    graph.run({"text": text[:1, :-1]})  # the process owns its memory after it
+    graph.run({"text": text[:1, :-1]})  # warm-up, which allocates the memory
     started = time.process_time()
     for row in text[1:, None]:
         compute_sequence_losses(graph.run({"text": row[:, :-1]})["logits"], row[:, 1:].astype(np.float64))

@@ -47,9 +47,9 @@ Draw = Callable[[np.random.Generator], tuple[Losses, Losses]]  # of the champion
 
 
 class Verdict(NamedTuple):
-    """What the rules say of one evaluation."""
+    """The result of each promotion rule for one evaluation."""
 
-    promotions: int  # up to how many submissions' turn this project's rule promotes it; 0 if never
+    promotions: int  # the last submission number at which the falling level promotes it; 0 if never
     champion_score: int
     challenger_score: int
     is_smaller_by_epsilon: bool
@@ -106,7 +106,7 @@ def bound(old: ModelRun, new: ModelRun, k: int, level: Decimal | None) -> Micro:
 
 
 def judge(champion: Losses, challenger: Losses) -> Verdict:
-    """Apply the rules to the losses of one evaluation."""
+    """Apply each promotion rule to the losses of one evaluation."""
     old, new = build_run(champion), build_run(challenger)
     return Verdict(
         count_promotions(old, new),
@@ -118,7 +118,10 @@ def judge(champion: Losses, challenger: Losses) -> Verdict:
 
 
 def count_promotions(old: ModelRun, new: ModelRun) -> int:
-    """Return up to how many submissions' turn the challenger is promoted: each makes the next one's level stricter."""
+    """Return the last submission number at which the challenger still wins.
+
+    Each submission makes the level stricter.
+    """
 
     def is_promoted(k: int) -> bool:
         return bound(old, new, k, None) >= MIN_GAIN
@@ -133,7 +136,7 @@ def count_promotions(old: ModelRun, new: ModelRun) -> int:
 
 
 def fool_ours(verdicts: Sequence[Verdict]) -> float:
-    """Return the chance that one of a project's submissions is promoted, each on its own turn."""
+    """Return the probability that the falling level promotes any of a project's submissions."""
     promotions = np.array([verdict.promotions for verdict in verdicts])
     spared = 1.0
     for turn in range(1, min(promotions.max(), TRIES) + 1):
@@ -142,7 +145,7 @@ def fool_ours(verdicts: Sequence[Verdict]) -> float:
 
 
 def fool_higher_score(verdicts: Sequence[Verdict]) -> float:
-    """Return the same for a champion whose score was stored when it won."""
+    """Return the probability that any submission beats the champion's stored score."""
     scores = np.sort([verdict.challenger_score for verdict in verdicts])
     stored = [verdict.champion_score for verdict in verdicts]
     higher = 1 - np.searchsorted(scores, stored, side="right") / len(scores)
@@ -161,27 +164,27 @@ def build_run(losses: Losses) -> ModelRun:
 
 
 def draw_errors(random: np.random.Generator, gain: float = 0.0) -> tuple[Losses, Losses]:
-    """Draw squared normal errors that the models mostly share; the challenger's are smaller by `gain`."""
+    """Sample correlated squared normal errors for two models; the challenger's are smaller by `gain`."""
     common, own, other = random.standard_normal((3, ROUNDS, SAMPLES))
     old, new = ((0.8**0.5 * common + 0.2**0.5 * one) ** 2 for one in (own, other))
     return MEAN_LOSS * old, MEAN_LOSS * (1 - gain) * new
 
 
 def draw_skewed(random: np.random.Generator) -> tuple[Losses, Losses]:
-    """Draw from one long tail: a few samples make most of the loss."""
+    """Sample both models' losses from one heavy-tailed distribution."""
     old, new = MEAN_LOSS * np.exp(2 * random.standard_normal((2, ROUNDS, SAMPLES)) - 2)
     return old, new
 
 
 def draw_disaster(random: np.random.Generator) -> tuple[Losses, Losses]:
-    """Draw a challenger that is 20 % better nearly always, and loses all on 1 sample of 3,000: worse by half."""
+    """Sample a challenger that is usually 20 % better, but has the maximum loss on 1 sample in 3,000: 50 % worse."""
     old, new = draw_errors(random, gain=0.2)
     new[random.random(new.shape) < 1 / 3000] = LOSS_RANGE
     return old, new
 
 
 def draw_clusters(random: np.random.Generator) -> tuple[Losses, Losses]:
-    """Draw equal models whose losses are larger or smaller in a whole round, each model's on its own."""
+    """Sample two equally good models whose losses vary from round to round, independently for each model."""
     old, new = (np.exp(0.1 * random.standard_normal((ROUNDS, 1))) for _ in range(2))
     common = draw_errors(random)
     return common[0] * old, common[1] * new
@@ -199,7 +202,7 @@ def draw_bad_rounds(random: np.random.Generator) -> tuple[Losses, Losses]:
 
 
 def draw_mistakes(random: np.random.Generator) -> tuple[Losses, Losses]:
-    """Draw mistakes of two classifiers that differ on 1 sample of 10,000: most rounds are equal."""
+    """Sample the errors of two classifiers that disagree on 1 sample in 10,000, so that most rounds are equal."""
     both, differ, chance = random.random((3, ROUNDS, SAMPLES)) < [[[MEAN_LOSS]], [[1 / 10_000]], [[0.5]]]
     old, new = np.where(differ, chance, both), np.where(differ, ~chance, both)
     return old.astype(np.float64), new.astype(np.float64)

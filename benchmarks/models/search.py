@@ -144,7 +144,7 @@ def main() -> int:
 
 
 def try_case(case: Case, slowest: Worst, largest: Worst, *, unit: float) -> float:
-    """Measure a case, keep it if it is among the worst, and return its time divided by its price."""
+    """Measure a case, keep it if it is among the worst, and return its time divided by its cost estimate."""
     raw = build_file(case.model, case.weights, case.layout)
     ratio = measure_seconds(case, raw) / (unit * case.work)
     for _ in range(2):
@@ -208,7 +208,7 @@ def measure_bytes(case: Case, raw: bytes) -> int:
 
 
 def confirm(case: Case, unit: float) -> float:
-    """Return a case's best time of several, divided by its price."""
+    """Time a case several times, and return the best time divided by its cost estimate."""
     raw = build_file(case.model, case.weights, case.layout)
     return min(measure_seconds(case, raw) for _ in range(REPEATS)) / (unit * case.work)
 

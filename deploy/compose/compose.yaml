@@ -10,17 +10,17 @@ name: zarathustra
 
 x-logs: &logs {driver: json-file, options: {max-size: 20m, max-file: "5"}} # Docker's default fills the disk
 
-x-own: &own # every container of ours: no rights, nothing to write to but /tmp and its volumes
+x-own: &own # our containers: no privileges, and read-only except for /tmp and volumes
   image: ${RUNTIME_IMAGE:-zarathustra:0.3.0.dev0}
   read_only: true
   cap_drop: [ALL]
   security_opt: ["no-new-privileges:true"]
   tmpfs: [/tmp]
   networks: [default, scoring]
-  restart: unless-stopped # a service that is told to stop ends with status 0: `on-failure` leaves it off after a reboot
+  restart: unless-stopped # SIGTERM gives status 0, so `on-failure` would not restart it after a reboot
   stop_grace_period: 30s
   logging: *logs
-  healthcheck: # only reports: a service that hangs ends itself, and Docker starts it again
+  healthcheck: # only for reporting: a hung service exits by itself, and Docker restarts it
     test:
       - CMD
       - python
@@ -42,19 +42,19 @@ x-evaluator: &evaluator
   image: ${EVALUATOR_IMAGE:-${RUNTIME_IMAGE:-zarathustra:0.3.0.dev0}}
   depends_on: *built
   command: [services.evaluator]
-  environment: # never the whole .env: it has secrets, and strangers' models run here
+  environment: # never the whole .env: it has secrets, and untrusted models run here
     HTTP_LISTEN: "0.0.0.0:9100"
     EVALUATOR_SOCKET: ""
     SCORE_SECONDS: ${SCORE_SECONDS:-}
     WORKERS: ${WORKERS:-}
-    PEERS: "" # one evaluator; it has no way out to others
+    PEERS: "" # one evaluator; it cannot reach any other
     CUDA: ${CUDA:-}
     LARGE: ${LARGE:-}
     MAX_WAITING: ${MAX_WAITING:-}
     LOG_LEVEL: ${LOG_LEVEL:-}
   networks: [scoring]
 
-x-demo: &demo # services of the demo start when its network is founded
+x-demo: &demo # services of the demo start once its contracts are deployed
   <<: *own
   profiles: [demo]
   depends_on: {founding: {condition: service_completed_successfully}}
@@ -88,7 +88,7 @@ x-operator: &operator
   user: "${KEYS_UID:-10001}:10001" # the owner of the files in KEYS
   env_file: [{path: "${ENV_FILE:-.env}", required: false}] # the other profiles need none
   depends_on: [evaluator]
-  volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z"] # z: else SELinux, as on Fedora, lets no container read it
+  volumes: ["${KEYS:-./keys}:/run/zarathustra:ro,z"] # z: lets containers read it under SELinux
 
 x-operator-settings: &operator-settings
   HTTP_LISTEN: "0.0.0.0:9100"
@@ -114,7 +114,7 @@ services:
     build: {context: ../.., dockerfile: deploy/docker/Dockerfile, target: evaluator}
     command: [zarathustra.cli, --version]
 
-  # ---- demo: what it stands on
+  # ---- demo: chain, Kafka and IPFS
 
   chain:
     profiles: [demo]
@@ -165,7 +165,7 @@ services:
     ports: ["127.0.0.1:5001:5001"]
     volumes: ["ipfs:/data/ipfs"]
 
-  founding: # contracts, operators, topics; does nothing when it finds them
+  founding: # contracts, operators, topics; does nothing if they exist
     <<: *job
     profiles: [demo]
     depends_on:
@@ -299,13 +299,13 @@ services:
 
 networks:
   default:
-  scoring: {internal: true} # the evaluators' only one: it leads nowhere
+  scoring: {internal: true} # the evaluators' only network, with no route to the outside
 
 volumes:
   network: # of the demo: deployment, keys, votes
   chain:
   kafka:
   ipfs:
-  votes: # of your validator: never delete it
+  votes: # your validator's slashing-protection database: never delete it
   table:
   prometheus:

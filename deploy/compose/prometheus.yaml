@@ -1,7 +1,7 @@
 # The services of both profiles: a name that does not resolve has no target.
 global: {scrape_interval: 15s, evaluation_interval: 15s}
 rule_files: [alerts.yaml]
-alerting: # to a container of yours with the name `alertmanager`
+alerting: # sent to your own container named `alertmanager`
   alertmanagers: [{dns_sd_configs: [{names: [alertmanager], type: A, port: 9093}]}]
 scrape_configs:
   - job_name: zarathustra

@@ -13,7 +13,7 @@ COPY locks/runtime.txt /locks/
 RUN /opt/venv/bin/pip install --quiet --require-hashes --no-deps -r /locks/runtime.txt
 
 FROM packages AS torch
-# The locked torch has 5 GB, because it supports CUDA. A lock for processors only, and the index that has its packages,
+# The locked torch has 5 GB, because it supports CUDA. A CPU-only lock file, and the index that has its packages,
 # make the image smaller (docs/guides/operator.md).
 ARG TORCH_LOCK=locks/torch.txt
 ARG PIP_EXTRA_INDEX_URL=

@@ -1,21 +1,22 @@
-"""The five dashboards: an operator at a glance, records, evaluation, aggregation, and the market.
+"""The five Grafana dashboards: operator overview, Kafka records, evaluation, aggregation and market.
 
-`any_service("lag_records")` stands for that metric of every service that has it.
+`any_service("lag_records")` selects that metric from every service that has it.
 """
 
 from deploy.monitoring.grafana import Dashboard, Panel
 
 
 def any_service(metric: str, labels: str = "") -> str:
-    """A selector of the metric whatever its service."""
+    """Build a PromQL selector that matches a metric in every service."""
     return f'{{__name__=~"zarathustra_.+_{metric}"{labels and ", "}{labels}}}'
 
 
 def hourly(title: str, counter: str, by: str, description: str, *, zero_for: str = "") -> Panel:
-    """How much a counter grew in the last hour. `increase` alone misses the event with which a series begins.
+    """Build a panel of a counter's growth in the last hour, including a new series' first event, which `increase`
+    misses.
 
-    A counter of rare events has no series until the first one. Its panel shows 0 while the service `zero_for` is up,
-    so an empty panel always means that metrics are missing.
+    A counter of rare events has no series until the first one. Its panel shows 0 while the service `zero_for` is up, so
+    an empty panel always means that metrics are missing.
     """
     query = f"sum by ({by}) (({counter} unless {counter} offset 1h) or increase({counter}[1h]))"
     if zero_for:
@@ -25,7 +26,7 @@ def hourly(title: str, counter: str, by: str, description: str, *, zero_for: str
 
 
 def p95(histogram: str, by: str) -> str:
-    """The time that 95 % of the cases stay below."""
+    """Build the PromQL query for a histogram's 95th percentile."""
     return f"histogram_quantile(0.95, sum by (le, {by}) (rate({histogram}[$__rate_interval])))"
 
 
@@ -33,20 +34,20 @@ OPERATOR = Dashboard(
     "operator",
     "Operator",
     {
-        "Does it work?": [
-            Panel("Services that answer", "1: up, 0: down.", {"{{instance}}": 'up{job="zarathustra"}'}),
+        "Health": [
+            Panel("Services up", "1: up, 0: down.", {"{{instance}}": 'up{job="zarathustra"}'}),
             Panel(
                 "Head of the chain",
-                "The newest block that each service knows. A line that stays flat has a dead chain node.",
+                "The newest block that each service knows. A flat line means that its RPC node is down or stuck.",
                 {"{{instance}}": any_service("head_block")},
             ),
             Panel(
                 "Starts",
-                "Restarts in the last hour. A service that starts again and again says why in its log.",
+                "Restarts in the last hour. If a service keeps restarting, its log has the reason.",
                 {"{{instance}}": 'changes(process_start_time_seconds{job="zarathustra"}[1h])'},
             ),
         ],
-        "Does it earn?": [
+        "Earnings": [
             hourly(
                 "Votes",
                 "zarathustra_validator_votes_total",
@@ -74,7 +75,7 @@ OPERATOR = Dashboard(
             ),
             Panel(
                 "Claimed fees",
-                "All that the operator claimed, in the token's smallest unit. The token 0x00…00 is the chain's coin.",
+                "The operator's total claimed fees, in the token's smallest unit. The token 0x00…00 is ETH.",
                 {"{{token}}": "max by (token) (eigen_fees_earned_total)"},
             ),
             Panel(
@@ -84,7 +85,7 @@ OPERATOR = Dashboard(
                 "percent",
             ),
         ],
-        "What does it need?": [
+        "Resources": [
             Panel(
                 "Memory",
                 "Resident memory of each service.",
@@ -92,13 +93,13 @@ OPERATOR = Dashboard(
                 "bytes",
             ),
             Panel(
-                "Processor",
+                "CPU",
                 "Cores that each service keeps busy.",
                 {"{{instance}}": 'rate(process_cpu_seconds_total{job="zarathustra"}[$__rate_interval])'},
             ),
             Panel(
-                "Answers of chain nodes",
-                "Time within which a node gives 95 % of its answers.",
+                "RPC latency",
+                "The 95th percentile of each RPC node's response time.",
                 {"{{host}}": p95(any_service("rpc_request_seconds_bucket"), "host")},
                 "s",
             ),
@@ -113,12 +114,12 @@ PIPELINE = Dashboard(
         "Records": [
             Panel(
                 "Records behind",
-                "How far each service is from the end of its topics.",
+                "Each service's consumer lag, by topic.",
                 {"{{instance}} {{topic}}": f"sum by (instance, topic) ({any_service('lag_records')})"},
             ),
             Panel(
                 "Records handled",
-                "For each second.",
+                "Records per second.",
                 {
                     "{{instance}} {{topic}}": "sum by (instance, topic) "
                     f"(rate({any_service('records_handled_total')}[$__rate_interval]))"
@@ -127,14 +128,14 @@ PIPELINE = Dashboard(
             ),
             Panel(
                 "Records in flight",
-                "Fetched, and not all of their effects are acknowledged.",
+                "Records that are fetched, but whose output is not yet fully acknowledged.",
                 {"{{instance}}": any_service("records_in_flight")},
             ),
         ],
         "Failures": [
             Panel(
                 "Waiting for the next attempt",
-                "Records put back because something that time heals failed.",
+                "Records that were requeued after a temporary failure.",
                 {"{{instance}}": any_service("put_back_records")},
             ),
             hourly(
@@ -148,7 +149,7 @@ PIPELINE = Dashboard(
                 "Dead letters",
                 any_service("dead_letters_total"),
                 "instance, reason",
-                "Records given up, by reason. `too_many_failures` is our own failure, most others are their senders'.",
+                "Abandoned records, by reason. `too_many_failures` is our own fault; most others are the sender's.",
                 zero_for="validator",
             ),
         ],
@@ -161,43 +162,43 @@ EVALUATION = Dashboard(
     {
         "Evaluator service": [
             Panel(
-                "Time of an evaluation",
-                "Time within which 95 % of the evaluations end, without waiting.",
+                "Evaluation time",
+                "The 95th percentile, without time in the queue.",
                 {"{{instance}}": p95("zarathustra_evaluator_evaluation_seconds_bucket", "instance")},
                 "s",
             ),
             Panel(
                 "Requests that run or wait",
-                "One runs at a time. What finds the queue full must ask again.",
+                "One request runs at a time. If the queue is full, the client must retry.",
                 {"{{instance}}": "zarathustra_evaluator_pending_requests"},
             ),
             Panel(
                 "Workers started",
-                "A worker starts again when a model ended it, or the limits of the jail did.",
+                "A worker restarts when a model crashes it, or when it exceeds the sandbox's limits.",
                 {"{{instance}}": "zarathustra_evaluator_worker_starts"},
             ),
         ],
-        "What comes of it": [
+        "Results": [
             hourly(
                 "Evaluations",
                 "zarathustra_evaluator_evaluations_total",
                 "code, reason",
-                "By what they concluded; the reason says why a model has no score.",
+                "By result code. The reason says why a model has no score.",
             ),
             Panel(
                 "Time to propose",
-                "Fetching and evaluating one attempt, for 95 % of them. It must stay below an attempt's blocks.",
+                "The 95th percentile of fetching and evaluating. It must stay below the time that an attempt has.",
                 {"{{instance}}": p95("zarathustra_performer_evaluation_seconds_bucket", "instance")},
                 "s",
             ),
             Panel(
                 "Time to check a proposal",
-                "Fetching and evaluating one proposal, for 95 % of them.",
+                "The 95th percentile of fetching and evaluating one proposal.",
                 {"{{instance}}": p95("zarathustra_validator_evaluation_seconds_bucket", "instance")},
                 "s",
             ),
         ],
-        "Do operators agree, and do they evaluate?": [
+        "Agreement between operators": [
             hourly(
                 "Evaluation proofs",
                 "zarathustra_validator_evaluation_proofs_total",
@@ -236,7 +237,7 @@ AGGREGATION = Dashboard(
         ],
         "Lag": [
             Panel(
-                "Votes not folded",
+                "Uncounted votes",
                 "Proposals and votes on Kafka that the aggregator has not counted yet. It should return to 0 at once.",
                 {"{{instance}} {{topic}}": "sum by (instance, topic) (zarathustra_aggregator_fold_lag_records)"},
             ),
@@ -256,7 +257,7 @@ AGGREGATION = Dashboard(
             ),
             Panel(
                 "Tasks held",
-                "Tasks that have a state. Final ones are forgotten.",
+                "Tasks that the aggregator tracks. Finalized ones are dropped.",
                 {"{{instance}}": "zarathustra_aggregator_held_tasks"},
             ),
         ],
@@ -267,7 +268,7 @@ MARKET = Dashboard(
     "market",
     "Market",
     {
-        "What happens on chain, as the notifier tells it": [
+        "Chain events, as counted by the notifier": [
             hourly(
                 title,
                 f'zarathustra_notifier_notifications_total{{channel="log", type=~"{types}"}}',
@@ -279,9 +280,9 @@ MARKET = Dashboard(
                 ("Projects", "Created, opened, closed.", "Project.+"),
                 ("Submissions", "From the commit to the settlement.", "Submission.+"),
                 ("Tasks", "Each revealed submission opens one.", "Task.+"),
-                ("Improved models", "New champions, and those taken back.", "ModelImproved|Champion.+"),
+                ("Improved models", "New champions, and overturned ones.", "ModelImproved|Champion.+"),
                 ("Payments", "Rewards, credits and withdrawals.", "Reward.+|Credited|Withdrawn"),
-                ("Operators", "Registered, slashed, jailed, gone.", "Operator.+"),
+                ("Operators", "Registered, slashed, jailed, exited.", "Operator.+"),
             )
         ],
     },

@@ -1,4 +1,4 @@
-"""From our few words for a dashboard to Grafana's JSON."""
+"""Converts our minimal dashboard definitions to Grafana's JSON."""
 
 import itertools
 from collections.abc import Mapping, Sequence
@@ -14,7 +14,10 @@ WIDTH, HEIGHT = 8, 8  # of a panel: three in a row of 24
 
 @dataclass(frozen=True)
 class Panel:
-    """Lines over time. `unit` is one of Grafana's; `queries` has PromQL by legend, in which `{{label}}` works."""
+    """A time series panel.
+
+    `unit` is a Grafana unit, and `queries` maps legends, which may use `{{label}}`, to PromQL.
+    """
 
     title: str
     description: str
@@ -24,7 +27,7 @@ class Panel:
 
 @dataclass(frozen=True)
 class Dashboard:
-    """Rows of panels by title. `name` is that of the file, and stays: links use it."""
+    """A dashboard: its rows of panels by title. `name` is its file name and uid, which links depend on."""
 
     name: str
     title: str
@@ -32,7 +35,7 @@ class Dashboard:
 
 
 def to_json(board: Dashboard) -> str:
-    """The dashboard as Grafana imports it."""
+    """Render a dashboard as JSON that Grafana can import."""
     builder = (
         dashboard.Dashboard(f"Zarathustra / {board.title}")
         .uid(f"zarathustra-{board.name}")

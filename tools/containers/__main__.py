@@ -61,7 +61,7 @@ def main() -> int:
 
 
 def run_suite(suite: str, options: Sequence[str]) -> int:
-    """Run the tests on the node that is kept, or else on the user's Docker and cluster, or else on a temporary node."""
+    """Run a suite on the running node, or else on the user's Docker and cluster, or else on a temporary node."""
     files = sorted((ROOT / "tests" / "containers" / "deploy").glob(f"test_{suite}*.py"))
     pytest = [sys.executable, "-m", "pytest", *map(str, files), *options]
     is_kept = find_node() is not None
@@ -88,7 +88,7 @@ def find_own_setup(*, needs_cluster: bool) -> dict[str, str]:
 
 
 def start_node(*, with_kubernetes: bool) -> Node:
-    """Start what is not running yet."""
+    """Start the node and, if asked, its Kubernetes cluster, unless they are already running."""
     if (node := find_node()) is None:
         fetch_packages()
         node = boot_node()

@@ -104,7 +104,7 @@ def wait_until(description: str, condition: Callable[[], bool]) -> None:
     deadline = time.monotonic() + START_SECONDS
     while not condition():
         if time.monotonic() > deadline:
-            raise TimeoutError(f"waited in vain until {description}; the logs are in {LOGS}")
+            raise TimeoutError(f"timed out waiting until {description}; the logs are in {LOGS}")
         time.sleep(1)
 
 

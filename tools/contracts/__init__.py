@@ -1,1 +1,1 @@
-"""Checks of the Solidity sources that forge alone does not make."""
+"""Solidity checks beyond `forge test`: slither, coverage, and the invariant campaign."""

@@ -1,10 +1,10 @@
-"""The invariants of all contracts, on many random histories, and whether these reach what matters.
+"""Runs the contracts' invariant tests on many random histories, and checks that these reach every important state.
 
-    python -m tools.contracts.campaign                          1,000 histories of 100 calls each: the nightly run
-    FOUNDRY_PROFILE=quick python -m tools.contracts.campaign    100 histories, as the gate runs them
+      python -m tools.contracts.campaign                          1,000 histories of 100 calls each: the nightly run
+      FOUNDRY_PROFILE=quick python -m tools.contracts.campaign    100 histories, as in `make test`
 
-Histories in which nothing happens prove nothing. So the run also fails when a goal was never reached: an outcome, an
-end of a dispute, a slash, an exit, …
+Histories in which nothing happens prove nothing. So the run also fails if any goal was never reached, such as an
+outcome, the end of a dispute, a slash or an exit.
 """
 
 import os
@@ -52,11 +52,11 @@ GOALS = (
     *("withdrawn during a pause", "stake withdrawn during a pause"),
     *("mood TAXING", "mood REFUSING", "mood REENTERING"),
 )
-ENDS = ("effect", "refusal", "idle")  # of a call: the system accepted something, refused it, or was not called
+ENDS = ("effect", "refusal", "idle")  # a fuzzed call was accepted, was rejected, or was skipped
 
 
 def main() -> int:
-    """Exit status 1 when an invariant broke or a goal was not reached."""
+    """Run the campaign. The exit status is 1 if an invariant broke or a goal was not reached."""
     report = CONTRACTS / REPORT
     report.parent.mkdir(exist_ok=True)
     report.unlink(missing_ok=True)
@@ -75,7 +75,7 @@ def main() -> int:
 
 
 def sum_counts(report: str) -> Counter[str]:
-    """How often each fact came about, over all histories. `history` counts these."""
+    """Sum the event counts of all histories in a report. The key `history` counts the histories themselves."""
     counts: Counter[str] = Counter()
     for line in report.splitlines():
         counts["history"] += 1
@@ -86,12 +86,12 @@ def sum_counts(report: str) -> Counter[str]:
 
 
 def find_missed(counts: Counter[str]) -> list[str]:
-    """The goals that no history reached."""
+    """List the goals that no history reached."""
     return [goal for goal in GOALS if counts[goal] == 0]
 
 
 def describe(counts: Counter[str]) -> str:
-    """A table of facts, one of actions, and the share of calls that had an effect."""
+    """Format the counts as tables of events and actions, with the fraction of calls that had an effect."""
     facts = sorted(fact for fact in counts if ": " not in fact)
     actions = sorted({fact.split(": ")[1] for fact in counts if ": " in fact})
     rows = [f"{counts[fact]:>9,}  {fact}" for fact in facts]

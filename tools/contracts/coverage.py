@@ -1,6 +1,6 @@
-"""`python -m tools.contracts.coverage`: the lines of `contracts/src` that its tests run; status 1 below 95 %.
+"""Measures the line coverage of `contracts/src`, and fails below 95 %: `python -m tools.contracts.coverage`.
 
-Tests of gas are left out. forge compiles without the optimizer for this, into folders of its own.
+Gas tests are left out. For coverage, forge compiles without the optimizer, into separate folders.
 """
 
 import argparse
@@ -24,7 +24,7 @@ SETTINGS = {
 
 @dataclass(frozen=True)
 class Coverage:
-    """Of one file: how often each line that has code was run."""
+    """Line coverage of one file: the execution count of each line that has code."""
 
     runs: Mapping[int, int]
 
@@ -50,7 +50,7 @@ def main() -> int:
 
 
 def verdict_of(files: Mapping[str, Coverage]) -> int:
-    """The exit status."""
+    """Return the exit status: 0 if the coverage is high enough, else 1."""
     return 0 if percent(files) >= LEAST_PERCENT else 1
 
 
@@ -82,7 +82,7 @@ def parse_lcov(text: str) -> dict[str, Coverage]:
 
 
 def percent(files: Mapping[str, Coverage]) -> float:
-    """The covered part of all lines. Raises ValueError without any line: then nothing was measured."""
+    """Compute the percentage of covered lines. Raises ValueError if no line was measured."""
     lines = sum(len(file.runs) for file in files.values())
     if not lines:
         raise ValueError("no line was measured")
@@ -90,7 +90,7 @@ def percent(files: Mapping[str, Coverage]) -> float:
 
 
 def render(files: Mapping[str, Coverage]) -> str:
-    """A row for each file, with the lines that no test runs."""
+    """Format a coverage table that lists each file's uncovered lines."""
     rows = [
         f"{name:<40} {file.covered:>4} of {len(file.runs):>4}  {', '.join(map(str, file.uncovered))}".rstrip()
         for name, file in files.items()

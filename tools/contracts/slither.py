@@ -1,10 +1,9 @@
-"""`python -m tools.contracts.slither`: slither over the contracts; status 0 when it read all and found nothing.
+"""Runs slither on the contracts, and fails on any finding or unanalysed function: `python -m tools.contracts.slither`.
 
-slither reads syntax trees alone. So it gets those, without bytecode, in the form in which forge would leave them: that
-takes ten seconds instead of minutes. It lives in an environment of its own, because it pins other versions of packages
-that the project uses; `make prepare` makes that. `contracts/slither.config.json` names the detectors that are switched
-off, and `SWITCHED_OFF` says why. A finding that is right as it is has a comment at its place:
-`// slither-disable-next-line <detector> <reason>`.
+slither needs only syntax trees, so this passes them in forge's build-info format without bytecode, which takes ten
+seconds instead of minutes. `make prepare` installs slither in its own environment, because its pinned packages conflict
+with ours. `contracts/slither.config.json` lists the disabled detectors, and `SWITCHED_OFF` gives the reasons. To accept
+a finding, add a comment above it: `// slither-disable-next-line <detector> <reason>`.
 """
 
 import argparse
@@ -29,7 +28,7 @@ SWITCHED_OFF = {
     "timestamp": "forge's linter finds the same two places, and has its answers there.",
     "too-many-digits": "It finds points of the curve, which a golden test and the constructor's self-test check.",
 }
-UNREAD = re.compile(r"Impossible to generate IR for (\S+) \((src/[^)]*)\)")  # slither itself only says so, and goes on
+UNREAD = re.compile(r"Impossible to generate IR for (\S+) \((src/[^)]*)\)")  # slither only logs this, and continues
 NO_CODE = {"object": "", "sourceMap": ""}
 
 
@@ -44,7 +43,7 @@ def main() -> int:
 
 
 def run_slither(slither: Path, contracts: Path, rest: Sequence[str] = ()) -> int:
-    """Print what slither says; the exit status."""
+    """Run slither, print its output, and return the exit status."""
     with tempfile.TemporaryDirectory() as folder:
         Path(folder, "src.json").write_text(json.dumps(build_info_of(parse_sources(contracts))))
         command = [str(slither), ".", "--ignore-compile", "--foundry-build-info-directory", folder, *rest]
@@ -70,7 +69,7 @@ def find_unread(output: str) -> list[str]:
 
 
 def build_info_of(parsed: Parsed) -> dict[str, Any]:
-    """What forge writes with `--build-info`, with empty bytecode."""
+    """Build the document that `forge build --build-info` would write, but with empty bytecode."""
     version = json.loads((CONTRACTS / PACKAGES / "solc" / "package.json").read_text())["version"]
     contracts = {
         path: {name: {**one, "evm": {"bytecode": NO_CODE, "deployedBytecode": NO_CODE}} for name, one in found.items()}

@@ -1,4 +1,4 @@
-"""The contracts' sources as solc parses them: syntax trees without bytecode, so that it takes seconds."""
+"""Parses the contracts with solc into syntax trees. Skipping the bytecode makes this take seconds."""
 
 import json
 import os
@@ -25,7 +25,7 @@ Node = dict[str, Any]  # a node of solc's syntax tree
 
 @dataclass(frozen=True)
 class Parsed:
-    """What solc was given, and its answer. Paths are relative to `contracts`."""
+    """solc's standard JSON input (`question`) and output (`answer`). Paths are relative to `contracts`."""
 
     question: Mapping[str, Any]
     answer: Mapping[str, Any]
@@ -66,7 +66,7 @@ def parse_sources(contracts: Path = CONTRACTS) -> Parsed:
 
 
 def read_sources(contracts: Path) -> dict[str, str]:
-    """The text of every file of `src`, and of every file that one of them imports."""
+    """Read every file in `src` and, transitively, every file that they import."""
     waiting = [path.relative_to(contracts).as_posix() for path in sorted(contracts.glob(f"{SOURCES}/**/*.sol"))]
     texts: dict[str, str] = {}
     while waiting:
@@ -89,10 +89,10 @@ def resolve_import(importer: str, target: str) -> str:
 
 
 def find_forge(contracts: Path = CONTRACTS) -> str:
-    """The binary itself: npm's wrapper would exit 0 when a build fails."""
+    """Return the path of the forge binary itself, because npm's wrapper exits with 0 when a build fails."""
     return str(next((contracts / PACKAGES / "@foundry-rs").glob("forge-*/bin/forge")))
 
 
 def environment() -> dict[str, str]:
-    """Ours, with the commands that come as packages, such as Node, from our own `bin`."""
+    """Return the environment with the virtual environment's `bin`, which has Node, first on the PATH."""
     return {**os.environ, "PATH": f"{BIN}{os.pathsep}{os.environ['PATH']}"}

@@ -1,1 +1,1 @@
-"""The text of every generated page, one module each: pure functions over what the code declares."""
+"""Generators of the reference pages: one module for each page, with pure functions over the code's declarations."""

@@ -1,4 +1,4 @@
-"""What the Helm chart knows of the services: their settings, with the type of each and whether it is required."""
+"""Generates the Helm chart's list of service settings, with each one's type and whether it is required."""
 
 import dataclasses
 import json
@@ -8,7 +8,7 @@ from tools.pages.settings import KINDS, SERVICES
 
 
 def build_chart_settings() -> str:
-    """`settings.json` of the chart: its templates check values against it, and mount what is a file or a secret."""
+    """Build the chart's `settings.json`, which its templates use to validate values and to mount files and secrets."""
     document = {service: _describe(settings_class) for service, settings_class in SERVICES.items()}
     return json.dumps(document, indent=1) + "\n"
 

@@ -1,4 +1,4 @@
-"""`docs/reference/cli.md`: every command of `zarathustra`, and what it is for."""
+"""Generates `docs/reference/cli.md`, which lists every `zarathustra` command with its purpose."""
 
 from collections.abc import Iterator
 from inspect import cleandoc
@@ -8,16 +8,16 @@ import click
 from tools.pages.markdown import build_list, build_page, build_paragraph, capitalise, quote
 
 INTRODUCTION = """\
-`zarathustra COMMAND --help` says what a command takes, what it does, and which variables stand for its options.
-`zarathustra config init` keeps network and key in a profile; variables go over it, and options over both. Nearly every
-command prints one JSON document with `--json`. Exit status: 0 done; 1 refused or failed; 2 wrong usage; 3 a node or
-service did not answer, so try again later; 4 the wait ended before what it waited for.
+`zarathustra COMMAND --help` describes a command, its options, and the environment variables that can set them.
+`zarathustra config init` saves network and key in a profile; variables override it, and options override both.
+Nearly every command prints one JSON document with `--json`. Exit status: 0 done; 1 rejected or failed; 2
+wrong usage; 3 a node or service did not respond, so try again later; 4 a wait timed out.
 """
 OTHERS = "others"
 
 
 def build_cli(root: click.Group) -> str:
-    """The page: a list for each group of commands, and one for those without a group."""
+    """Build the page, with one list for each command group and one for the commands without a group."""
     groups = {name: one for name, one in sorted(root.commands.items()) if isinstance(one, click.Group)}
     single = {name: one for name, one in sorted(root.commands.items()) if name not in groups}
     blocks = [build_paragraph(INTRODUCTION)]
@@ -38,7 +38,7 @@ def _walk(path: str, group: click.Group) -> Iterator[tuple[str, click.Command]]:
 
 
 def _describe(path: str, command: click.Command) -> str:
-    """The command with its arguments, and the first sentence of its help."""
+    """Format a command with its arguments and the first sentence of its help."""
     arguments = [one.make_metavar(click.Context(command)) for one in command.params if isinstance(one, click.Argument)]
     first_line = cleandoc(command.help or "").split("\n\n")[0]
     sentence = " ".join(first_line.split()).partition(". ")[0].removesuffix(".")

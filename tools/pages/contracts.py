@@ -1,4 +1,4 @@
-"""The list of signatures on each page `docs/contracts/<Contract>.md`, from the committed ABI."""
+"""Generates the list of signatures on each page `docs/contracts/<Contract>.md` from the committed ABI."""
 
 import json
 from collections.abc import Mapping
@@ -19,12 +19,12 @@ INDENT: Final = " " * 4
 
 
 def fill_page(text: str, contract: str) -> str:
-    """The page with its signatures as they should be. Raises ValueError when the markers are missing."""
+    """Replace the signatures in a contract's page. Raises ValueError if the markers are missing."""
     return fill_between(text, START, END, build_signatures(contract), of=f"the page of {contract}")
 
 
 def build_signatures(contract: str) -> str:
-    """All functions, events and errors; the latter with the selectors that a refused call returns."""
+    """Format a contract's functions, events and errors. Errors come with the selector that a reverted call returns."""
     selectors = {entry.name: f"0x{selector.hex()}  " for selector, entry in load_abi(contract).errors.items()}
     blocks = []
     for kind in ("function", "event", "error"):
@@ -36,7 +36,7 @@ def build_signatures(contract: str) -> str:
 
 
 def load_items(contract: str) -> list[dict[str, Any]]:
-    """The entries of the ABI as the compiler writes them: they have the names of structs."""
+    """Load the compiler's raw ABI entries, which still have the names of structs."""
     items: list[dict[str, Any]] = json.loads((ABI / f"{contract}.json").read_text(encoding="utf-8"))["abi"]
     return items
 
@@ -51,7 +51,7 @@ def _describe(item: Mapping[str, Any]) -> str:
 
 
 def _describe_parameter(parameter: Mapping[str, Any]) -> str:
-    # `struct ProjectParams`, `enum IModel.Kind`, `contract IAdministration`: the type without its place.
+    # Reduce `struct ProjectParams`, `enum IModel.Kind` or `contract IAdministration` to the bare type name.
     written = parameter["internalType"].rpartition(" ")[2].rpartition(".")[2]
     is_contract = parameter["internalType"].startswith("contract ")
     words = ("address" if is_contract else written, "indexed" * parameter.get("indexed", False), parameter["name"])

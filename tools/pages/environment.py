@@ -1,4 +1,4 @@
-"""`deploy/compose/.env.example`: the settings of an operator's services, each once."""
+"""Generates `deploy/compose/.env.example`, which lists each setting of an operator's services once."""
 
 import dataclasses
 from typing import Any
@@ -20,7 +20,7 @@ KEYS=./keys
 
 
 def build_environment(compose: str) -> str:
-    """The example. What `compose`, the text of compose.yaml, sets itself is left out."""
+    """Build the example file, leaving out the settings that `compose`, the text of compose.yaml, sets itself."""
     services = yaml.safe_load(compose)["services"]
     fields = {}
     for service in OPERATOR:

@@ -1,4 +1,4 @@
-"""`docs/reference/formats/…`: a page for each kind of file that people write or read."""
+"""Generates `docs/reference/formats`, with one page for each file format that users write or read."""
 
 import json
 from collections.abc import Mapping
@@ -19,7 +19,7 @@ from zarathustra.sdk.contributing.tickets import SALT_LENGTH, Ticket, encode_tic
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.wire.evaluator import EvaluateResult
 
-# What a schema cannot say, or the whole story.
+# For each format, a pointer to the rules that a schema cannot express.
 MORE: Final[Mapping[str, str]] = {
     "architecture": "[models](../../evaluation/models.md) has the rules, [ops](../../ops.md) the ops.",
     "architecture-2": "[Open architectures](../../evaluation/open-architectures.md) has the rules.",
@@ -34,13 +34,13 @@ MORE: Final[Mapping[str, str]] = {
 
 
 def build_formats(root: Path) -> Mapping[str, str]:
-    """The text of each page, by the name of its file."""
+    """Build the text of each format's page, by file name."""
     examples = build_examples(root)
     return {f"{name}.md": _build_format(name, schema, examples[name]) for name, schema in build_schemas().items()}
 
 
 def build_examples(root: Path) -> Mapping[str, str]:
-    """A whole file of each kind."""
+    """Build a complete example file for each format."""
     folder = root / "examples" / "square"
     ticket = Ticket(
         chain_id=1,
@@ -80,7 +80,7 @@ def build_examples(root: Path) -> Mapping[str, str]:
 
 
 def _build_receipt(report: bytes) -> Mapping[str, object]:
-    """A receipt with invented hashes."""
+    """Build an example receipt with made-up hashes."""
     evaluation = {
         "task_id": "0x" + "01" * 32,
         "attempt": 0,
@@ -124,7 +124,7 @@ def _describe(key: str, schema: Schema, is_required: bool) -> str:
 
 
 def _describe_type(schema: Schema) -> str:
-    """What a value can be, in a few words."""
+    """Describe a schema's allowed values in a few words."""
     if "const" in schema:
         return quote(str(schema["const"]))
     if "enum" in schema:
@@ -136,7 +136,7 @@ def _describe_type(schema: Schema) -> str:
 
 
 def _describe_range(schema: Schema) -> str:
-    """The limits of a number, of a text's length, or of a list's."""
+    """Describe the limits of a number, or of the length of a string or list."""
     unit = {"string": " characters", "array": " items"}.get(schema["type"], "")
     names = ("minLength", "maxLength") if unit == " characters" else ("minItems", "maxItems")
     low, high = (schema.get(name) for name in (names if unit else ("minimum", "maximum")))
@@ -148,7 +148,7 @@ def _describe_range(schema: Schema) -> str:
 
 
 def _lay_out(document: Mapping[str, Any]) -> str:
-    """The document with a line for each name, and for each object in a list."""
+    """Format JSON with one line for each key, and for each object in a list."""
     lines = []
     for name, value in document.items():
         items = value if isinstance(value, list) else []

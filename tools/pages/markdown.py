@@ -1,4 +1,4 @@
-"""The parts of a generated page."""
+"""Markdown building blocks for generated pages."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterable, Iterator, Mapping, Sequence
@@ -11,13 +11,13 @@ T = TypeVar("T", bound=Hashable)
 
 
 def build_page(title: str, source: str, *blocks: str) -> str:
-    """A page whose first line says where it comes from. Blocks are separated by blank lines."""
+    """Join blocks into a page whose first line says what it was generated from."""
     first = f"*Written by `make generate` from {source}. Do not edit this page.*"
     return "\n\n".join([first, f"# {title}", *blocks]) + "\n"
 
 
 def build_paragraph(text: str, *, first: str = "", indent: str = "") -> str:
-    """Running text in lines of at most MAX_WIDTH characters."""
+    """Wrap a paragraph to lines of at most MAX_WIDTH characters."""
     lines = wrap(
         text, MAX_WIDTH, initial_indent=first, subsequent_indent=indent, break_long_words=False, break_on_hyphens=False
     )
@@ -25,18 +25,18 @@ def build_paragraph(text: str, *, first: str = "", indent: str = "") -> str:
 
 
 def build_list(items: Iterable[str]) -> str:
-    """A list with one bullet an item."""
+    """Format items as a bulleted list."""
     return "\n".join(build_paragraph(item, first="- ", indent="  ") for item in items)
 
 
 def build_table(header: Sequence[str], rows: Iterable[Sequence[str]]) -> str:
-    """A table; its cells must hold no line break."""
+    """Format a table. Cells must not contain line breaks."""
     lines = [header, ["---"] * len(header), *rows]
     return "\n".join(f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in line)} |" for line in lines)
 
 
 def share(items: Mapping[str, Iterable[T]]) -> Iterator[tuple[str, list[T]]]:
-    """Everything once, with a heading that names those who have it; what most of them have comes first."""
+    """Group items by the set of owners that have them, under a heading of those owners. The most shared come first."""
     owners: defaultdict[T, list[str]] = defaultdict(list)
     for owner, things in items.items():
         for thing in things:
@@ -49,7 +49,7 @@ def share(items: Mapping[str, Iterable[T]]) -> Iterator[tuple[str, list[T]]]:
 
 
 def fill_between(text: str, start: str, end: str, content: str, *, of: str) -> str:
-    """The text with the content between its two markers. Raises ValueError that says what lacks them."""
+    """Replace the text between two markers. Raises ValueError, naming `of`, if a marker is missing."""
     before, found_start, rest = text.partition(start)
     _, found_end, after = rest.partition(end)
     if not found_start or not found_end:
@@ -58,10 +58,10 @@ def fill_between(text: str, start: str, end: str, content: str, *, of: str) -> s
 
 
 def quote(text: str) -> str:
-    """A literal, set as code."""
+    """Format text as inline code."""
     return f"`{text}`"
 
 
 def capitalise(text: str) -> str:
-    """The text with its first letter in upper case and the others as they are."""
+    """Capitalize the first letter, and leave the others as they are."""
     return text[:1].upper() + text[1:]

@@ -1,7 +1,7 @@
-"""`docs/reference/metrics.md`: every metric that the code declares, once, by the services that have it.
+"""Generates `docs/reference/metrics.md` by static analysis: every declared metric, grouped by its services.
 
-A declaration is a call `<something>.counter|gauge|histogram("name", "help", [labels])`, as `Metrics` offers them. A
-service has a metric when its `__main__` leads, from name to name, to the class or function that declares it.
+A declaration is a call `<something>.counter|gauge|histogram("name", "help", [labels])` on `Metrics`. A service has a
+metric if the declaring class or function is reachable through names from the service's `__main__`.
 """
 
 import ast
@@ -13,7 +13,7 @@ from tools.pages.markdown import build_list, build_page, build_paragraph, quote,
 
 KINDS = ("counter", "gauge", "histogram")
 ARGUMENTS = ("name", "help_text", "labels")
-# What the client library adds to a name in the exposition.
+# The suffix that the Prometheus client adds to each kind's name.
 SUFFIXES: Mapping[str, str] = {"counter": "_total", "gauge": "", "histogram": ""}
 
 Modules = Mapping[str, ast.Module]
@@ -30,7 +30,7 @@ labels has no line before its first value. A histogram is in seconds and has the
 
 
 class Metric(NamedTuple):
-    """One metric, without its service: `name` lacks that prefix, and has the suffix of its kind."""
+    """A Prometheus metric. `name` has the suffix of its kind, but not the service's prefix."""
 
     name: str
     kind: str
@@ -50,7 +50,7 @@ class Declaration:
 
 
 def build_metrics(sources: Mapping[str, str], services: Collection[str]) -> str:
-    """The page, from the source text of every module by its name."""
+    """Build the metrics page from the source of every module, by module name."""
     blocks = [build_paragraph(INTRODUCTION)]
     for heading, metrics in share(find_metrics(sources, services)):
         blocks += [heading, build_list(map(_describe, metrics))]
@@ -58,7 +58,7 @@ def build_metrics(sources: Mapping[str, str], services: Collection[str]) -> str:
 
 
 def find_metrics(sources: Mapping[str, str], services: Collection[str]) -> Mapping[str, list[Metric]]:
-    """The metrics of each service, by name."""
+    """Find each service's metrics, sorted by name."""
     modules = {name: ast.parse(text) for name, text in sources.items()}
     declarations = find_declarations(modules)
     links = link_names(modules)
@@ -74,7 +74,7 @@ def find_metrics(sources: Mapping[str, str], services: Collection[str]) -> Mappi
 
 
 def find_declarations(modules: Modules) -> list[Declaration]:
-    """Every declaration. Raises ValueError naming one whose name, help or labels are no literals."""
+    """Find all metric declarations. Raises ValueError if one's name, help or labels are not literals."""
     return [
         _parse_declaration(owner, call)
         for module, tree in modules.items()
@@ -85,7 +85,7 @@ def find_declarations(modules: Modules) -> list[Declaration]:
 
 
 def link_names(modules: Modules) -> Links:
-    """What each name at a module's top level names in turn; the name WHOLE stands for all that the module runs."""
+    """Build the reference graph of top-level names. The name WHOLE stands for all the code in a module."""
     links: dict[Definition, set[Definition]] = {}
     for module, tree in modules.items():
         links |= {(module, name): {imported} for name, imported in _list_imports(tree)}
@@ -96,7 +96,7 @@ def link_names(modules: Modules) -> Links:
 
 
 def find_reached(entry: str, links: Links) -> set[Definition]:
-    """The definitions that running the module `entry` can lead to: those its code names, those that they name, …"""
+    """Find all definitions that are reachable from the module `entry` in the reference graph."""
     reached: set[Definition] = set()
     waiting = {(entry, WHOLE)}
     while waiting:
@@ -130,7 +130,7 @@ def _list_definitions(module: str, tree: ast.Module) -> Iterator[tuple[Definitio
 
 
 def _list_imports(tree: ast.Module) -> Iterator[tuple[str, Definition]]:
-    """The names that a module takes from others, with where they come from."""
+    """Yield each name that a module imports, with its original module and name."""
     for node in ast.walk(tree):
         if isinstance(node, ast.ImportFrom) and node.module is not None:
             for alias in node.names:

@@ -1,4 +1,4 @@
-"""`docs/ops.md`: the ops of `architecture/1`, and those that only open architectures have."""
+"""Generates `docs/ops.md`: the ops of `architecture/1`, and those that only open architectures have."""
 
 import inspect
 import re
@@ -49,7 +49,7 @@ Group = Mapping[str, Operation]
 
 
 def build_ops() -> str:
-    """The page."""
+    """Build the page of all ops and their costs."""
     blocks = [
         build_paragraph(PROTOCOL),
         build_paragraph(NOTATION.format(size=MAX_DIMENSION, growth=costs.MAX_GROWTH)),
@@ -76,7 +76,7 @@ def _build_engines() -> str:
 
 
 def _list_prices() -> str:
-    """The prices of the exact engines, each with its ops."""
+    """List the exact engines' cost coefficients, each with the ops that share them."""
     ops: dict[prices.OpPrice, list[str]] = {}
     for name, operation in OPERATIONS.items():
         ops.setdefault(operation.price, []).append(name)
@@ -98,7 +98,7 @@ def parse_closed_form(name: str, operation: Operation) -> Mapping[str, str]:
 
 
 def _group_ops(operations: Group) -> Iterable[Group]:
-    """The ops, those with one closed form together."""
+    """Group the ops that have the same formulas."""
     groups: dict[tuple[tuple[str, str], ...], dict[str, Operation]] = {}
     for name, operation in operations.items():
         groups.setdefault(tuple(parse_closed_form(name, operation).items()), {})[name] = operation
@@ -132,7 +132,7 @@ def _describe_op(name: str, operation: Operation, shared: Mapping[str, ArgumentK
 
 
 def _list_arguments(title: str, arguments: Mapping[str, ArgumentKind]) -> list[str]:
-    """One text, or none."""
+    """Describe an op's arguments, as a list of one text; empty if it has none."""
     return [title + ", ".join(_describe_argument(key, kind) for key, kind in arguments.items())] if arguments else []
 
 
@@ -156,7 +156,7 @@ def _describe_shapes(rules: Mapping[str, str]) -> str:
 
 
 def _describe_tensors(rule: str) -> list[str]:
-    """One text, or none. Tensors of one shape share it."""
+    """Describe an op's stored tensors, grouped by shape, as a list of one text; empty if it has none."""
     names: dict[str, list[str]] = {}
     for tensor in filter(None, rule.split("; ")):
         name, _, shape = tensor.partition(" ")
@@ -166,14 +166,14 @@ def _describe_tensors(rule: str) -> list[str]:
 
 
 def _describe_cost(rules: Mapping[str, str]) -> Sequence[str]:
-    """One text, or none for an op that only moves or renames what is there."""
+    """Describe an op's cost, as a list of one text; empty for an op that only moves or reshapes data."""
     titles = {"flops": "FLOPs", "workspace": "workspace", "calls": "calls", "sample_calls": "sample calls"}
     stated = [f"{title} {_quote_code(rules[rule])}" for rule, title in titles.items() if rules.get(rule, "0") != "0"]
     return ["; ".join(stated)] if stated else []
 
 
 def _quote_formula(rule: str) -> str:
-    """The formula in front of a rule's words, set as code."""
+    """Format the parenthesized formula at the start of a rule as code."""
     if not rule.startswith("("):
         return rule
     depth = 0
@@ -185,5 +185,5 @@ def _quote_formula(rule: str) -> str:
 
 
 def _quote_code(formula: str) -> str:
-    """The formula with its products written closely, so that the sums stand out."""
+    """Format a formula as code, without spaces around products so that the sums stand out."""
     return quote(re.sub(r" (\*\*|\*|//) ", r"\1", formula))

@@ -1,4 +1,4 @@
-"""`docs/reference/reasons.md`: every reason, by group."""
+"""Generates `docs/reference/reasons.md`, which lists every reason code by group."""
 
 from itertools import groupby
 
@@ -12,7 +12,7 @@ the message of the command line. `zarathustra reason CODE` prints its text. Code
 
 
 def build_reasons() -> str:
-    """The page."""
+    """Build the page of reason codes."""
     blocks = [build_paragraph(INTRODUCTION)]
     for group, reasons in groupby(Reason, key=lambda reason: reason.group):
         blocks += [f"## {capitalise(group)}", build_list(map(_describe, reasons))]

@@ -1,7 +1,7 @@
-"""JSON Schemas of the files that people write or read, built from the limits that the parsers check.
+"""JSON Schemas of the files that users write or read, built from the limits that the parsers check.
 
-A schema takes every file that the parser takes. The parser refuses more: what no schema can say, such as shapes that do
-not fit. `description` is the meaning on the format's page.
+A schema accepts every file that its parser accepts. The parser is stricter, because it also checks what no schema can
+express, such as mismatched shapes. Each `description` appears on the format's reference page.
 """
 
 from collections.abc import Mapping, Sequence
@@ -50,7 +50,7 @@ BYTES_PER_TOKEN: Final[Schema] = {
 
 
 def build_schemas() -> Mapping[str, Schema]:
-    """Every schema, by the name of its page."""
+    """Build every schema, by the name of its page."""
     return {
         "architecture": build_architecture(),
         "architecture-2": build_open_architecture(),
@@ -65,7 +65,7 @@ def build_schemas() -> Mapping[str, Schema]:
 
 
 def build_architecture() -> Schema:
-    """`architecture/1`."""
+    """Build the JSON Schema of `architecture/1`."""
     shape = {"type": "array", "minItems": 1, "maxItems": MAX_RANK - 1, "items": _whole(1, MAX_DIMENSION)}
     an_input = _object(
         {"id": _text(IDENTIFIER), "shape": shape, "dtype": {"enum": ["float32", "int64"], "default": "float32"}},
@@ -75,10 +75,10 @@ def build_architecture() -> Schema:
     base = _object({"cid": {"type": "string"}, "nodes": _list(_text(IDENTIFIER), 1, architecture.MAX_NODES)})
     return _document(
         "architecture/1",
-        "The network of a project, as data: contributors change its parameters only.",
+        "A project's fixed neural network, as JSON. Contributors change only its weights.",
         {
             "format": {"const": architecture.FORMAT},
-            "inputs": _list(an_input, 1, architecture.MAX_INPUTS, "what the evaluator draws; a shape has no batch"),
+            "inputs": _list(an_input, 1, architecture.MAX_INPUTS, "the model's inputs; shapes omit the batch"),
             "nodes": _list(
                 {"anyOf": nodes}, 1, architecture.MAX_NODES, "ops of `docs/ops.md`; `in` names inputs or earlier nodes"
             ),
@@ -87,7 +87,7 @@ def build_architecture() -> Schema:
             "engine": {
                 "enum": list(architecture.ENGINES),
                 "default": architecture.CPU,
-                "description": "what operators compute the model on: a processor or a GPU",
+                "description": "the engine on which operators run the model",
             },
         },
         required=architecture.REQUIRED_KEYS,
@@ -95,7 +95,7 @@ def build_architecture() -> Schema:
 
 
 def build_open_architecture() -> Schema:
-    """`architecture/2`."""
+    """Build the JSON Schema of `architecture/2`."""
     named = {"id": _text(IDENTIFIER), "shape": _list(_whole(1, MAX_DIMENSION), 1, MAX_RANK - 1)}
     floats = _object(named | {"dtype": {"const": "float32"}}, required=list(named))
     integers = _object(named | {"dtype": {"const": "int64"}, "num_values": _whole(1, MAX_EMBEDDINGS)})
@@ -108,7 +108,7 @@ def build_open_architecture() -> Schema:
         {
             "format": {"const": architecture.OPEN_FORMAT},
             "engine": {"enum": sorted(architecture.FLOAT32_ENGINES)},
-            "inputs": _list({"anyOf": [floats, integers]}, 1, architecture.MAX_INPUTS, "a shape has no batch"),
+            "inputs": _list({"anyOf": [floats, integers]}, 1, architecture.MAX_INPUTS, "shapes omit the batch"),
             "outputs": _list(output, 1, architecture.MAX_OUTPUTS, "`scale` is the unit of regression errors"),
             "max_bytes": _whole(1, STANDARD_MODEL_BYTES) | {"description": "the ceiling for a model file's size"},
             "max_work": _whole(1, max_work) | {"description": "the ceiling for a model's work per sample"},
@@ -144,7 +144,7 @@ def _build_argument(kind: ArgumentKind, shape: Schema) -> Schema:
 
 
 def build_evaluator() -> Schema:
-    """`evaluator/1`."""
+    """Build the JSON Schema of `evaluator/1`."""
     bound = {"type": "number", "minimum": -MAX_BOUND, "maximum": MAX_BOUND}
     whole = _whole(-int(MAX_BOUND), int(MAX_BOUND))
     generators = [
@@ -165,7 +165,7 @@ def build_evaluator() -> Schema:
     samples = _whole(evaluator.MIN_DEALT_SAMPLES, evaluator.MAX_SAMPLES) | {"default": evaluator.DEFAULT_SAMPLES}
     schema = _document(
         "evaluator/1",
-        "What a score is, as data. An owner who needs more writes a Python evaluator.",
+        "Defines how models are scored, as JSON. An owner who needs more writes a Python evaluator.",
         {
             "format": {"enum": [evaluator.FORMAT, EVALUATOR_3], "description": "the second adds `level`"},
             "level": {
@@ -178,12 +178,12 @@ def build_evaluator() -> Schema:
             "inputs": {
                 "type": "object",
                 "additionalProperties": {"anyOf": generators},
-                "description": "how each input of the architecture is drawn, by its id",
+                "description": "how each input of the architecture is sampled, by its id",
             },
             "target": target | {"description": "the right answer: an expression over the inputs"},
             "metric": {"enum": list(goals.METRIC_NAMES), "description": "how the output is compared with the target"},
             "loss_range": loss_range
-            | {"default": goals.MAX_LOSS, "description": "the most that one sample can lose; not for `f1` and `auroc`"},
+            | {"default": goals.MAX_LOSS, "description": "the maximum loss of one sample; not for `f1` and `auroc`"},
             "difference_range": loss_range | {"description": "the most by which two models may differ on one sample"},
             "bytes_per_token": BYTES_PER_TOKEN,
             "outputs": outputs
@@ -197,7 +197,7 @@ def build_evaluator() -> Schema:
 
 
 def build_holdout_evaluator() -> Schema:
-    """`evaluator/2`."""
+    """Build the JSON Schema of `evaluator/2`."""
     hidden = {"rows": _whole(holdout.MIN_ROWS, holdout.MAX_ROWS), "codec": {"enum": list(holdout.CODECS)}}
     return _document(
         holdout.FORMAT,
@@ -224,7 +224,7 @@ def build_holdout_evaluator() -> Schema:
 
 
 def _build_changes(bound: Schema) -> Schema:
-    """What the seed changes in the rows of a data set."""
+    """Build the schema of a data set's seeded augmentations."""
     share = {"type": "number", "exclusiveMinimum": 0, "maximum": augmentation.MAX_SHARE}
     changes = [
         _object({"change": {"enum": ["shift", "crop"]}, "by": _whole(1, augmentation.MAX_PLACES)}),
@@ -248,7 +248,7 @@ def _build_data() -> Schema:
 
 
 def build_metadata() -> Schema:
-    """`metadata/1`."""
+    """Build the JSON Schema of `metadata/1`."""
     line = _text(PRINTABLE) | {"maxLength": metadata.MAX_TITLE}
     name = line | {"minLength": 1}
     drop_box = {
@@ -259,11 +259,11 @@ def build_metadata() -> Schema:
     link = {"type": "string", "maxLength": metadata.MAX_ADDRESS, "pattern": f"^{_any(metadata.LINK_SCHEMES)}{ADDRESS}"}
     return _document(
         "metadata/1",
-        "What a project says about itself. No evaluation reads it.",
+        "A project's title, description and links. It does not affect evaluation.",
         {
             "format": {"const": metadata.FORMAT},
             "title": name | {"description": "one line"},
-            "description": {"type": "string", "maxLength": metadata.MAX_TEXT, "description": "plain text"},
+            "description": {"type": "string", "maxLength": metadata.MAX_TEXT, "description": "Markdown"},
             "licence": line | {"description": "of the project's files and models, such as `Apache-2.0`"},
             "tags": _list(name, 0, metadata.MAX_ITEMS, "words to find the project by"),
             "links": {
@@ -271,9 +271,9 @@ def build_metadata() -> Schema:
                 "maxProperties": metadata.MAX_ITEMS,
                 "propertyNames": name,
                 "additionalProperties": link,
-                "description": "addresses by what they lead to",
+                "description": "URLs by their labels",
             },
-            "dropBox": drop_box | {"description": "where contributors without an IPFS node put their parameters"},
+            "dropBox": drop_box | {"description": "the upload service for contributors without an IPFS node"},
         },
         required=("format", "title"),
         is_open=True,
@@ -281,7 +281,7 @@ def build_metadata() -> Schema:
 
 
 def build_report() -> Schema:
-    """`report/1`."""
+    """Build the JSON Schema of `report/1`."""
     score = _whole(-MAX_SCORE_MICRO, MAX_SCORE_MICRO)
     rounds = {"type": "array", "items": {"type": "integer"}}
     whole_rounds = rounds | {"minItems": MIN_ROUNDS}
@@ -299,15 +299,15 @@ def build_report() -> Schema:
             "reason": {"type": "string", "description": "a code of `docs/reference/reasons.md`; empty if VALID"},
             "championScore": score | {"description": "the mean of its rounds; 0 unless VALID"},
             "challengerScore": score | {"description": "the same for the challenger"},
-            "gainLowerBound": {"type": "integer", "description": "by how much the challenger is better at least"},
+            "gainLowerBound": {"type": "integer", "description": "the lower confidence bound of the challenger's gain"},
             "bound": {
                 "enum": ["", *report.BOUNDS],
                 "description": "how far the bound can be trusted",
             },
             "championRounds": rounds | {"description": "its score in each round"},
             "challengerRounds": rounds | {"description": "the same for the challenger; empty unless VALID"},
-            "engine": {"type": "string", "description": "what computed the scores"},
-            "detail": {"type": "string", "description": "what the owner's evaluator said when it failed"},
+            "engine": {"type": "string", "description": "the engine that computed the scores"},
+            "detail": {"type": "string", "description": "the error message of the owner's evaluator"},
         },
         required=report.REPORT_KEYS,
     )
@@ -316,7 +316,7 @@ def build_report() -> Schema:
 
 
 def build_receipt() -> Schema:
-    """`receipt/1`."""
+    """Build the JSON Schema of `receipt/1`."""
     count = {"type": "integer", "minimum": 0}
     score = _whole(-MAX_SCORE_MICRO, MAX_SCORE_MICRO)
     evaluation = {
@@ -334,7 +334,7 @@ def build_receipt() -> Schema:
     claim = {"number": count, "gain": count, "test_set": _hex(32), "reward": _text("^[0-9]+$")}
     schema = _document(
         "receipt/1",
-        "What a verdict stands on, for anyone to check with a chain node of their own.",
+        "The evidence for a verdict, which anyone can check with their own RPC node.",
         {
             "format": {"const": receipt.FORMAT},
             "chain_id": count | {"description": "the chain"},
@@ -344,7 +344,7 @@ def build_receipt() -> Schema:
             "transaction": _hex(32) | {"description": "in which the contract accepted the certificate"},
             "evaluation": _object(evaluation) | {"description": "what the operators signed; scores are in 10⁻⁶"},
             "votes": _object(votes) | {"description": "who signed, by slots, and their aggregate signature"},
-            "seed_header": _text(ANY_HEX) | {"description": "of the block whose randomness drew the data"},
+            "seed_header": _text(ANY_HEX) | {"description": "the header of the block that seeded the test data"},
             "report_cid": CID | {"description": "the CID of the report"},
             "report": {"type": "string", "description": "the report itself, as `report/1`"},
             "outcome": {"enum": [one.name for one in Outcome], "description": "what it meant for the submission"},
@@ -357,27 +357,28 @@ def build_receipt() -> Schema:
 
 
 def build_ticket() -> Schema:
-    """`ticket/1`."""
+    """Build the JSON Schema of `ticket/1`."""
     count = {"type": "integer", "minimum": 0}
     return _document(
         "ticket/1",
-        "What reveals one commitment. Without it the bond is lost, and whoever sees it knows the model.",
+        "The secret that reveals a commitment. Without it the bond is lost, and anyone who sees it can find the model.",
         {
             "format": {"const": tickets.FORMAT},
             "chain_id": count | {"description": "the chain"},
             "market": _hex(20, is_strict=False) | {"description": "the contract ModelSubmission"},
             "contributor": _hex(20, is_strict=False) | {"description": "the account that commits"},
             "project_id": count | {"description": "the project"},
-            "parameters_cid": CID | {"description": "the CID of the parameters"},
+            "parameters_cid": CID | {"description": "the CID of the model"},
             "salt": _hex(tickets.SALT_LENGTH, is_strict=False) | {"description": "hides the CID until the reveal"},
-            "drawn_at": count | {"description": "the chain's head then: the commit is not in an earlier block"},
+            "drawn_at": count
+            | {"description": "the newest block when the ticket was made; the commit cannot be earlier"},
         },
         is_open=True,
     )
 
 
 def build_network() -> Schema:
-    """The network file."""
+    """Build the JSON Schema of the network file."""
     url = {"type": "string", "minLength": 1}
     urls = {"type": "array", "minItems": 1, "items": url}
     document = {
@@ -389,15 +390,15 @@ def build_network() -> Schema:
         "network file",
         "How to reach a network. An operator gives it to owners and contributors; it holds no secret.",
         {
-            "rpc_urls": urls | {"description": "chain nodes; the next one is asked when one fails"},
+            "rpc_urls": urls | {"description": "RPC nodes, in order of failover"},
             "ipfs_api_url": url | {"description": "your own IPFS node; owners need one"},
-            "ipfs_gateway_urls": urls | {"description": "where artefacts are read"},
+            "ipfs_gateway_urls": urls | {"description": "gateways from which artefacts are downloaded"},
             "engines": {
                 "type": "array",
                 "minItems": 1,
                 "items": {"type": "string", "minLength": 1},
                 "default": list(network.DEFAULT_ENGINES),
-                "description": "the engines that the operators have; others' projects are not evaluated",
+                "description": "the engines that the operators run; projects for other engines are not evaluated",
             },
             "formats": {
                 "type": "array",
@@ -419,15 +420,15 @@ def build_network() -> Schema:
 def _document(
     title: str, description: str, properties: Schema, required: Sequence[str] | None = None, *, is_open: bool = False
 ) -> Schema:
-    """A file's schema. One that `is_open` may have names that a later release added."""
+    """Build a file's top-level schema. With `is_open`, it allows keys that a later release may add."""
     head = {"$schema": DIALECT, "title": title, "description": description}
     if "format" in properties:
-        properties["format"]["description"] = "what the file is, and the version"
+        properties["format"]["description"] = "the file's format and version"
     return {**head, **_object(properties, required=required), "additionalProperties": is_open}
 
 
 def _object(properties: Schema, *, required: Sequence[str] | None = None) -> Schema:
-    """An object with these properties and no others; by default all are required."""
+    """Build the schema of an object with only these properties, all of them required by default."""
     names = list(properties if required is None else required)
     return {"type": "object", "properties": properties, "required": names, "additionalProperties": False}
 
@@ -446,7 +447,7 @@ def _text(pattern: str) -> Schema:
 
 
 def _hex(length: int, *, is_strict: bool = True) -> Schema:
-    """Bytes as the project writes them, or also as other programs do."""
+    """Build the schema of hexadecimal bytes. Unless strict, it allows upper case and a missing 0x."""
     return _text(f"^0x[0-9a-f]{{{2 * length}}}$" if is_strict else f"^(0x)?[0-9a-fA-F]{{{2 * length}}}$")
 
 

@@ -1,4 +1,4 @@
-"""`docs/reference/settings.md`: every setting of every service, once."""
+"""Generates `docs/reference/settings.md`, which lists each setting of every service once."""
 
 import dataclasses
 from collections.abc import Iterator, Mapping
@@ -34,7 +34,7 @@ SERVICES: Mapping[str, Any] = {
     "dropbox": DropBoxSettings,
 }
 
-# The kinds that `zarathustra.runtime.settings` can parse, in words.
+# The name on the page of each type that `zarathustra.runtime.settings` can parse.
 KINDS: Mapping[Any, str] = {
     str: "text",
     int: "integer",
@@ -55,7 +55,7 @@ KINDS: Mapping[Any, str] = {
 
 
 def build_settings() -> str:
-    """The page. Raises ValueError naming a setting without a meaning."""
+    """Build the settings page. Raises ValueError if a setting has no description."""
     blocks = _build_rules()
     for heading, rows in share({service: [*list_settings(service)] for service in SERVICES}):
         blocks += [heading, build_list(f"{name} ({value}): {meaning}" for name, value, meaning in rows)]
@@ -63,7 +63,7 @@ def build_settings() -> str:
 
 
 def list_settings(service: str) -> Iterator[tuple[str, str, str]]:
-    """Name, value and meaning of a service's settings, in the order of its fields."""
+    """Yield the name, default or type, and description of each of a service's settings, in field order."""
     settings_class = SERVICES[service]
     hints = get_type_hints(settings_class)
     for field in dataclasses.fields(settings_class):
@@ -71,7 +71,7 @@ def list_settings(service: str) -> Iterator[tuple[str, str, str]]:
 
 
 def _build_rules() -> list[str]:
-    """How variables are read, in words."""
+    """Build the introduction, which explains how environment variables are read."""
     codes = " or ".join(quote(code) for code in sorted(reason.code for reason in SETTING_REASONS))
     return [
         build_paragraph(
@@ -94,7 +94,7 @@ def _build_rules() -> list[str]:
 
 
 def _describe_value(field: "dataclasses.Field[Any]", kind: str) -> str:
-    """The default, which shows its kind; else the kind, and whether it is required."""
+    """Describe a setting's default or, if it has none, its type and whether it is required."""
     default = describe_default(field)
     return {"required": f"{kind}, required", "none": kind, "``": kind}.get(default, default)
 
@@ -107,7 +107,7 @@ def _get_meaning(service: str, field: "dataclasses.Field[Any]") -> str:
 
 
 def describe_default(field: "dataclasses.Field[Any]") -> str:
-    """The default as text in code marks; a word without marks if there is none."""
+    """Format a setting's default as inline code; "required" or "none" if it has no value."""
     match field.default:
         case dataclasses.MISSING:
             return "required"

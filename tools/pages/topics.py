@@ -1,4 +1,4 @@
-"""`docs/reference/topics.md`: the topics of `proto/topics.yaml`."""
+"""Generates `docs/reference/topics.md` from the Kafka topics in `proto/topics.yaml`."""
 
 from collections.abc import Collection
 
@@ -14,7 +14,7 @@ GROUP_INTRODUCTION = "Each consumer group has one of each, named `<group>.<suffi
 
 
 def build_topics(catalogue: TopicCatalogue, services: Collection[str]) -> str:
-    """The page. Consumers that are none of `services` are marked."""
+    """Build the topics page. Consumers that are not among `services` are marked as external."""
     profiles = [
         (quote(name), str(numbers.partitions), str(numbers.replication), str(numbers.min_insync_replicas))
         for name, numbers in catalogue.profiles.items()

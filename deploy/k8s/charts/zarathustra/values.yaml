@@ -15,8 +15,8 @@ listen: 0.0.0.0 # the address in the pods; "[::]" where they have IPv6 only
 
 # ---- settings
 
-# Settings for all services; each gets those that it knows (docs/reference/settings.md). The nearer wins: these, then a
-# service's own, then an operator's own. A value is a text, in which templates work, or a place to read it from:
+# Settings for all services; each gets those that it knows (docs/reference/settings.md). Later ones win: these, then a
+# service's own, then an operator's own. A value is a string, which may use templates, or a reference to read it from:
 #   LOG_LEVEL: DEBUG
 #   ETH_RPC_URLS: {secret: chain-nodes, key: urls}
 #   DEPLOYMENT_FILE: {configMap: zarathustra-deployment, key: deployment.json}
@@ -41,14 +41,14 @@ operatorFiles:
 
 # ---- services
 
-# What each service gets unless its own entry says otherwise.
+# Defaults for all services, which each service's own entry can override.
 serviceDefaults:
   enabled: true
   image: runtime
   replicas: 1
   perOperator: false # one workload for each operator above, with that operator's keys
   settings: {}
-  # A disk of its own at /var/lib/zarathustra, and the setting that names a place on it: {setting: DATA_DIR, size: 1Gi}.
+  # A disk of its own at /var/lib/zarathustra, and the setting that gets a path on it: {setting: DATA_DIR, size: 1Gi}.
   # Its old pod ends before the new one starts. It runs once, unless `perReplica` gives each replica a disk.
   disk: {}
   # {by: cpu, target: 80, max: 4} makes a HorizontalPodAutoscaler, percent of the request.
@@ -57,7 +57,7 @@ serviceDefaults:
   # {by: queue, target: 16, max: 4} does the same for the evaluator, in waiting rounds for each pod.
   # Performers share their work. Validators do with a signer; without one, one of them votes and the others stand by.
   autoscaling: {}
-  egress: true # false: it may open no connection
+  egress: true # false blocks all outgoing connections
   resources: {requests: {cpu: 100m, memory: 192Mi}, limits: {memory: 512Mi}}
   runtimeClassName: ""
   nodeSelector: {}
@@ -72,7 +72,7 @@ services:
     disk: {size: 1Gi}
     settings:
       DATABASE_URL: "sqlite:////var/lib/zarathustra/portal.sqlite"
-      CLIENT_ADDRESS_HEADER: X-Forwarded-For # else the Ingress is one reader, and all share what one may ask
+      CLIENT_ADDRESS_HEADER: X-Forwarded-For # otherwise all clients share the Ingress's rate limit
   dropbox: # the upload service, for competitions and contributors without an IPFS node; give it an Ingress
     enabled: false
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}
@@ -108,9 +108,9 @@ terminationGracePeriodSeconds: 30 # a service drains for 8 seconds
 
 networkPolicy:
   enabled: true
-  # Where services may connect to, beside each other and DNS. List your chain nodes, Kafka and IPFS to close the rest.
+  # Allowed egress, besides other services and DNS. List your RPC nodes, Kafka and IPFS to block everything else.
   egress: [{}]
-  # Who may read the metrics, beside the release's own pods. Portal and drop box answer everybody.
+  # Allowed readers of the metrics, besides the release's own pods. The portal and the upload service are public.
   metricsFrom: [{namespaceSelector: {}}]
 podDisruptionBudget: {enabled: true, maxUnavailable: 1}
 

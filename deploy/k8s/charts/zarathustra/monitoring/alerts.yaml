@@ -1,15 +1,15 @@
-# Alerts for Prometheus: the chart makes a PrometheusRule of them, compose mounts this file.
+# Alerts for Prometheus: the chart turns them into a PrometheusRule, and compose mounts this file.
 # critical: wake someone. warning: look today. docs/guides/runbooks.md has a section for each.
 #
-# `increase` alone misses what a counter with labels begins with: its series appears with its first event. So each
+# `increase` alone misses a labelled counter's first event, because its series appears only then. So each
 # counter is read as `(x unless x offset 1h) or increase(x[1h])`: a series that is new since then grew from 0. After
-# an hour without Prometheus that counts what happened before, too: nobody saw it.
+# a Prometheus outage of an hour this also counts earlier events, which nobody has seen yet.
 groups:
   - name: zarathustra-services
     rules:
       - alert: ServiceDown
-        # What is gone has no `up`: a container's name, or a pod, leaves the discovery. So what was there within a day is
-        # missed. Of a Kubernetes service any pod will do, because pods come and go.
+        # A removed container or pod leaves service discovery and has no `up`, so a target seen within a day counts as
+        # down. For a Kubernetes service any pod will do, because pods come and go.
         expr: >-
           up{job="zarathustra"} == 0
           or (last_over_time(up{job="zarathustra", service=""}[1d]) unless up{job="zarathustra"})
@@ -18,7 +18,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ or $labels.instance $labels.service }} does not answer"
+          summary: "{{ or $labels.instance $labels.service }} is down"
           runbook: docs/guides/runbooks.md#servicedown
       - alert: ServiceRestarts
         expr: changes(process_start_time_seconds{job="zarathustra"}[30m]) > 3
@@ -28,12 +28,12 @@ groups:
           summary: "{{ $labels.instance }} started {{ $value }} times in half an hour"
           runbook: docs/guides/runbooks.md#servicerestarts
       - alert: ServiceWaits
-        # What waits to start has none of the metrics below.
+        # A service that is still starting has none of the metrics below.
         expr: max_over_time({__name__=~"zarathustra_.+_ready"}[5m]) == 0
         for: 10m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} takes no work"
+          summary: "{{ $labels.instance }} is not ready"
           runbook: docs/guides/runbooks.md#servicewaits
 
   - name: zarathustra-chain
@@ -46,7 +46,7 @@ groups:
           summary: "{{ $labels.instance }} sees no new block"
           runbook: docs/guides/runbooks.md#headstands
       - alert: NodeBehind
-        # Services are not asked at one time, and some chains have a block each second.
+        # Services are scraped at different times, and some chains have a block each second.
         expr: >-
           max by (namespace) ({__name__=~"zarathustra_(performer|validator|aggregator)_head_block"} offset 1m)
           - on (namespace) group_right ()
@@ -54,7 +54,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "the chain node of {{ $labels.instance }} is {{ $value }} blocks behind the others"
+          summary: "the RPC node of {{ $labels.instance }} is {{ $value }} blocks behind the others"
           runbook: docs/guides/runbooks.md#nodebehind
       - alert: NodeFails
         expr: >-
@@ -63,7 +63,7 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the chain node {{ $labels.host }} fails {{ $value | humanizePercentage }} of the requests"
+          summary: "the RPC node {{ $labels.host }} fails {{ $value | humanizePercentage }} of the requests"
           runbook: docs/guides/runbooks.md#nodefails
       - alert: NodeSlow
         expr: >-
@@ -72,14 +72,14 @@ groups:
         for: 10m
         labels: {severity: warning}
         annotations:
-          summary: "the chain node {{ $labels.host }} needs {{ $value | humanizeDuration }} to answer"
+          summary: "the RPC node {{ $labels.host }} needs {{ $value | humanizeDuration }} to respond"
           runbook: docs/guides/runbooks.md#nodeslow
       - alert: IndexerStands
         expr: max by (namespace, service) (changes(zarathustra_indexer_tip_block[10m])) == 0 # one replica indexes
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "the indexer takes in no block"
+          summary: "the indexer has stopped processing blocks"
           runbook: docs/guides/runbooks.md#indexerstands
 
   - name: zarathustra-pipeline
@@ -89,7 +89,7 @@ groups:
         for: 5m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} does not reach Kafka"
+          summary: "{{ $labels.instance }} cannot reach Kafka"
           runbook: docs/guides/runbooks.md#buserrors
       - alert: RecordsLag
         expr: sum by (instance, topic) ({__name__=~"zarathustra_.+_lag_records"}) > 100
@@ -123,7 +123,7 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} refuses many records: {{ $labels.reason }}"
+          summary: "{{ $labels.instance }} rejects many records: {{ $labels.reason }}"
           runbook: docs/guides/runbooks.md#manydeadletters
 
   - name: zarathustra-evaluation
@@ -247,7 +247,7 @@ groups:
         for: 2m
         labels: {severity: critical}
         annotations:
-          summary: "{{ $labels.instance }} has not folded {{ $value }} records of {{ $labels.topic }}"
+          summary: "{{ $labels.instance }} has not processed {{ $value }} records of {{ $labels.topic }}"
           runbook: docs/guides/runbooks.md#votesnotfolded
       - alert: PostsFail
         expr: >-
@@ -321,5 +321,5 @@ groups:
         for: 5m
         labels: {severity: warning}
         annotations:
-          summary: "{{ $labels.instance }} shows {{ $value }} values that the contracts have otherwise"
+          summary: "{{ $labels.instance }} shows {{ $value }} values that differ from the contracts"
           runbook: docs/guides/runbooks.md#portaldiffers

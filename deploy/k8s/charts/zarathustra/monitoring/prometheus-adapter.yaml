@@ -1,4 +1,4 @@
-# Values for the chart of prometheus-adapter, which tells Kubernetes' own autoscaler what Prometheus knows. With them
+# Values for the chart of prometheus-adapter, which exposes Prometheus metrics to Kubernetes' autoscaler. With them
 # `autoscaling` by `lag` or `queue` works without KEDA. docs/guides/operator.md has the command.
 rules:
   external:

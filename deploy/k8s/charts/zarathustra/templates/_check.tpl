@@ -1,4 +1,4 @@
-{{- /* Fails with one message that names every value that is missing or contradicts another: one a line. */ -}}
+{{- /* Fails with one message that lists every missing or contradictory value, one per line. */ -}}
 {{- define "zarathustra.check" -}}
 {{- $wrong := printf "%s\n%s" (include "zarathustra.wrongNames" .) (include "zarathustra.wrongWorkloads" .) -}}
 {{- $wrong = regexReplaceAll "\\s*\n\\s*" $wrong "\n" | trim -}}

@@ -3,7 +3,7 @@
 {{ printf "%s-%s" .root.Release.Name .name }}
 {{- end }}
 
-{{- /* What a part's objects select its pods by. Pods have no other labels: a new chart alone restarts none. */ -}}
+{{- /* A part's selector labels. Pods have no others, so a new chart version alone restarts none. */ -}}
 {{- define "zarathustra.selector" -}}
 app.kubernetes.io/name: zarathustra
 app.kubernetes.io/instance: {{ .root.Release.Name }}
@@ -32,7 +32,7 @@ helm.sh/chart: {{ .root.Chart.Name }}-{{ .root.Chart.Version }}
 {{- end -}}
 {{- end }}
 
-{{- /* What the restricted Pod Security Standard asks of a pod, and of each of its containers. */ -}}
+{{- /* The pod and container security contexts that the restricted Pod Security Standard requires. */ -}}
 {{- define "zarathustra.podSecurity" -}}
 securityContext:
   runAsNonRoot: true
@@ -52,7 +52,7 @@ securityContext:
   capabilities: {drop: [ALL]}
 {{- end }}
 
-{{- /* What pods have in common that is no service's own. Service links would look like settings. */ -}}
+{{- /* Fields common to all pods. Service links are off, because their variables would look like settings. */ -}}
 {{- define "zarathustra.podCommon" -}}
 enableServiceLinks: false
 {{ include "zarathustra.podSecurity" . }}

@@ -11,7 +11,7 @@ Changes a validator's `spec` and `settings`; dict "root" $ "operator" "main" "sp
 {{- $_ := set .spec "disk" dict -}}
 {{- end }}
 
-{{- /* What a workload lacks to vote; the context is the workload. Its settings alone cannot say that they need others. */ -}}
+{{- /* The voting settings that a workload lacks, which settings.json cannot express. Takes the workload. */ -}}
 {{- define "zarathustra.wrongVoting" -}}
 {{- $needed := list -}}
 {{- if eq .service "signer" -}}

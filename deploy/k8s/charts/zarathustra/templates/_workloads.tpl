@@ -55,12 +55,12 @@ From values to workloads:
 {{- dict "list" $list | toJson -}}
 {{- end }}
 
-{{- /* Where a setting's file lies in its pod. What others renew is read again for each connection: there it follows its Secret. */ -}}
+{{- /* A setting's file path in its pod. Renewable credentials are read per connection, and track their Secret. */ -}}
 {{- define "zarathustra.file" -}}
 /run/{{ ternary "sources" "zarathustra" (regexMatch "^(KAFKA_SASL_TOKEN|KAFKA_SSL_[A-Z]+|SIGNER_[A-Z]+)_FILE$" .) }}/{{ . }}
 {{- end }}
 
-{{- /* The settings of a workload as environment; dict "root" $ "workload" …. Files are named, never shown. */ -}}
+{{- /* The settings of a workload as environment; dict "root" $ "workload" …. Files appear only as paths. */ -}}
 {{- define "zarathustra.environment" -}}
 {{- $known := index (.root.Files.Get "settings.json" | fromJson) .workload.service -}}
 {{- $root := .root -}}

@@ -1,6 +1,6 @@
 {{- if .Values.networkPolicy.enabled }}
 {{- $root := . }}
-{{- /* Nothing may connect to the release's pods or be reached by them, but for what follows. */ -}}
+{{- /* Network policies: deny all traffic to and from the release's pods, except for the rules below. */ -}}
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy
 metadata:
@@ -33,7 +33,7 @@ spec:
     matchLabels: {app.kubernetes.io/name: zarathustra, app.kubernetes.io/instance: {{ .Release.Name }}}
     matchExpressions: [{key: app.kubernetes.io/component, operator: In, values: [portal, dropbox]}]
   policyTypes: [Ingress]
-  ingress: [{ports: [{port: 9100}]}] # what leads readers here may be no pod: a cloud's load balancer, a node's own Ingress
+  ingress: [{ports: [{port: 9100}]}] # from anywhere: a cloud load balancer or a node's Ingress is not a pod
 ---
 apiVersion: networking.k8s.io/v1
 kind: NetworkPolicy

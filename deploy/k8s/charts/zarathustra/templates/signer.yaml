@@ -1,4 +1,4 @@
-{{- /* Of the release's pods, only its operator's validators may ask a signer. */ -}}
+{{- /* Of the release's pods, only its operator's validators may connect to a signer. */ -}}
 {{- $root := . }}
 {{- if .Values.networkPolicy.enabled }}
 {{- range (include "zarathustra.workloads" . | fromJson).list }}

@@ -19,7 +19,7 @@ spec:
   podManagementPolicy: {{ include "zarathustra.podManagement" $part }}
   {{- end }}
   {{- if and (eq $kind "Deployment") (omit (.spec.resources.limits | default dict) "cpu" "memory" "ephemeral-storage") }}
-  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}} # a new pod would wait for the old one's graphics card
+  strategy: {rollingUpdate: {maxSurge: 0, maxUnavailable: 1}} # a new pod would wait for the old one's GPU
   {{- end }}
   selector:
     matchLabels: {{- $selector | nindent 6 }}
@@ -67,7 +67,7 @@ metadata:
   labels: {{- include "zarathustra.labels" $part | nindent 4 }}
 spec:
   maxUnavailable: {{ $root.Values.podDisruptionBudget.maxUnavailable }}
-  unhealthyPodEvictionPolicy: AlwaysAllow # else no node could be drained while Kafka or the chain is away
+  unhealthyPodEvictionPolicy: AlwaysAllow # so that nodes can be drained while Kafka or the chain is down
   selector:
     matchLabels: {{- $selector | nindent 6 }}
 {{- end }}

@@ -1,5 +1,6 @@
-"""`make test`: every check and every test tier, side by side where they do not touch each other; all run, then the
-verdict. `make nightly` adds what takes too long for every change, and gets the programs that some tests need.
+"""Runs all checks and test tiers for `make test`, in parallel where possible, and reports the results at the end.
+
+`make nightly` adds the checks that are too slow for every change, and installs the programs that some tests need.
 """
 
 import argparse
@@ -13,26 +14,26 @@ from tools.kernels import LANGUAGE, SOURCES
 from tools.real_parts import install_parts
 from tools.schedule import Check, Result, run_checks
 
-SPARE = 1  # checks more than cores: most wait at times, for a process or a block
+SPARE = 1  # extra parallel checks, because most spend time waiting for a process or a block
 NODE_BIN = CONTRACTS / PACKAGES / ".bin"
-SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc: it asks nobody for a newer version
+SOLHINT_ARGUMENTS = ("--disc", "--max-warnings", "0", "src/**/*.sol")  # --disc: no update check
 
 LINT = "lint"
 CONTRACT_TESTS = "contracts"
-# The settings of the deployed contracts take twelve minutes to compile with all tests. The gate tests the same sources
-# with quick settings, and the deployed bytecode on a real chain in `chain` and `e2e`; the nightly run tests both.
+# Compiling all tests with the deployment settings takes twelve minutes. So `make test` uses quick settings for the same
+# sources, and tests the deployed bytecode on a real chain in `chain` and `e2e`. The nightly run tests both.
 QUICK = {"FOUNDRY_PROFILE": "quick"}
 
 FUZZ_RUNS = 10_000  # of each fuzz test in the nightly run; 256 in the gate
 NIGHTLY_DEADLINE_S = 3 * 3600.0
-FAULTS = 100_000  # one history for each 200 of them
+FAULTS = 100_000  # the simulator runs one history per 200 faults
 NETWORKS = {"FLOAT32_NETWORKS": "10000"}  # random networks; 100 in the gate
 
 
 def build_checks() -> list[Check]:
-    """Everything that must pass: quick ones first, then long ones before short ones, at last those for all cores.
+    """List the checks of `make test` in an order that keeps all cores busy.
 
-    In another order, cores would wait for one another.
+    Quick checks come first, then long ones before short ones, and last those that use every core.
     """
     python = sys.executable
     forge = find_forge()
@@ -58,7 +59,7 @@ def build_checks() -> list[Check]:
 
 
 def build_nightly_checks() -> list[Check]:
-    """What takes too long for every change."""
+    """List the checks that are too slow for every change."""
     return [
         Check("ABI is what solc makes", CONTRACT_TESTS, (sys.executable, "tools/export_abi.py", "--check"), CONTRACTS),
         Check(
@@ -91,6 +92,7 @@ def build_nightly_checks() -> list[Check]:
         _pytest_whole(
             "a thousand histories of the portal", "tests/property/services/portal", {"PORTAL_EXAMPLES": "1000"}
         ),
+        _pytest_whole("every screen and wallet action", "tests/chain/services/portal", {"BROWSER_CASES": "all"}),
         *(
             _pytest_whole(f"float32 kernels: {name}", f"tests/property/scoring/test_float32_{name}.py", NETWORKS)
             for name in ("bits", "isolation", "sanitizers")
@@ -151,15 +153,15 @@ def build_nightly_checks() -> list[Check]:
 
 
 def choose_seed() -> int:
-    """Return today's first seed of the simulator: each night has histories of its own."""
+    """Derive the simulator's first seed from today's date, so that each night tests different histories."""
     return datetime.now(UTC).toordinal() * FAULTS
 
 
 def main() -> int:
-    """Exit status 0 when all passed, 1 when one failed, 2 when nothing was chosen."""
+    """Run the checks. The exit status is 0 if all passed, 1 if one failed, and 2 if none was selected."""
     parser = argparse.ArgumentParser(prog="python -m tools.checks", description=__doc__)
     parser.add_argument("--only", action="append", help="a tier: lint, contracts, unit, …; may be repeated")
-    parser.add_argument("--nightly", action="store_true", help="also what takes too long for every change")
+    parser.add_argument("--nightly", action="store_true", help="also run the slow checks")
     parser.add_argument("--jobs", type=int, default=(os.cpu_count() or 1) + SPARE, help="cores to fill (default: all)")
     arguments = parser.parse_args()
     checks = build_checks() + (build_nightly_checks() if arguments.nightly else [])
@@ -176,7 +178,7 @@ def main() -> int:
 
 
 def report(results: list[Result]) -> int:
-    """Print the table; the exit status."""
+    """Print the table of results, and return the exit status."""
     print("\n  passed     time  check")
     for result in results:
         print(f"  {'yes' if result.is_passed else 'NO ':<8} {result.seconds:6.1f} s  {result.check.name}")
@@ -189,14 +191,14 @@ def report(results: list[Result]) -> int:
 
 
 def _pytest(tier: str, *, cores: int = 1) -> Check:
-    """A tier lies in a folder of its own. Only what touches nothing outside its process runs on several cores."""
+    """Build the check for one test tier. Only tiers that use nothing outside their process can take several cores."""
     parallel = ("-n", str(cores)) if cores > 1 else ()
     command = (sys.executable, "-m", "pytest", "-q", *parallel, f"tests/{tier}")
     return Check(f"{tier} tests", tier, command, cores=cores)
 
 
 def _pytest_whole(name: str, path: str, environment: dict[str, str]) -> Check:
-    """Tests of which the gate runs a part. `environment` asks for all."""
+    """Build a nightly check for tests that `make test` runs only in part. `environment` enables all of them."""
     command = (sys.executable, "-m", "pytest", "-q", path)
     tier = path.split("/")[1]
     return Check(name, tier, command, deadline_s=NIGHTLY_DEADLINE_S, environment=environment)

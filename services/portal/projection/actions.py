@@ -8,13 +8,26 @@ from typing import Annotated, Any, Final
 
 from msgspec import Meta
 
-from services.portal.schemas import Account, Amount, Balance, Block, Claim, Competition, Project, Submission, Token
+from services.portal.schemas import (
+    Account,
+    Amount,
+    Balance,
+    Block,
+    Claim,
+    Competition,
+    Hash,
+    Project,
+    Submission,
+    Token,
+)
 from zarathustra.chain.contract_releases import Release
 from zarathustra.core.competition import ClaimStatus, Phase
+from zarathustra.core.facts.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
 RESUME: Final = "zarathustra submission resume"
+UNBLOCK: Final = "Operators normally record that within minutes, but you can do it yourself so that you need not wait."
 
 
 class ActionKind(StrEnum):
@@ -24,6 +37,7 @@ class ActionKind(StrEnum):
     FORFEIT = "FORFEIT"
     CANCEL = "CANCEL"
     EXTEND = "EXTEND"
+    EXPIRE = "EXPIRE"
     RELEASE_REWARD = "RELEASE_REWARD"
     CLAIM = "CLAIM"
     TAKE_TURN = "TAKE_TURN"
@@ -48,24 +62,23 @@ class Action:
     date: Annotated[
         datetime | None, Meta(description="The deadline if it is due, otherwise the earliest start; null if unknown.")
     ] = None
-    block: Annotated[Block | None, Meta(description="Set if the contract counts blocks; `date` is then estimated.")] = (
-        None
-    )
+    block: Annotated[Block | None, Meta(description="The block from which `date` is estimated, if any.")] = None
     amount: Annotated[Amount | None, Meta(description="The money that it brings in or protects.")] = None
     project_id: int | None = None
     project_title: str = ""
     submission_index: int | None = None
     claim_number: int | None = None
+    task_id: Hash | None = None
 
 
 @dataclass(frozen=True)
 class QueueState:
-    """What a pending submission's own row does not say."""
+    """A pending submission's position and history in its project's queue."""
 
     ahead: int  # pending submissions before it
     is_overtaken: bool  # the champion has changed since its commit
     prepaid_tasks: int  # in total, including those that were used
-    task_deadline: int | None  # the last block of its latest task
+    task: TaskOpened | None  # the latest
 
 
 def get_title(project: Project) -> str:
@@ -78,7 +91,7 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
         found = list(_list_reveal_actions(project, submission, queue, release))
     elif release.protects_contributors and submission.reopened + 1 >= FREE_TASKS + queue.prepaid_tasks:
         text = "Operators gave no verdict in time. Prepay another evaluation, or your public model may expire unpaid."
-        deadline = queue.task_deadline if submission.status == SubmissionStatus.EVALUATING.name else None
+        deadline = queue.task.deadline if queue.task and submission.status == SubmissionStatus.EVALUATING.name else None
         is_possible = submission.claim_number is None and project.status != ProjectStatus.SUSPENDED.name
         found = [_build(ActionKind.EXTEND, project, text, f"{RESUME} --wait", block=deadline)] if is_possible else []
     else:
@@ -107,10 +120,30 @@ def _list_reveal_actions(
 
 
 def _is_unpayable(project: Project, release: Release) -> bool:
-    """Before contracts 0.3.0, `budget_left` is only a lower bound."""
+    """Return whether the market will cancel the queue. Before contracts 0.3.0, `budget_left` is a lower bound."""
     lacks_budget = release.protects_contributors and int(project.budget_left) < int(project.terms.fee)
     lacks_pool = int(project.pool_left) < int(project.terms.max_reward)
     return lacks_pool or lacks_budget or project.status == ProjectStatus.SUSPENDED.name
+
+
+def list_expiry_actions(project: Project, first: Submission, queue: QueueState, head: int) -> list[Action]:
+    """Return the step that unblocks a queue if its `first` submission is overdue. `head` is the newest block."""
+    if first.status == SubmissionStatus.EVALUATING.name and queue.task and head > queue.task.deadline:
+        text, task_id = f"The evaluation of submission {first.index} timed out.", f"0x{queue.task.task_id.hex()}"
+    elif first.reveal_until is not None and head > first.reveal_until:
+        text, task_id = f"Submission {first.index} was not revealed in time.", None
+    else:
+        return []
+    return [_build(ActionKind.EXPIRE, project, f"{text} {UNBLOCK}", "", submission_index=first.index, task_id=task_id)]
+
+
+def list_skip_actions(project: Project, competition: Competition, account: str, now: datetime) -> list[Action]:
+    """Return the step that ends another entrant's turn, if its deadline has passed."""
+    best, until = competition.best_claim, competition.turn_until
+    if best is None or best.author == account or until is None or now < until:
+        return []
+    text = f"The model of claim {best.number} was not revealed in time. {UNBLOCK}"
+    return [_build(ActionKind.EXPIRE, project, text, "", claim_number=best.number)]
 
 
 def build_reward_action(project: Project, submission: Submission, head: int) -> Action:
@@ -186,7 +219,10 @@ def _has_ended(project: Project) -> bool:
 
 def build_withdrawal(balance: Balance) -> Action:
     option = f" --token {balance.token}" if bytes.fromhex(balance.token[2:]) != ZERO_ADDRESS else ""
-    text, command = "Rewards, returned bonds and escrow wait here for you.", f"zarathustra account withdraw{option}"
+    text, command = (
+        "Rewards, returned bonds and escrow stay in the contract until you withdraw them.",
+        f"zarathustra account withdraw{option}",
+    )
     return Action(ActionKind.WITHDRAW, text, command, balance.token, balance.unit, amount=balance.credit)
 
 

@@ -47,6 +47,7 @@ const MAX_COUNTED_PENDING = 1_000;
 const marketErrors = marketAbi.filter(({ type }) => type === "error");
 const limitsAbi = parseAbi(["function limits() view returns (uint32 maxPending)"]); // later fields differ by release
 const approvalAbi = parseAbi(["function approve(address spender, uint256 amount)"]); // some tokens return nothing
+const centerAbi = parseAbi(["function expireTask(bytes32 taskId)"]);
 const governanceAbi = parseAbi([
   "function creditOf(address account) view returns (uint256)",
   "function stakeToken() view returns (address)",
@@ -78,6 +79,12 @@ export async function connect(provider, network) {
   const wallet = new Wallet(client, account, network);
   await wallet.requireChain();
   return wallet;
+}
+
+// Like `connect`, but return undefined instead of prompting the user.
+export async function reconnect(provider, network) {
+  const [accounts, chainId] = await Promise.all(["eth_accounts", "eth_chainId"].map((method) => provider.request({ method })));
+  return accounts.length && Number(chainId) === network.chainId ? connect(provider, network) : undefined;
 }
 
 async function switchChain(provider, { chainId, rpcUrls }) {
@@ -131,6 +138,10 @@ class Wallet {
 
   getToken(address) {
     return { ...this.#bind(address, erc20Abi), call: this.#bind(address, approvalAbi).call };
+  }
+
+  async fetchAttestationCenter(market) {
+    return this.#bind(await market.read("attestationCenter"), centerAbi);
   }
 
   fetchHead() {

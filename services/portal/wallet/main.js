@@ -1,6 +1,6 @@
 // Entry point of the wallet pages. A button or form with `data-action` runs that action, with its other data attributes
 // and its fields as options. Handlers are on the document, because live updates replace parts of the page.
-import { connect, shorten } from "./chain.js";
+import { connect, reconnect, shorten } from "./chain.js";
 import { runInDialog } from "./dialog.js";
 import { enter, register } from "./entering.js";
 import * as owner from "./owner.js";
@@ -20,6 +20,7 @@ const ACTIONS = {
   upload: submissions.uploadAgain,
   forfeit: submissions.forfeit,
   extend: submissions.extend,
+  expire: submissions.expire,
   release_reward: submissions.releaseReward,
   take_turn: submissions.takeTurn,
   settle: submissions.settle,
@@ -33,6 +34,7 @@ const ACTIONS = {
 
 const find = (id) => document.getElementById(id);
 const page = find("wallet-dialog").dataset;
+const network = JSON.parse(page.network);
 const providers = new Map(); // by name, as EIP-6963 announces them
 let provider;
 
@@ -40,7 +42,7 @@ function run(element, title, fields = {}) {
   const { action, ...options } = element.dataset;
   return runInDialog(title, async (dialog) => {
     provider ??= await chooseProvider(dialog);
-    const wallet = await connect(provider, JSON.parse(page.network)); // each time: the account or chain may have changed
+    const wallet = await connect(provider, network); // each time: the account or chain may have changed
     showAccount(wallet);
     if (page.account && page.account !== wallet.account.toLowerCase()) {
       throw new Error(`This needs account ${shorten(page.account)}, but your wallet uses ${shorten(wallet.account)}.`);
@@ -48,6 +50,7 @@ function run(element, title, fields = {}) {
     await showStakeCredit(wallet);
     const result = await ACTIONS[action]({ wallet, dialog }, { ...options, ...fields });
     if (action === "withdraw") await showStakeCredit(wallet);
+    if (action === "top_up") element.reset();
     return result;
   });
 }
@@ -57,6 +60,15 @@ function chooseProvider(dialog) {
   const [only = window.ethereum] = providers.values(); // the browsers in many mobile wallets predate EIP-6963
   if (!only) throw new Error("No wallet was found in this browser. Install one, or use the command line.");
   return only;
+}
+
+// Show the account of a wallet that this site was connected to before.
+async function restoreConnection() {
+  const [only = window.ethereum] = providers.values();
+  const wallet = only && providers.size < 2 && (await reconnect(only, network));
+  if (!wallet) return;
+  showAccount(wallet);
+  if (page.account === wallet.account.toLowerCase()) await showStakeCredit(wallet);
 }
 
 function showAccount(wallet) {
@@ -89,3 +101,4 @@ document.addEventListener("submit", (event) => {
 });
 addEventListener("eip6963:announceProvider", ({ detail }) => providers.set(detail.info.name, detail.provider));
 dispatchEvent(new Event("eip6963:requestProvider"));
+restoreConnection().catch(() => {}); // the user can still connect by hand, and then sees the error

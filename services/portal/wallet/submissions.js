@@ -139,6 +139,17 @@ export async function extend(session, options) {
   return { text: `Submission ${options.index} keeps its place for one more evaluation.` };
 }
 
+// Do a keeper's job: end an overdue evaluation, reveal or turn that blocks the queue.
+export async function expire(session, { project, index, claim, task }) {
+  const { id, market, head } = await session.wallet.fetchProject(project);
+  const done = { text: "The overdue step has ended." };
+  if (!claim && head !== Number(index)) return done;
+  let call = claim ? market.holdout.call("skip", id) : market.call("advance", id, 1n);
+  if (task) call = (await session.wallet.fetchAttestationCenter(market)).call("expireTask", task);
+  await send(session, "Unblock the queue", call);
+  return done;
+}
+
 export async function releaseReward(session, options) {
   const { id, market, currency } = await session.wallet.fetchProject(options.project);
   const { reward } = await market.read("withheldReward", id, Number(options.index));

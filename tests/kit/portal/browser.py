@@ -15,7 +15,7 @@ DEADLINE_MS: Final = DEADLINE_S * 1_000
 BROWSERS: Final = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")  # commands; any one will do
 
 VIOLATIONS: Final = """
-() => axe.run().then(({ violations }) =>
+() => axe.run({ resultTypes: ["violations"] }).then(({ violations }) =>
   violations.map(({ id, nodes }) => `${id}: ${nodes.map((node) => node.html).slice(0, 3)}`))
 """
 
@@ -23,8 +23,8 @@ VIOLATIONS: Final = """
 @asynccontextmanager
 async def open_tab(**options: Any) -> AsyncIterator[Page]:
     """Start a browser with one tab. `options` are those of `Browser.new_page`."""
-    program = find_browser()
-    async with async_playwright() as playwright, await playwright.chromium.launch(executable_path=program) as running:
+    launch = {"executable_path": find_browser(), "args": ["--disable-gpu", "--disable-software-rasterizer"]}
+    async with async_playwright() as playwright, await playwright.chromium.launch(**launch) as running:
         tab = await running.new_page(**options)
         tab.set_default_timeout(DEADLINE_MS)
         yield tab
@@ -52,6 +52,7 @@ async def list_errors(tab: Page) -> list[str]:
 
 async def list_violations(tab: Page) -> list[str]:
     """Return the rules of accessibility that the page breaks, as axe finds them."""
-    await tab.evaluate((find_package("axe-core") / "axe.min.js").read_text())
+    if not await tab.evaluate("'axe' in window"):
+        await tab.evaluate((find_package("axe-core") / "axe.min.js").read_text())
     violations: list[str] = await tab.evaluate(VIOLATIONS)
     return violations

@@ -48,6 +48,7 @@ class Wallet:
     session: aiohttp.ClientSession
     is_willing: bool = True
     knows_chain: bool = True  # if not, it is on chain 1
+    is_connected: bool = False
     sent: list[dict[str, Any]] = field(default_factory=list)
     added: list[dict[str, Any]] = field(default_factory=list)
 
@@ -59,7 +60,10 @@ class Wallet:
     async def answer(self, request: dict[str, Any]) -> dict[str, Any]:
         """Answer a page as EIP-1193 describes it."""
         match request["method"]:
+            case "eth_accounts" if not self.is_connected:
+                return {"result": []}
             case "eth_requestAccounts" | "eth_accounts":
+                self.is_connected = True
                 return {"result": ["0x" + self.account.hex()]}
             case "eth_chainId" if not self.knows_chain:
                 return {"result": "0x1"}

@@ -1,4 +1,4 @@
-"""Loads what an account's to-do list is built from."""
+"""Database queries behind an account's to-do list and an owner's projects."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, replace
@@ -24,7 +24,7 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.project import ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ProjectId
 
-MAX_OWNED: Final = 200  # the newest projects of one owner; each costs up to three queries
+MAX_OWNED: Final = 200  # the newest projects of one owner; each costs a few queries
 NEVER: Final = datetime.max.replace(tzinfo=UTC)
 CHAMPION_CHANGES: Final = (events.ModelImproved.__name__, events.ChampionRestored.__name__)
 
@@ -46,10 +46,14 @@ async def list_actions(connection: AsyncConnection, summary: AccountSummary, dep
     found = await _list_submission_actions(connection, summary.account, deployment, clock.block or 0)
     entered = await read_projects(connection, {one.project_id for one in summary.competitions})
     for one in summary.competitions:
-        if competition := entered[one.project_id].competition:
-            found += actions.list_entrant_actions(entered[one.project_id], competition, one.claims)
+        if competition := (project := entered[one.project_id]).competition:
+            found += actions.list_entrant_actions(project, competition, one.claims)
+            if clock.block_at and any(int(claim.locked) for claim in one.claims):
+                found += actions.list_skip_actions(project, competition, summary.account, clock.block_at)
+    for project in await list_pending_projects(connection, summary.account):
+        found += await _list_expiry_actions(connection, project, summary.account, clock)
     for owned in await list_owned(connection, summary.projects):
-        found += owned.actions
+        found += [one for one in owned.actions if one not in found]  # an owner can also wait in the project's queue
     found += [actions.build_withdrawal(balance) for balance in summary.balances if int(balance.credit)]
     dated = [one if one.block is None else replace(one, date=clock.estimate(one.block)) for one in found]
     return sorted(dated, key=lambda one: (not one.is_due, one.date or NEVER))
@@ -76,6 +80,20 @@ async def _list_submission_actions(
     return found
 
 
+async def _list_expiry_actions(
+    connection: AsyncConnection, project: Project, account: str, clock: ChainClock
+) -> list[Action]:
+    """Return the step that unblocks a project's queue, unless that step would cost the account its own bond."""
+    pending = select(submissions.c.document).where(
+        submissions.c.project_id == project.project_id, ~submissions.c.is_final
+    )
+    document = await connection.scalar(pending.order_by(submissions.c.index).limit(1))
+    first = None if document is None else msgspec.json.decode(document, type=Submission)
+    if first is None or (first.contributor == account and first.status == SubmissionStatus.COMMITTED.name):
+        return []
+    return actions.list_expiry_actions(project, first, await _read_queue(connection, first), clock.block or 0)
+
+
 def _is_being_verified(project: Project, submission: Submission) -> bool:
     competition = project.competition
     if competition is None or competition.best_claim is None or competition.phase != Phase.VERIFICATION.name:
@@ -86,14 +104,14 @@ def _is_being_verified(project: Project, submission: Submission) -> bool:
 async def _read_queue(connection: AsyncConnection, submission: Submission) -> QueueState:
     of_project = facts.c.project_id == submission.project_id
     own = await read_events(connection, and_(of_project, facts.c.submission_index == submission.index))
-    deadlines = [one.fact.deadline for one in own if isinstance(one.fact, events.TaskOpened)]
+    tasks = [one.fact for one in own if isinstance(one.fact, events.TaskOpened)]
     is_change = and_(of_project, facts.c.type.in_(CHAMPION_CHANGES), facts.c.is_live)
     changes = select(func.count()).where(is_change, facts.c.block_number >= submission.committed_block)
     return QueueState(
         ahead=await _count_pending(connection, submission.project_id, before=submission.index),
         is_overtaken=bool(await connection.scalar(changes)),
         prepaid_tasks=sum(one.fact.tasks for one in own if isinstance(one.fact, events.SubmissionExtended)),
-        task_deadline=deadlines[-1] if deadlines else None,
+        task=tasks[-1] if tasks else None,
     )
 
 
@@ -115,6 +133,8 @@ async def read_owned(connection: AsyncConnection, project: Project, clock: Chain
         pool, budget = await _read_closed_escrow(connection, project.project_id)
     now = clock.block_at or project.created_at
     found = actions.list_owner_actions(project, now, escrow=pool + budget, pending=pending)
+    if pending:
+        found += await _list_expiry_actions(connection, project, project.owner, clock)
     return OwnedProject(project, pool, budget, pending, found)
 
 

@@ -108,6 +108,8 @@ def build_nightly_checks() -> list[Check]:
             "sandbox",
             (sys.executable, "-m", "benchmarks.models.ceilings"),
         ),
+        _pytest_whole("restaking with a failing EigenLayer", "tests/simnet/test_restaking.py", {"RESTAKING": "all"}),
+        _pytest_whole("restaking through the timelock", "tests/chain/cli/test_restaking.py", {"RESTAKING": "all"}),
         _pytest_whole("the tutorial", "tests/e2e/devnet/test_tutorial.py", {"TUTORIAL": "all"}),
         _pytest_whole("guides with torch", "tests/chain/docs/test_guides.py", {"GUIDES": "all"}),
         _pytest_whole(

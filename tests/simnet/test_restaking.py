@@ -12,6 +12,7 @@ from tests.kit.restaking import (
     Folder,
     build_account,
     get_address,
+    nightly,
     open_folder,
 )
 from tests.kit.simnet.accounts import ETHER
@@ -124,6 +125,7 @@ async def test_restaking__conflicting_votes__a_keeper_slashes_in_eigenlayer(net:
     assert [count_sent(net, call) for call in ("slashBacking", "redistribute", "readBacking")] == [1, 1, 0]
 
 
+@nightly
 async def test_restaking__eigenlayer_is_paused__slash_waits_for_free_and_survives_restart_and_exit(
     net: Simnet, folder: Folder
 ) -> None:
@@ -159,6 +161,7 @@ async def test_restaking__stake_is_deallocated__large_loss_is_sealed_early_and_d
     assert (count_sent(net, "readBacking"), count_sent(net, "sealOperatorSet")) == (2, 2)
 
 
+@nightly
 async def test_restaking__too_few_stay_and_the_leaver_deallocates__its_votes_end_anyway(
     net: Simnet, folder: Folder
 ) -> None:
@@ -170,7 +173,7 @@ async def test_restaking__too_few_stay_and_the_leaver_deallocates__its_votes_end
     await wait_for_votes(net, [VOTES] * 2)
 
 
-@pytest.mark.parametrize("code", ["0x5f5ffd", "0x5b5f56"], ids=["reverts", "burns gas"])
+@pytest.mark.parametrize("code", ["0x5f5ffd", pytest.param("0x5b5f56", marks=nightly)], ids=["reverts", "burns gas"])
 async def test_restaking__eigenlayer_is_broken__seals_go_on_and_cost_no_reading(
     net: Simnet, folder: Folder, code: str
 ) -> None:

@@ -8,7 +8,7 @@ import pytest
 
 from tests.kit.portal.market import MarketChain
 from tests.kit.portal.site import open_site
-from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_account, get_address, open_folder
+from tests.kit.restaking import ADMIN, RECIPIENT, RESTAKED, Folder, build_account, get_address, nightly, open_folder
 from zarathustra.chain.nodes.rpc import HttpRpc
 from zarathustra.cli.errors import FAILED
 from zarathustra.cli.operator.checks import CHECKS
@@ -56,6 +56,7 @@ def test_deploy__wrong_table__names_the_cause_and_sends_nothing(folder: Folder) 
     assert count_transactions(folder, 0) == before
 
 
+@nightly
 def test_deploy__deployer_has_no_role__a_proposer_schedules_the_adapter_once(folder: Folder) -> None:
     timelock = ("[timelock]", "delay_s = 60", f'proposers = ["{ADMIN}"]', f'executors = ["{ADMIN}"]')
     installed = folder.deploy(*timelock, by=1)["eigenlayer"]
@@ -109,7 +110,7 @@ def test_register__restake__names_obstacles_then_joins_once_and_doctor_follows(f
 
     ask(folder, "anvil_mine", 10)
     assert "stale" in diagnose()
-    folder.run("operator", "read-backing", keys, by=1)
+    assert "after block" in folder.run("operator", "read-backing", keys, by=1)["restaked votes"]
     ask(folder, "anvil_mine", 20)
     folder.run("operator", "seal", by=1)
     assert int(folder.run("operator", "status", keys)["sealed_stake"]) == 2 * WHOLE + RESTAKED // 2
@@ -121,6 +122,8 @@ def test_register__restake__names_obstacles_then_joins_once_and_doctor_follows(f
     assert "left the operator set" in refuse(1, 50)
     eigenlayer.send(account, manager.modifyAllocations(account, [(adapter, strategies, [0])]))
     assert "being deallocated" in diagnose()
+    ask(folder, "anvil_setCode", eigenlayer.allocation_manager.address, "0x5b5f56")  # an endless loop
+    assert "the stake source fails" in diagnose()
 
 
 async def check_portal(folder: Folder) -> None:

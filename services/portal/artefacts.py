@@ -1,4 +1,4 @@
-"""Fetches what projects and verdicts name: small files on IPFS that nobody has checked, and tokens' names."""
+"""Background job that fetches the small, untrusted IPFS files of projects and verdicts, and token names."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -44,32 +44,32 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactReader
 
 POLL_SECONDS: Final = 2.0
-PATIENCE_SECONDS: Final = 300.0  # before a file that no node served is asked for again; doubles each time
+PATIENCE_SECONDS: Final = 300.0  # backoff before an unavailable file is requested again; doubles each time
 MAX_DOUBLINGS: Final = 8  # up to 21 hours
-MAX_TOGETHER: Final = 32  # small files at one time; one that nobody serves takes ten seconds
-FILE_SECONDS: Final = 30.0  # the next files wait for all of these, and one that comes a little at a time takes minutes
+MAX_TOGETHER: Final = 32  # concurrent fetches; an unavailable file takes ten seconds
+FILE_SECONDS: Final = 30.0  # per file; otherwise a slow source could delay the next batch for minutes
 MAX_PREPROCESSING_BYTES: Final = 1024 * 1024  # at the format's own limit, an attacker's files could fill 512 MB at once
 
 Find = Callable[[str], Awaitable[object]]
-"""Fetch what a name stands for. Raises Invalid for what is refused for good, and Retry."""
+"""Fetch and parse a CID or token address. Raises Invalid for a permanent failure, and Retry for a temporary one."""
 
 
 class Wanted(NamedTuple):
-    """A file or a token that the database lacks."""
+    """A file or token that is not in the database yet."""
 
     kind: str
     cid: str
 
 
 class Failures(NamedTuple):
-    """How often no node served a file, and when it is asked for again."""
+    """The number of failed fetches of a file, and the time of the next attempt."""
 
     tries: int = 0
     next_try: float = 0.0
 
 
 def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Find]:
-    """Build what fetches each kind. Without a chain node, tokens stay unnamed."""
+    """Build the fetch function for each kind of file. Token names need an RPC node."""
 
     def read(max_bytes: int, describe: Callable[[bytes], object]) -> Find:
         async def find(cid: str) -> object:
@@ -128,19 +128,19 @@ def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:
 
 
 def find_reason(raw: bytes) -> str:
-    """Return the code of the reason why a report has no scores."""
+    """Return the reason code of a report that has no scores."""
     return str(parse_object(raw, max_bytes=MAX_REPORT_BYTES).get("reason", ""))
 
 
 def _build_row(wanted: Wanted, document: bytes) -> dict[str, object]:
-    """Return a row of `files`. Metadata links to one more file, which is missing from then on."""
+    """Return a row of `files`. A metadata row also records its preprocessing file, so that this is fetched next."""
     fields = msgspec.json.decode(document) if wanted.kind == METADATA else None
     linked = fields["preprocessing_cid"] if isinstance(fields, dict) else None
     return {**wanted._asdict(), "document": document, "preprocessing_cid": linked}
 
 
 class FileKeeper:
-    """Keeps in the database what files and tokens say. What is refused is never asked for again."""
+    """Stores parsed files and token names in the database. An invalid file is never fetched again."""
 
     def __init__(
         self, database: Database, finders: Mapping[str, Find], runtime: Runtime, *, announce: Callable[[], None]
@@ -149,10 +149,10 @@ class FileKeeper:
         self._finders = finders
         self._runtime = runtime
         self._announce = announce
-        self._failures: dict[Wanted, Failures] = {}  # of what is missing: each cost a project or a transaction
+        self._failures: dict[Wanted, Failures] = {}  # bounded, because each entry cost somebody a transaction
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Fetch what is missing until stopped: a job of the service."""
+        """Fetch missing files until stopped."""
         while not stop.is_set():
             try:
                 await self.fetch_missing()
@@ -173,7 +173,7 @@ class FileKeeper:
             self._announce()
 
     async def _list_missing(self) -> Sequence[Wanted]:
-        """Return what to ask for now, new names first: a thousand files that nobody serves must not hide another."""
+        """Return the files to fetch now. New ones come first, so that unavailable files cannot starve them."""
         missing: list[Wanted] = []
         async with self._database.read() as connection:
             for kind in self._finders:
@@ -187,7 +187,7 @@ class FileKeeper:
         return sorted(due, key=self._failures.__getitem__)[:MAX_TOGETHER]
 
     async def _fetch(self, wanted: Wanted) -> bytes | None:
-        """Return the document to keep: `null` for what is refused; None if no node serves it now."""
+        """Return the document to store: JSON `null` for an invalid file, or None if the file is unavailable."""
         try:
             async with asyncio.timeout(FILE_SECONDS):
                 return msgspec.json.encode(await self._finders[wanted.kind](wanted.cid))

@@ -1,4 +1,4 @@
-"""What people and programs take from the portal as files: a project's files, its brief, the network file, receipts."""
+"""File downloads: a project's files, brief and badge, the network file, and verdict receipts."""
 
 import json
 from collections.abc import Callable, Mapping
@@ -36,14 +36,14 @@ from zarathustra.store.cid import parse_cid
 from zarathustra.store.port import ArtefactSource
 from zarathustra.store.unixfs import Walk
 
-MAX_FILE_BYTES: Final = 64 * 1024 * 1024  # `project pull` fetches larger ones
-MAX_FILES: Final = 4  # that one reader takes at one time
-MAX_RECEIPTS: Final = 500  # that are kept: each costs questions to the portal's chain node, whose plan has an end
-NEW_RECEIPTS: Final = 30  # that one reader may have built in a minute; those that fail are not kept
+MAX_FILE_BYTES: Final = 64 * 1024 * 1024  # use `project pull` for larger files
+MAX_FILES: Final = 4  # concurrent downloads per client
+MAX_RECEIPTS: Final = 500  # cached, because each one uses up requests of the RPC provider's quota
+NEW_RECEIPTS: Final = 30  # per client and minute, because failed receipts are not cached
 MARKDOWN: Final = "text/markdown"
 SVG: Final = "image/svg+xml"
 
-# Of a project's files, by the names that `project pull` gives them: where each CID is found.
+# Where to find the CID of each project file, by the name that `project pull` gives it.
 FILES: Final[Mapping[str, Callable[[Project], str | None]]] = {
     "architecture.json": lambda project: project.terms.architecture_cid,
     "evaluator": lambda project: project.terms.evaluator_cid,
@@ -55,7 +55,7 @@ FILES: Final[Mapping[str, Callable[[Project], str | None]]] = {
 
 
 class Downloads:
-    """Builds files from the projection, the store, and the chain where the portal has a node."""
+    """Serves files from the database, from IPFS and, if the portal has an RPC node, from the chain."""
 
     def __init__(
         self,
@@ -86,9 +86,9 @@ class Downloads:
         ]
 
     async def on_network(self, request: web.Request) -> web.Response:
-        """Answer with the network file, as `zarathustra config init` takes it."""
+        """Serve the network file for `zarathustra config init`."""
         if not self.has_network:
-            raise Invalid(Reason.NOT_FOUND, "this portal names no public nodes; an operator has the network file")
+            raise Invalid(Reason.NOT_FOUND, "this portal has no public endpoints; ask an operator for the network file")
         document = {
             "rpc_urls": self._settings.public_rpc_urls,
             "ipfs_gateway_urls": self._settings.public_gateway_urls,
@@ -110,32 +110,32 @@ class Downloads:
 
     @property
     def has_receipts(self) -> bool:
-        """Whether the portal has a chain node that shows what was signed."""
+        """Whether the portal has an RPC node, from which it reads the signatures in a receipt."""
         return self._rpc is not None and self._record is not None
 
     @property
     def has_network(self) -> bool:
-        """Whether the portal can tell readers how to reach the network."""
+        """Whether the portal has the public endpoints that the network file needs."""
         chosen = self._settings
         return self._record is not None and bool(chosen.public_rpc_urls and chosen.public_gateway_urls)
 
     async def on_brief(self, request: web.Request) -> web.Response:
-        """Answer with all that is needed to enter a model, as plain Markdown."""
+        """Serve the instructions for entering a model, as Markdown."""
         project = await self._find_project(request)
         portal_url = self.find_url(request) if self.has_network else ""
         return respond(request, write_brief(build_brief(project, portal_url)), MARKDOWN)
 
     async def on_badge(self, request: web.Request) -> web.Response:
-        """Answer with a small picture of champion and prize, for a README."""
+        """Serve a README badge with the champion's score and the prize."""
         response = respond(request, draw_badge(await self._find_project(request)), SVG)
         response.headers["Cross-Origin-Resource-Policy"] = "cross-origin"
-        response.headers["Cache-Control"] = "max-age=300"  # GitHub's proxy keeps pictures by this
+        response.headers["Cache-Control"] = "max-age=300"  # GitHub's image proxy honours this
         return response
 
     async def on_file(self, request: web.Request) -> web.StreamResponse:
-        """Answer with one of a project's files. It is a stranger's: browsers may only save it.
+        """Serve one of a project's files as an attachment, because its content is untrusted.
 
-        It goes block by block: a file that comes or is read slowly fills no memory, and keeps nobody else waiting.
+        The file is streamed block by block, so a slow source or client neither fills memory nor blocks others.
         """
         project, name = await self._find_project(request), request.match_info["name"]
         with self._places.hold(name_client(request, self._settings.client_address_header)):
@@ -161,7 +161,7 @@ class Downloads:
                 await response.write(opened.data)
                 left += reversed(opened.children)
         except (ConnectionError, Invalid, Retry):
-            response.force_close()  # too late for words: the length tells a reader that something is missing
+            response.force_close()  # the headers are sent, so only the short body can signal the error
 
     async def _find_file(self, project: Project, name: str) -> str:
         """Return the CID of a project's file. Raises Invalid(NOT_FOUND)."""
@@ -178,7 +178,7 @@ class Downloads:
         return cid
 
     async def on_receipt(self, request: web.Request) -> web.Response:
-        """Answer with what the verdict stands on, for `zarathustra verify`."""
+        """Serve the evidence for a verdict, which `zarathustra verify` checks."""
         asked = read_question(request, has_parts=False)
         place = ProjectId(asked.get_number("project")), SubmissionIndex(asked.get_number("submission"))
         async with self._database.read() as connection:
@@ -214,7 +214,7 @@ class Downloads:
         return response
 
     def find_url(self, request: web.Request) -> str:
-        """Return the portal's address: the one in the settings, or as the reader asked."""
+        """Return the portal's public URL: from the settings, or else from the request."""
         if self._settings.public_url:
             return self._settings.public_url.rstrip("/")
         try:

@@ -10,23 +10,23 @@ from zarathustra.runtime.settings import Secret, setting
 @dataclass(frozen=True, kw_only=True)
 class Settings(BusSettings):
     # Providers put API keys into URLs, and settings are logged.
-    eth_rpc_urls: Secret | None = setting("chain nodes, comma-separated; answers are compared with them", default=None)
+    eth_rpc_urls: Secret | None = setting("RPC nodes, comma-separated, to check the database against", default=None)
     deployment_file: Path = setting("chain id and contract addresses, JSON")
-    ipfs_api_url: str = setting("the IPFS node or content store that is asked for metadata, `http://host:port`")
+    ipfs_api_url: str = setting("IPFS node or content store that has projects' files, `http://host:port`")
     ipfs_gateway_urls: tuple[str, ...] = setting("trustless gateways to try after it", default=())
-    group: str = setting("without effect: the database says how far it is filled", default="portal")
+    group: str = setting("unused: the database stores the Kafka offsets", default="portal")
     # The address may hold a password, and settings are logged.
     database_url: Secret | None = setting(
         "`sqlite:///file` or `postgresql://user:password@host/name`; default: portal.sqlite", default=None
     )
     http_listen: str = setting("address of pages, API, health and `/metrics`", default="127.0.0.1:9107")
     public_url: str | None = setting(
-        "address of the portal for its readers, `https://…`; default: as they ask", default=None
+        "public URL of the portal, `https://…`; default: the host of each request", default=None
     )
     public_rpc_urls: tuple[str, ...] = setting(
-        "chain nodes that readers may use, without any secret in them", default=()
+        "RPC URLs that are published to visitors, so they must contain no secret", default=()
     )
-    public_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways that readers may use", default=())
+    public_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways that visitors may use", default=())
     public_upload_url: str | None = setting(
         "the network's upload service, as `upload_url` in the network file; wallet users need it", default=None
     )
@@ -34,6 +34,8 @@ class Settings(BusSettings):
     public_explorer_url: str | None = setting(
         "block explorer that pages link to, such as `https://sepolia.etherscan.io`", default=None
     )
-    requests_per_minute: int = setting("most requests of one address in a minute", default=600)
-    client_address_header: str | None = setting("header in which your proxy names the reader's address", default=None)
+    requests_per_minute: int = setting("rate limit for each client IP address", default=600)
+    client_address_header: str | None = setting(
+        "header in which your proxy passes the client's IP address", default=None
+    )
     log_level: str = setting("lowest level that is logged", default="INFO")

@@ -6,7 +6,8 @@ from typing import Final
 from zarathustra.formats.metadata import clean_text
 from zarathustra.formats.preprocessing import ImagePreprocessing, Supervised
 
-MAX_NAMES: Final = 12
+MAX_NAMES: Final = 15
+SHOWN_OF_MANY: Final = 8
 MAX_NAME_LENGTH: Final = 60
 
 
@@ -25,6 +26,7 @@ def describe_problem(preprocessing: Supervised) -> str:
 
 def _list_names(names: Sequence[str]) -> str:
     """List names as code, so that Markdown takes them literally."""
-    shown = [f"`{clean_text(name).replace('`', '')[:MAX_NAME_LENGTH]}`" for name in names[:MAX_NAMES]]
-    *first, last = shown if len(names) <= MAX_NAMES else [*shown, f"{len(names) - MAX_NAMES:,} more"]
+    count = len(names) if len(names) <= MAX_NAMES else SHOWN_OF_MANY
+    shown = [f"`{clean_text(name).replace('`', '')[:MAX_NAME_LENGTH]}`" for name in names[:count]]
+    *first, last = shown if count == len(names) else [*shown, f"{len(names) - count:,} more"]
     return f"{', '.join(first)} and {last}" if first else last

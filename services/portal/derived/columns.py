@@ -76,7 +76,8 @@ def profile_numbers(
     write = _write_date if is_date else _write_number
     write_cell = _write_date if is_date else "{:.7g}".format
     cells = tuple(write_cell(one) if np.isfinite(one) else None for one in values[:SAMPLE_ROWS])
-    bars, statistics = (), {}
+    bars: tuple[Bar, ...] = ()
+    statistics = {}
     if known.size:
         low, median, high = np.quantile(known, (0, 0.5, 1))
         statistics = {"Min": write(low), "Median": write(median), "Max": write(high)}

@@ -1,4 +1,4 @@
-"""A small picture of a project's champion and prize, for a README."""
+"""A README badge with a project's champion score and prize."""
 
 from typing import Final
 from xml.sax.saxutils import escape
@@ -8,9 +8,9 @@ from services.portal.pages.metric import find_metric
 from services.portal.schemas import Project
 
 MAX_TITLE: Final = 32
-LETTER: Final = 6.6  # the width of most, in 11 pixels; `textLength` corrects the rest
+LETTER: Final = 6.6  # average letter width at a font size of 11 pixels; `textLength` corrects the error
 GAP: Final = 10.0
-COLOURS: Final = ("#24292f", "#2b3fae", "#146c43", "#585f6c")  # white letters can be read on each
+COLOURS: Final = ("#24292f", "#2b3fae", "#146c43", "#585f6c")  # each has enough contrast with white text
 
 PICTURE: Final = """\
 <svg xmlns="http://www.w3.org/2000/svg" width="{width:g}" height="22" role="img" aria-label="{label}">
@@ -24,7 +24,7 @@ PICTURE: Final = """\
 
 
 def draw_badge(project: Project) -> bytes:
-    """Return the picture as SVG."""
+    """Return the badge as SVG."""
     title = project.about.title if project.about else f"Project {project.project_id}"
     short = title if len(title) <= MAX_TITLE else f"{title[: MAX_TITLE - 1]}…"
     prize = "no prize now" if project.obstacle else f"prize {show_price(project)}"

@@ -13,7 +13,7 @@ from services.portal.api.endpoints import read_question
 from services.portal.api.responses import BINARY, HEADERS, respond
 from services.portal.derived.runner import Refusal, Runner
 from services.portal.derived.schema import TILE, Output, Preview
-from services.portal.pages.description import parse_description
+from services.portal.pages.description import read_description
 from services.portal.pages.render import Renderer
 from services.portal.pages.server import HTML
 from services.portal.projection.database import Database
@@ -68,7 +68,7 @@ class DataPages:
             problem = "no IPFS node serves the project's files right now"
         except Invalid as error:
             problem = "the portal is busy" if error.reason is Reason.TOO_MANY_REQUESTS else error.message
-        formulas = parse_description(project.about.description).formulas if project.about else ()
+        formulas = read_description(project).formulas
         values = {"preview": preview, "problem": problem, "formulas": formulas, "tile": TILE}
         return respond(request, await self._render("data.html", project, values), HTML)
 
@@ -98,8 +98,8 @@ class DataPages:
         """Return a project's preview. Raises Retry, and Invalid with the reason why it has none."""
         if project.measure is None:
             raise Invalid(Reason.NOT_FOUND, "the portal has not been able to read the project's evaluator")
-        about, recovered = project.about, b""
-        if about and not about.preprocessing_cid and (table := parse_description(about.description).table):
+        recovered = b""
+        if table := read_description(project).table:
             with suppress(Invalid):
                 recovered = encode_preprocessing(table)
         result = await self._runner.compute(

@@ -12,6 +12,7 @@ from typing import Final
 from services.portal.pages.markdown import summarize_markdown
 from services.portal.schemas import Project
 from zarathustra.formats.evaluators.numbers import MAX_BOUND
+from zarathustra.formats.metadata import MAX_TEXT
 from zarathustra.formats.preprocessing import CategoryColumn, NumberColumn, TablePreprocessing, Target
 from zarathustra.kit.problem import describe_problem
 
@@ -19,47 +20,61 @@ MAX_CACHED: Final = 1_000
 NUMBER: Final = r"-?\d{1,20}(?:\.\d{1,20})?(?:e[+-]\d\d)?"
 SCALED: Final = re.compile(rf"\(value − ({NUMBER})\) / ({NUMBER})")
 FORMULA: Final = re.compile(rf"(.+?): ({SCALED.pattern}|1 for .+|0 = .+|\d+ columns, scaled|from 0 to 1)")
+MANY_CLASSES: Final = re.compile(r", … (\d{1,4}) classes$")  # only the first ones are named
 IS_TARGET: Final = ("(value", "0 = ")  # the last formula is the target's
 OTHER: Final = "(other)"  # a column with two categories names only the second
 
 
 @dataclass(frozen=True)
 class Description:
-    """The owner's own text, the formulas by column name, and the table that they describe if they are complete."""
+    """The owner's own text, and the formulas by column name.
+
+    `target` is None if the description was cut off before it. `table` also needs a formula for every input.
+    """
 
     text: str
     formulas: tuple[tuple[str, str], ...] = ()
+    target: Target | None = None
     table: TablePreprocessing | None = None
 
 
-def write_description(project: Project) -> str:
-    """Return a project's description as Markdown. If it has only formulas, the problem is stated in their place."""
-    parsed = parse_description(project.about.description if project.about else "")
+def read_description(project: Project) -> Description:
+    """Return a project's description. With a preprocessing file it is all the owner's, even if it has formulas."""
+    if project.about is None:
+        return Description("")
+    text = project.about.description
+    return Description(text) if project.about.preprocessing_cid else parse_description(text)
+
+
+def write_description(parsed: Description) -> str:
+    """Return a description as Markdown. If it has only formulas, the problem is stated in their place."""
     if parsed.text or not parsed.formulas:
         return parsed.text
-    if parsed.table is not None:
-        return describe_problem(parsed.table)
-    *inputs, target = (name for name, _ in parsed.formulas)
-    return describe_problem(TablePreprocessing(tuple(CategoryColumn(name, ()) for name in inputs), Target(target)))
+    if parsed.target is None:
+        return f"Predict the target from more than {len(parsed.formulas):,} columns."
+    inputs = tuple(CategoryColumn(name, ()) for name, _ in parsed.formulas[:-1])
+    return describe_problem(TablePreprocessing(inputs, parsed.target))
 
 
 def summarize(project: Project) -> str:
     """Return the start of a project's description as plain text, for lists."""
-    return summarize_markdown(write_description(project))
+    return summarize_markdown(write_description(read_description(project)))
 
 
 @lru_cache(MAX_CACHED)
 def parse_description(description: str) -> Description:
-    """Split a description. One without a block of at least two formulas that ends in a target is all text."""
+    """Split a description. One without at least two formulas, the last of them a target's, is all text."""
     lines = [(line, FORMULA.fullmatch(line)) for line in description.split("\n")]
     formulas = tuple((found[1], found[2]) for _, found in lines if found)
+    if len(description) == MAX_TEXT and len(lines) > 1 and all(found for _, found in lines[:-1]):
+        return Description("", formulas[: len(lines) - 1])  # cut off at the format's limit, within the last line
     if len(formulas) < 2 or not formulas[-1][1].startswith(IS_TARGET):
         return Description(description)
-    text = "\n".join(line for line, found in lines if not found).strip()
+    text, target, table = "\n".join(line for line, found in lines if not found).strip(), None, None
     with suppress(ValueError):
-        columns = tuple(_parse_column(*one) for one in formulas[:-1])
-        return Description(text, formulas, TablePreprocessing(columns, _parse_target(*formulas[-1])))
-    return Description(text, formulas)
+        target = _parse_target(*formulas[-1])
+        table = TablePreprocessing(tuple(_parse_column(*one) for one in formulas[:-1]), target)
+    return Description(text, formulas, target, table)
 
 
 def _parse_column(name: str, formula: str) -> NumberColumn | CategoryColumn:
@@ -71,9 +86,11 @@ def _parse_column(name: str, formula: str) -> NumberColumn | CategoryColumn:
 
 
 def _parse_target(name: str, formula: str) -> Target:
-    if formula.startswith("0 = "):
-        return Target(name, tuple(re.split(r"(?:^|, )\d+ = ", formula)[1:]))
-    return Target(name, (), *_parse_scale(formula))
+    if not formula.startswith("0 = "):
+        return Target(name, (), *_parse_scale(formula))
+    many = MANY_CLASSES.search(formula)
+    names = re.split(r"(?:^|, )\d+ = ", formula[: many.start()] if many else formula)[1:]
+    return Target(name, (*names, *(f"class {number}" for number in range(len(names), int(many[1]) if many else 0))))
 
 
 def _parse_scale(formula: str) -> tuple[float, float]:

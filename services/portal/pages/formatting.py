@@ -1,4 +1,4 @@
-"""How values are written on a page."""
+"""Jinja filters that format amounts, times and statuses, and summarize a project in a sentence."""
 
 import re
 from datetime import datetime
@@ -18,16 +18,14 @@ from services.portal.schemas import (
 )
 from zarathustra.core.competition import ClaimStatus, Phase
 from zarathustra.core.project import RewardRule
-from zarathustra.core.types import Micro
-from zarathustra.kit.brief import write_gain
-from zarathustra.kit.measures import OWN_CODE, TARGET_POWERS
+from zarathustra.kit.measures import OWN_CODE
 
 COIN: Final = "0x" + 40 * "0"
 COIN_DECIMALS: Final = 18
 LONGEST: Final = 10**12
 SUPERSCRIPT: Final = str.maketrans("0123456789", "⁰¹²³⁴⁵⁶⁷⁸⁹")
 MINUTE, HOUR, DAY = 60, 3_600, 86_400
-LONG: Final = 10 * DAY  # nobody counts its hours
+LONG: Final = 10 * DAY  # longer durations are shown in whole days
 UNITS: Final = ((DAY, "d", HOUR, "h"), (HOUR, "h", MINUTE, "min"), (MINUTE, "min", 1, "s"), (1, "s", 1, ""))
 TEST_DATA: Final = {
     DataSource.GENERATED: "generated test data",
@@ -51,22 +49,12 @@ FAILURES: Final = {"IMPROVED": "overturned", "NOT_IMPROVED": "false", "WORSE": "
 
 
 def show_score(score: int | None, decimals: int = 4) -> str:
-    """Write a score as a decimal number."""
+    """Format a raw on-chain score, which is in millionths, as a decimal number."""
     return "–" if score is None else f"{score / 1_000_000:.{decimals}f}".replace("-", "−")
 
 
-def show_gain(gain: int | None) -> str:
-    """Write a difference of scores with its sign."""
-    return "–" if gain is None else f"{gain / 1_000_000:+.4f}".replace("-", "−")
-
-
-def show_bound(gain: int | None) -> str:
-    """Write a gain with all of its decimals: one millionth can decide whether a claim is true."""
-    return "–" if gain is None else write_gain(Micro(gain)).replace("-", "−")
-
-
 def show_amount(amount: str | None, token: str = COIN, unit: Token | None = None) -> str:
-    """Write an amount as people do, to four decimals; in the token's smallest unit where it has not said its own."""
+    """Format an amount with up to four decimals, or in the token's smallest unit if its decimals are unknown."""
     if amount is None:
         return "–"
     if token == COIN:
@@ -77,7 +65,7 @@ def show_amount(amount: str | None, token: str = COIN, unit: Token | None = None
 
 
 def _show_number(value: Decimal) -> str:
-    """Write a number in at most 15 characters: it has to fit into a table."""
+    """Format a number in at most 15 characters, so that it fits in a table cell."""
     if value >= LONGEST:
         digits, power = f"{value:.2e}".split("e")
         return f"{digits} × 10{power.lstrip('+').translate(SUPERSCRIPT)}"
@@ -86,12 +74,12 @@ def _show_number(value: Decimal) -> str:
 
 
 def show_price(project: Project) -> str:
-    """Write the most that a winner gets."""
+    """Format a project's maximum reward."""
     return show_amount(project.terms.max_reward, project.token, project.unit)
 
 
 def invite(project: Project) -> str:
-    """Return what to beat and what it pays, or why nothing can be won."""
+    """Write the sentence under a project's title: the score to beat and the prize, or why nothing can be won."""
     if project.competition is not None:
         return _invite_to_competition(project, project.competition)
     if project.obstacle or project.champion_score is None:
@@ -119,12 +107,10 @@ def _invite_to_competition(project: Project, competition: Competition) -> str:
     )
 
 
-def describe_metric(project: Project) -> str:
-    """Return what the score on chain is; empty if that is not known."""
-    if project.measure is None:
-        return ""
-    is_scaled = project.measure.metric in TARGET_POWERS and project.target_scale not in (None, 1)
-    return f"{project.measure.words}{' of the standardized target' if is_scaled else ''}; higher is better"
+def name_test_data(project: Project) -> str:
+    """Return the kind of a project's test data in a few words."""
+    is_released = project.test_data is DataSource.HIDDEN and project.competition and project.competition.test_set_digest
+    return "test set released" if is_released else TEST_DATA[project.test_data]
 
 
 def describe_test_data(project: Project) -> str:
@@ -164,21 +150,8 @@ def describe_test_data(project: Project) -> str:
             )
 
 
-def show_usual(score: int | None, project: Project, *, is_gain: bool = False) -> str:
-    """Write a score or gain as people know its metric, such as "RMSE 23,412".
-
-    Empty if the score on chain already is that number, or if the unit of the target is not known.
-    """
-    measure = project.measure
-    if score is None or measure is None or measure.factor == 1:
-        return ""
-    if measure.metric in TARGET_POWERS and project.target_scale is None:
-        return ""
-    return f"{measure.format_gain(score)} in {measure.name}" if is_gain else measure.format_score(score)
-
-
 def describe_claim(claim: Claim, phase: str) -> str:
-    """Return the state of a claim in a few words."""
+    """Describe a claim's status for its badge, such as "unverified"."""
     if claim.status == ClaimStatus.STANDING.name:
         return "unverified" if claim.submission_index is None or Phase[phase].is_over else "being verified"
     if claim.status == ClaimStatus.WON.name:
@@ -187,7 +160,7 @@ def describe_claim(claim: Claim, phase: str) -> str:
 
 
 def show_prose(text: str) -> Markup:
-    """Return our own words with commands as code, which stand between backticks."""
+    """Convert one of our own messages to HTML, with the text between backticks as code."""
     parts = text.split("`")
     return Markup("").join(
         Markup("<code>{}</code>").format(part) if place % 2 else part for place, part in enumerate(parts)
@@ -206,12 +179,12 @@ def capitalize(text: str) -> str:
 
 
 def show_time(at: datetime) -> str:
-    """Write a time as people do; the page's script adds how long ago it was."""
+    """Format a time in UTC, such as "8 Jan 2027, 05:28 UTC"."""
     return f"{at:%-d %b %Y, %H:%M} UTC"
 
 
 def show_seconds(seconds: float | None) -> str:
-    """Write a duration by its two largest units, the second only if there is some of it."""
+    """Format a duration in its two largest units, such as "1 h 5 min"."""
     if seconds is None:
         return ""
     whole = int(seconds)
@@ -221,12 +194,12 @@ def show_seconds(seconds: float | None) -> str:
 
 
 def shorten(text: str) -> str:
-    """Return both ends of a long address, hash or CID."""
+    """Abbreviate a long address, hash or CID to its two ends."""
     return text if len(text) <= 14 else f"{text[:6]}…{text[-4:]}"
 
 
 def show_status(name: str) -> str:
-    """Write a status or outcome as a word: NOT_IMPROVED as "not improved"."""
+    """Format an enum name as words: NOT_IMPROVED becomes "not improved"."""
     return name.replace("_", " ").lower()
 
 

@@ -3,7 +3,7 @@
 from dataclasses import dataclass
 from typing import Final
 
-from services.portal.pages.description import parse_description
+from services.portal.pages.description import read_description
 from services.portal.schemas import Project
 from zarathustra.kit.measures import ONE, TARGET_POWERS, format_number
 
@@ -53,10 +53,11 @@ def find_metric(project: Project) -> Metric:
     if measure is None:
         return Metric()
     if about and project.target_scale is None and measure.metric in TARGET_POWERS:
-        if about.preprocessing_cid:  # not fetched yet, or not valid
+        described = read_description(project)
+        if described.target:
+            measure = measure.in_target_unit(described.target.scale)
+        elif about.preprocessing_cid or described.formulas:  # the target was scaled, by a factor that is unknown
             return Metric(f"standardized {measure.name}", measure.factor)
-        if table := parse_description(about.description).table:
-            measure = measure.in_target_unit(table.target.scale)
     return Metric(measure.name, measure.factor)
 
 

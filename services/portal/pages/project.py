@@ -11,7 +11,7 @@ from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.api.endpoints import Question
 from services.portal.derived.runner import MAX_MODEL_BYTES
-from services.portal.pages.description import write_description
+from services.portal.pages.description import read_description, write_description
 from services.portal.pages.markdown import render_markdown
 from services.portal.pages.server import PageServer
 from services.portal.projection.reads import queries
@@ -51,7 +51,7 @@ async def find_overview(connection: AsyncConnection, asked: Question) -> dict[st
         "project": project,
         "form": form,
         "is_exportable": form is None or form.parameters * SMALLEST_WEIGHT_BYTES <= MAX_MODEL_BYTES,
-        "description": await asyncio.to_thread(render_markdown, write_description(project)),
+        "description": await asyncio.to_thread(render_markdown, write_description(read_description(project))),
         "rewards": compute_reward_range(project.terms),
         "entrants": await count_entrants(connection, project.project_id) if project.competition else None,
         "leaders": (await queries.list_leaders(connection, project, PODIUM, has_copies=False)).items,

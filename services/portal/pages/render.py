@@ -1,4 +1,4 @@
-"""Templates → HTML. Every value is escaped: names, CIDs and texts come from strangers."""
+"""Renders Jinja templates to HTML. Autoescaping is on, because titles, CIDs and descriptions are untrusted."""
 
 import hashlib
 from functools import cache
@@ -12,7 +12,6 @@ from services.portal.pages.description import summarize
 from services.portal.pages.metric import find_metric
 from services.portal.projection.reads.story import explain_submission
 from zarathustra.core.texts.competitions import OWNER_CAVEAT
-from zarathustra.kit.brief import write_gain
 
 HERE: Final = Path(__file__).parent
 CONTENT_TYPES: Final = {".css": "text/css", ".js": "text/javascript", ".svg": "image/svg+xml"}
@@ -22,7 +21,7 @@ STATIC: Final = {
 
 
 class Renderer:
-    """Fills templates."""
+    """The portal's Jinja environment, with its filters and global values."""
 
     def __init__(self, explorer_url: str = "") -> None:
         self._templates = Environment(
@@ -34,7 +33,6 @@ class Renderer:
         )
         self._templates.filters.update(
             score=formatting.show_score,
-            gain=formatting.show_gain,
             amount=formatting.show_amount,
             time=formatting.show_time,
             duration=formatting.show_seconds,
@@ -45,12 +43,9 @@ class Renderer:
             price=formatting.show_price,
             invite=formatting.invite,
             prose=formatting.show_prose,
-            plain_gain=write_gain,
             meaning=explain_submission,
-            usual=formatting.show_usual,
-            metric=formatting.describe_metric,
-            bound=formatting.show_bound,
             summary=summarize,
+            data_source=formatting.name_test_data,
             test_data=formatting.describe_test_data,
             claim_state=formatting.describe_claim,
         )
@@ -60,7 +55,6 @@ class Renderer:
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,
             phases=formatting.PHASES,
-            data_sources=formatting.TEST_DATA,
             owner_caveat=OWNER_CAVEAT,
         )
 
@@ -69,17 +63,17 @@ class Renderer:
         self._templates.globals.update(values)
 
     def render(self, template: str, **values: Any) -> bytes:
-        """Return the page."""
+        """Render a template to UTF-8 bytes."""
         return self._templates.get_template(template).render(values).encode()
 
 
 @cache
 def read_static(name: str) -> bytes:
-    """Return a file that pages link to."""
+    """Read a static file, and keep it in memory."""
     return (HERE / "static" / name).read_bytes()
 
 
 @cache
 def address_static(name: str) -> str:
-    """Return the address of a file. It changes with the content, so that browsers may keep the file for good."""
+    """Return a static file's URL. It contains a hash of the content, so browsers can cache the file forever."""
     return f"/static/{hashlib.sha256(read_static(name)).hexdigest()[:12]}/{name}"

@@ -73,6 +73,7 @@ services:
     settings:
       DATABASE_URL: "sqlite:////var/lib/zarathustra/portal.sqlite"
       CLIENT_ADDRESS_HEADER: X-Forwarded-For # otherwise all clients share the Ingress's rate limit
+    resources: {requests: {cpu: 100m, memory: 256Mi}, limits: {memory: 1536Mi}} # data previews and ONNX exports
   dropbox: # the upload service, for competitions and contributors without an IPFS node; give it an Ingress
     enabled: false
     settings: {CLIENT_ADDRESS_HEADER: X-Forwarded-For}

@@ -1,0 +1,73 @@
+"""The data previews of the Data tab."""
+
+from io import BytesIO
+
+import numpy as np
+import pytest
+from PIL import Image
+from safetensors.numpy import save
+
+from services.portal.derived.columns import MAX_LABEL
+from services.portal.derived.preview import MAX_COLUMNS, build_preview
+from services.portal.derived.schema import TILE, Bar, Job, Output, Preview
+from tests.kit.scoring.artefacts import SQUARE, data_evaluator, evaluator
+from zarathustra.formats.preprocessing import (
+    Array,
+    ImagePreprocessing,
+    Preprocessing,
+    RawColumn,
+    RawPreprocessing,
+    Target,
+    encode_preprocessing,
+)
+
+PETS = Target("pet", ("cat", "dog"))
+
+
+def preview(inputs: Array, preprocessing: Preprocessing | None = None) -> Preview:
+    """Preview 1,000 rows whose target is 1 in every fourth row."""
+    data = save({"x": inputs.astype(np.float32, order="C"), "target": (np.arange(1_000) % 4 == 3).astype(np.uint8)})
+    declared = {"cid": "bafkdata", "rows": 1_000, "labels": {"target": 1}}
+    scoring = data_evaluator(data, data=declared, target="target")
+    return build_preview(
+        Job(Output.PREVIEW, SQUARE, scoring, encode_preprocessing(preprocessing) if preprocessing else b"", data)
+    )
+
+
+def test_preview__table__has_types_distributions_and_missing_values() -> None:
+    columns = (RawColumn("legs"), RawColumn("fur", ("short", "long" * 20)), RawColumn("born", date_order="ymd"))
+    rows = np.tile([[2, 0, 0], [4, 1, 31], [4, 1, 366], [np.nan, 7, 31]], (250, 1))
+    pet, legs, fur, born = preview(rows, RawPreprocessing(columns, PETS)).columns
+    assert (pet.is_target, pet.bars) == (True, (Bar("cat", 750), Bar("dog", 250)))
+    assert (legs.kind, legs.missing, legs.cells[:4]) == ("number", 250, ("2", "4", "4", None))
+    assert legs.bars == (Bar("2", 250), Bar("3", 0), Bar("4", 500))
+    assert (fur.kind, fur.missing, len(fur.bars[0].label)) == ("category", 250, MAX_LABEL)
+    assert born.statistics == {"Min": "2000-01-01", "Median": "2000-02-01", "Max": "2001-01-01"}
+
+
+def test_preview__images__are_drawn_with_their_classes() -> None:
+    images = np.zeros((1_000, 1, 4, 4))
+    images[1] = 0.5
+    found = preview(images, ImagePreprocessing("photo", (1, 4, 4), 0, 1, False, PETS))
+    sprite = Image.open(BytesIO(found.sprite))
+    assert [sprite.getpixel((TILE * tile, 0)) for tile in range(3)] == [(0, 0, 0), (255, 255, 255), (0, 0, 0)]
+    assert found.captions[:4] == ("cat", "cat", "cat", "dog")
+
+
+def test_preview__generated_data__shows_the_recipe_and_examples() -> None:
+    found = build_preview(Job(Output.PREVIEW, SQUARE, evaluator()))
+    assert found.recipe == (("x", "uniform between -2 and 2"), ("target", "x*x"))
+    squares, inputs = (np.array(column.cells, float) for column in found.columns)
+    assert squares == pytest.approx(inputs**2, rel=1e-5)
+
+
+def test_preview__python_evaluator__is_shown_but_not_run() -> None:
+    source = "raise SystemExit\ndef evaluate(model, rng):\n    return 0.0\n"
+    assert build_preview(Job(Output.PREVIEW, SQUARE, source.encode())).source == source
+
+
+def test_preview__wide_table_whose_preprocessing_does_not_fit__is_bounded_and_unnamed() -> None:
+    rows = np.tile([np.inf, 3e38, -3e38, 0], (300, 250)).T
+    found = preview(rows, RawPreprocessing((RawColumn("legs"),), PETS))
+    assert (len(found.columns), found.omitted_columns) == (MAX_COLUMNS, 301 - MAX_COLUMNS)
+    assert (found.columns[1].name, found.columns[1].missing) == ("x[0]", 250)

@@ -1,3 +1,3 @@
-"""A whole network on one machine, for the demo, for experiments and for the tests."""
+"""A complete local network for the demo, experiments and end-to-end tests."""
 
 import zarathustra  # noqa: F401  (modules that moved keep their old names)

@@ -1,5 +1,7 @@
-"""A network on this machine: `demo` runs two projects to their end, `up` keeps a network running, `fund` sends test
-ETH to an address, `chaos` makes every service fail in turn.
+"""Run a local network.
+
+`demo` takes two projects from publication to payout, `up` keeps a network running, `fund` sends test ETH to an address,
+and `chaos` injects failures into every service.
 """
 
 import argparse
@@ -33,18 +35,18 @@ from devnet.summary import print_closing, write_summary
 from devnet.up import stay_up
 from zarathustra.telemetry.log import configure_logging
 
-# Only votes in the certificate are paid, and an operator that joins by hand is slower than the others.
+# Only votes in the certificate are paid, so the aggregator waits for manually added operators, which are slower.
 JOINING_BLOCKS = 3
 
 
 def main() -> int:
-    """Run the command.
+    """Run the command, and return the exit status.
 
-    Exit status: 0 when every expected outcome was read back, 1 otherwise, 2 without a chain, 130 after Ctrl-C.
+    The status is 0 if all checks passed, 1 if one failed, 2 if no chain is available, and 130 after Ctrl-C.
     """
     parser = argparse.ArgumentParser(prog="zarathustra devnet", description=__doc__)
     parser.add_argument("command", choices=("demo", "up", "fund", "chaos"))
-    parser.add_argument("address", nargs="?", help="fund: the account that gets coins")
+    parser.add_argument("address", nargs="?", help="fund: the account that gets test ETH")
     parser.add_argument("--directory", type=Path, help=f"folder of the run (default: a new one below {RUNS})")
     parser.add_argument("--monitoring", action="store_true", help="also start Prometheus, which must be installed")
     parser.add_argument("--chain", choices=CHAINS, default=DEFAULT_CHAIN, help=f"default: {DEFAULT_CHAIN}")
@@ -52,13 +54,13 @@ def main() -> int:
     chaos_options = parser.add_argument_group("chaos")
     chaos_options.add_argument("--operators", type=int, default=3, help="the first one has replicas")
     chaos_options.add_argument("--contributors", type=int, default=8, help="each has one submission at a time")
-    chaos_options.add_argument("--rate", type=float, default=1.0, help="submissions begun a second, at most")
+    chaos_options.add_argument("--rate", type=float, default=1.0, help="maximum submissions per second")
     chaos_options.add_argument("--seconds", type=float, default=180.0, help=f"duration; at least {MIN_SECONDS:g}")
     arguments = parser.parse_args()
     if arguments.monitoring and shutil.which(PROGRAM) is None:
         parser.error(f"--monitoring needs {PROGRAM}, which is not installed")
     if (arguments.address is None) == (arguments.command == "fund"):
-        parser.error("`fund` needs an address, and nothing else takes one")
+        parser.error("`fund` needs an address, and the other commands take none")
     if arguments.separate_evaluators and arguments.command != "up":
         parser.error("only `up` takes --separate-evaluators")
     try:
@@ -91,7 +93,7 @@ def give_coins(address: str, directory: Path | None, console: Console) -> int:
 
 
 def build_command(arguments: argparse.Namespace, directory: Path, console: Console) -> Coroutine[object, object, int]:
-    """Return what the command line asks for; its result is the exit status."""
+    """Return the coroutine of the chosen command. Its result is the exit status."""
     if arguments.command == "chaos":
         return chaos(directory, console, arguments.load, chain_name=arguments.chain, operators=arguments.operators)
     run = demo if arguments.command == "demo" else partial(up, is_separate=arguments.separate_evaluators)
@@ -99,7 +101,7 @@ def build_command(arguments: argparse.Namespace, directory: Path, console: Conso
 
 
 async def demo(directory: Path, console: Console, *, chain_name: str, monitoring: bool) -> int:
-    """Run the demo and print its closing tables."""
+    """Run the demo and print its summary."""
     progress = Progress(console)
     specs = partial(build_specs, misbehaviour=MISBEHAVIOUR)
     (work := directory / "work").mkdir()
@@ -131,7 +133,7 @@ async def up(directory: Path, console: Console, *, chain_name: str, monitoring: 
 
 
 async def chaos(directory: Path, console: Console, load: Load, *, chain_name: str, operators: int) -> int:
-    """Let everything fail in turn under load, and print what came of it."""
+    """Run the chaos test under load, and print its report."""
     progress = Progress(console)
     async with run_devnet(
         directory, progress, operator_count=operators, chain_name=chain_name, choose_specs=build_fleet
@@ -143,7 +145,7 @@ async def chaos(directory: Path, console: Console, load: Load, *, chain_name: st
 
 
 async def until_signalled(command: Coroutine[object, object, int]) -> int:
-    """Run `command`; SIGINT and SIGTERM cancel it, so that everything it started is stopped in order."""
+    """Run `command`. SIGINT and SIGTERM cancel it, which shuts down its child processes cleanly."""
     task = asyncio.ensure_future(command)
     loop = asyncio.get_running_loop()
     for name in (signal.SIGINT, signal.SIGTERM):

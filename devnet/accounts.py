@@ -13,7 +13,7 @@ POLL_SECONDS = 0.2
 
 @asynccontextmanager
 async def open_account(devnet: Devnet, network: Network | None = None) -> AsyncIterator[Client]:
-    """Open a client with a new, funded account, which sees `network`; by default all of the devnet."""
+    """Open a client with a new, funded account. `network` overrides the devnet's own endpoints."""
     key = EcdsaSecretKey.generate()
     async with open_client(network or devnet.network, key, poll_seconds=POLL_SECONDS) as client:
         await devnet.fund(client.address)

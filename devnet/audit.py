@@ -1,4 +1,4 @@
-"""`python -m devnet.audit` compares a network's chain with its Kafka topics: was anything lost or doubled?
+"""`python -m devnet.audit` compares a network's chain with its Kafka topics, to find lost or duplicate records.
 
 Run it where the brokers are reachable, after all submissions are final. It only reads. Exit status 1 if a check fails.
 """
@@ -54,7 +54,7 @@ def main() -> int:
 
 
 async def audit(rpc_url: str, access: BusAccess, deployment_file: Path) -> dict[str, bool]:
-    """Return each check and whether it passes. Unlike a chaos run, this tolerates no second attempt."""
+    """Return each check and whether it passes. Unlike in a chaos run, every task must settle in its first attempt."""
     async with HttpRpc([rpc_url]) as rpc:
         events = await fetch_events(rpc, load_record(deployment_file).deployment)
     records = await read_records(access, events)
@@ -115,7 +115,7 @@ def check_history(
 
 
 def check_votes(events: Sequence[ChainEvent], records: Sequence[object]) -> dict[str, bool]:
-    """Return the checks that a lost vote fails. They assume honest operators, and outages shorter than an attempt."""
+    """Return the checks that detect a lost vote. They assume honest operators, and outages shorter than an attempt."""
     settled = [event.fact for event in events if isinstance(event.fact, TaskSubmitted)]
     votes = {(one.task_id, one.attempt, one.operator) for one in records if isinstance(one, AttestationSigned)}
     voters = Counter((task_id, attempt) for task_id, attempt, _ in votes)
@@ -128,7 +128,7 @@ def check_votes(events: Sequence[ChainEvent], records: Sequence[object]) -> dict
 
 
 def _have_same_events(events: Sequence[ChainEvent], records: Sequence[object]) -> bool:
-    last_block = max((event.block_number for event in events), default=0)  # the chain goes on meanwhile
+    last_block = max((event.block_number for event in events), default=0)  # ignore blocks that were mined since
     retracted = {one.event for one in records if isinstance(one, Retracted)}
     published = {one for one in records if isinstance(one, ChainEvent) and one.block_number <= last_block}
     return published - retracted == set(events)

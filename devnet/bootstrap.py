@@ -1,4 +1,4 @@
-"""What a network needs before its services start: contracts, registered operators, a sealed set, topics."""
+"""Sets up a network before its services start: contracts, registered operators, an operator set and Kafka topics."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -28,14 +28,17 @@ from zarathustra.signing.keys import EcdsaSecretKey
 ETHER = Wei(10**18)
 STAKE = Wei(32 * ETHER)
 FAUCET = Wei(1_000 * ETHER)
-TIMELOCK_SECONDS = 10  # long enough to see an operation wait
-PERIOD_SECONDS = 120  # of a competition's claims and of each turn: long enough to type the commands
-HURRY_SECONDS = 0.05  # how often a block is mined on demand while the network is set up
+TIMELOCK_SECONDS = 10  # long enough to observe a pending operation
+PERIOD_SECONDS = 120  # a competition's claim period and each turn; long enough to type the commands
+HURRY_SECONDS = 0.05  # the block interval during setup
 
 
 @asynccontextmanager
 async def in_a_hurry(chain: DevelopmentChain, rpc: Rpc) -> AsyncIterator[None]:
-    """Mine on demand: the setup has a dozen transactions in sequence, and a block takes a second otherwise."""
+    """Mine blocks rapidly within the context.
+
+    Setup sends a dozen sequential transactions, which would take 1 s each.
+    """
 
     async def mine() -> None:
         while True:
@@ -59,9 +62,9 @@ async def deploy_contracts(
     *,
     period_s: int = PERIOD_SECONDS,
 ) -> DeploymentRecord:
-    """Deploy all contracts. A timelock administrates them, as in production; its delay is short. Anyone registers.
+    """Deploy all contracts, with open registration and a short timelock as their administrator.
 
-    A competition takes claims for `period_s` seconds, and each turn lasts as long.
+    `period_s` is the length of a competition's claim period and of each turn.
     """
     deployer = EcdsaSecretKey.generate()
     for address in (compute_address(deployer), administrator.address):
@@ -83,14 +86,14 @@ async def deploy_contracts(
         turn_time_s=period_s,
     )
     record = await deploy(sender, rpc, parameters, chain_id=chain.chain_id)
-    await validate_chain(rpc)  # a new chain has blocks to test only now
+    await validate_chain(rpc)  # a new chain has too few blocks for this check until now
     return record
 
 
 async def offer_token(
     chain: DevelopmentChain, rpc: Rpc, file: NetworkFile, administrator: AdministratorKey
 ) -> DevelopmentToken:
-    """Deploy the development token with a key of its own, and let the administrator allow it for projects."""
+    """Deploy the development token from a new account, and have the administrator allow it for projects."""
     faucet = EcdsaSecretKey.generate()
     await chain.fund(rpc, compute_address(faucet), FAUCET)
     sender = Sender(rpc, faucet.reveal(), chain_id=chain.chain_id, on_intent=log_intent, poll_s=HURRY_SECONDS)
@@ -102,7 +105,7 @@ async def offer_token(
 async def register_operators(
     chain: DevelopmentChain, rpc: Rpc, network: Network, operators: Sequence[OperatorKeys]
 ) -> None:
-    """Register each operator with stake and proof of possession, then seal the set (any account may)."""
+    """Register each operator with its stake and BLS proof of possession, then seal the operator set."""
     backend = load_backend(FAST)
     for keys in operators:
         for address in (keys.owner_address, Address(keys.operator_id), keys.keeper_address):

@@ -1,6 +1,6 @@
-"""Secrets and ConfigMaps of the Kubernetes cluster that this process runs in.
+"""Reads and writes Secrets and ConfigMaps in the Kubernetes cluster that this process runs in.
 
-The pod's service account may write these in its namespace, and may do nothing else.
+The pod's service account may write these in its namespace, and nothing else.
 """
 
 import os
@@ -14,12 +14,12 @@ from typing import Final, Literal
 import aiohttp
 
 ACCOUNT: Final = Path("/var/run/secrets/kubernetes.io/serviceaccount")  # where Kubernetes mounts it
-DEVELOPMENT_PREFIX: Final = "development-"  # of the files of `devnet.keys`; a Secret's name says it already
+DEVELOPMENT_PREFIX: Final = "development-"  # of the key files from `devnet.keys`; dropped in a Secret
 
 
 @dataclass(frozen=True)
 class Cluster:
-    """The namespace of one Helm release. Names are given without the release's, which precedes them."""
+    """Kubernetes API client for one Helm release. It prefixes object names with the release's name."""
 
     session: aiohttp.ClientSession
     namespace: str
@@ -55,7 +55,7 @@ class Cluster:
 
 @asynccontextmanager
 async def in_cluster(release: str) -> AsyncIterator[Cluster]:
-    """The namespace of this pod, with the rights of its service account."""
+    """Connect to the Kubernetes API with this pod's service account and namespace."""
     token, namespace = (ACCOUNT.joinpath(name).read_text().strip() for name in ("token", "namespace"))
     trust = ssl.create_default_context(cafile=ACCOUNT / "ca.crt")
     async with aiohttp.ClientSession(
@@ -67,5 +67,5 @@ async def in_cluster(release: str) -> AsyncIterator[Cluster]:
 
 
 def read_files(folder: Path) -> dict[str, Path]:
-    """The development keys of one account, under the names that real ones have in a Secret."""
+    """Return an account's development key files, by the names that production keys have in a Secret."""
     return {path.name.removeprefix(DEVELOPMENT_PREFIX): path for path in sorted(folder.iterdir())}

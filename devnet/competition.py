@@ -70,7 +70,7 @@ class Plan:
 
 @dataclass(frozen=True)
 class Standing:
-    """How one entrant fared. `is_private` says that no store of the network has its model."""
+    """An entrant's scores and result. `is_private` means that its model never reached the network's store."""
 
     training_score: Micro
     scores: Scores
@@ -80,7 +80,7 @@ class Standing:
 
 @dataclass(frozen=True)
 class Results:
-    """What was read back after the competition. `accuracies` are on the new rows, of baseline and winner."""
+    """The results of the competition. `accuracies` are those of the baseline and the winner on new rows."""
 
     project_id: ProjectId
     measure: Measure
@@ -187,7 +187,7 @@ async def _predict(reader: Reader, project_id: ProjectId, plan: Plan) -> tuple[f
 
 
 async def _check(reader: Reader, results: Results, terms: Terms) -> dict[str, bool]:
-    """Compare the chain with what the demo promises."""
+    """Check the chain's state against the competition's expected results."""
     project_id, standings = results.project_id, results.standings
     competition = await reader.holdout.fetch_competition(project_id)
     claims = await reader.holdout.fetch_claims(project_id)

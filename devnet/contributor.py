@@ -76,7 +76,7 @@ def main() -> int:
 
 
 async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
-    """Do the steps that are still to do, and print their results."""
+    """Run the remaining steps, and print their results."""
     await prepare_guest(file, guest)
     if release is not None:
         async with in_cluster(release) as cluster:
@@ -95,7 +95,7 @@ async def run(file: NetworkFile, guest: Path, release: str | None) -> None:
 async def prepare_guest(file: NetworkFile, folder: Path) -> None:
     """Write the user's files: a network file with addresses that work outside the containers, and a funded key."""
     folder.mkdir(mode=0o700, exist_ok=True)  # noqa: ASYNC240  # nothing else runs
-    for name in ("network.json", "key.json"):  # of an earlier run
+    for name in ("network.json", "key.json"):  # left by an earlier run
         (folder / name).unlink(missing_ok=True)
     outside = replace(file, rpc_urls=(CHAIN_URL,), ipfs_api_url=STORE_URL, upload_url=file.upload_url and UPLOAD_URL)
     save_network(outside, folder / "network.json")
@@ -125,7 +125,7 @@ async def publish_example(owner: Client, network: Network, *, attempt_blocks: in
 
 
 async def find_submission(contributor: Client, project_id: ProjectId) -> SubmissionIndex | None:
-    """Return the submission that an earlier run revealed. One that it only committed to expires."""
+    """Return the submission that an earlier run revealed, if any. An unrevealed commitment is left to expire."""
     market = contributor.reader.market
     for index in map(SubmissionIndex, range(1, (await market.fetch_stored_project(project_id)).submission_count)):
         submission = await market.fetch_submission(project_id, index)

@@ -1,7 +1,7 @@
-"""The demo: f(x) = x² from a published project to a paid contributor, with liars among the operators. A competition on
-a hidden test set runs at the same time (`competition`).
+"""The demo: takes the project f(x) = x² from publication to payout, while some operators lie.
 
-It makes the SDK calls that users make, and reports only what it read back from the chain.
+A competition with a hidden test set runs at the same time; see `competition`. The demo makes the same SDK calls as
+users, and reports only results that it read from the chain.
 """
 
 import asyncio
@@ -40,7 +40,7 @@ from zarathustra.sdk.project.definition import Terms
 from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
 
-SETTLE_SECONDS = 180.0  # far longer than needed; past this the demo fails
+SETTLE_SECONDS = 180.0  # a generous time limit, after which the demo fails
 COMPETITION_SECONDS = 2 * SETTLE_SECONDS
 LYING_ATTESTER = 3
 IMPROVED, WORSE, COPY = (SubmissionIndex(index) for index in (1, 2, 3))
@@ -59,7 +59,7 @@ TERMS = Terms(
     max_reward=Wei(2 * ETHER),
     bond=Wei(ETHER // 5),
     fee=Wei(ETHER // 20),
-    tolerance=Micro(0),  # the example's engine is exact
+    tolerance=Micro(0),  # the example's scoring engine is bit-exact
     seed_delay=2,
     attempt_blocks=15,
     reveal_blocks=200,
@@ -69,7 +69,7 @@ TERMS = Terms(
 
 @dataclass(frozen=True)
 class Expectation:
-    """A fact that the demo promises, and whether the chain confirms it."""
+    """An expected result, and whether the chain confirms it."""
 
     text: str
     is_met: bool
@@ -77,7 +77,7 @@ class Expectation:
 
 @dataclass
 class Outcomes:
-    """The facts that the demo read back from the chain."""
+    """The demo's results, as read from the chain."""
 
     project_id: ProjectId
     project: Project
@@ -164,7 +164,7 @@ async def pay_and_check(
     *,
     competition: Results,
 ) -> Outcomes:
-    """Withdraw all credits, then compare the chain with the facts that the demo promises."""
+    """Withdraw all credits, then check the chain's state against the expected results."""
     first, second, third = contributors
     reader = first.reader
     with progress.step("The reward's dispute window ends, a keeper releases it"):
@@ -222,12 +222,12 @@ def was_overtaken(events: Sequence[ChainEvent], project_id: ProjectId, index: Su
 async def shows_outcomes(
     portal_url: str, project_id: ProjectId, submissions: Mapping[SubmissionIndex, Submission]
 ) -> bool:
-    """Return whether the portal comes to show these outcomes; the bus may still be bringing them."""
+    """Return whether the portal shows these outcomes within PORTAL_SECONDS."""
     expected = {index: submission.outcome.name for index, submission in submissions.items()}
     address = f"{portal_url}/v1/projects/{project_id}/submissions"
     async with aiohttp.ClientSession(raise_for_status=True) as session:
         for _ in range(int(PORTAL_SECONDS / POLL_SECONDS)):
-            with contextlib.suppress(aiohttp.ClientError):  # it may be starting again
+            with contextlib.suppress(aiohttp.ClientError):  # the portal may be restarting
                 async with session.get(address) as response:
                     shown = {item["index"]: item["outcome"] for item in (await response.json())["items"]}
                 if shown.items() >= expected.items():
@@ -243,7 +243,7 @@ async def wait_for_release(reader: Reader, project_id: ProjectId, index: Submiss
 
 
 async def fetch_reports(reader: Reader, events: Sequence[ChainEvent]) -> dict[str, bytes]:
-    """Return the report of every settled task, by file name. Its attesters found it equal to the evaluation."""
+    """Return the attested evaluation report of every settled task, by file name."""
     settled = [event.fact for event in events if isinstance(event.fact, TaskSubmitted)]
     return {
         f"task-{fact.task_id.hex()[:8]}-attempt-{fact.attempt}.json": await reader.artefacts.fetch(
@@ -287,33 +287,33 @@ async def claim_and_withdraw_fees(devnet: Devnet) -> dict[int, Wei]:
 
 
 async def submit(client: Client, project_id: ProjectId, parameters: Path) -> SubmissionIndex:
-    """Commit to the parameters in a file, put them into the drop box, and reveal them."""
+    """Commit to a weights file, upload it to the upload service, and reveal it."""
     entry = await enter(client, project_id, parameters)
     await entry.reveal()
     return entry.index
 
 
 async def enter(client: Client, project_id: ProjectId, parameters: Path) -> "Entry":
-    """Commit to the parameters in a file."""
+    """Commit to a weights file."""
     cid = await sdk_contributor.prepare_parameters(client, project_id, read_parameters(parameters))
     return await enter_cid(client, project_id, cid, parameters)
 
 
 async def enter_copy(client: Client, project_id: ProjectId, *, of: SubmissionIndex) -> "Entry":
-    """Commit to the parameters that another contributor revealed."""
+    """Commit to the weights that another contributor revealed."""
     revealed = await client.reader.market.fetch_submission(project_id, of)
     return await enter_cid(client, project_id, Cid(revealed.parameters_cid))
 
 
 async def enter_cid(client: Client, project_id: ProjectId, cid: Cid, parameters: Path | None = None) -> "Entry":
-    """Commit to parameters that the store has, or else to the file `parameters`."""
+    """Commit to a CID. `parameters` is the file to upload, unless the store already has it."""
     ticket = await sdk_contributor.draw_ticket(client, project_id, cid)
     return Entry(client, ticket, await sdk_contributor.commit(client, ticket), parameters)
 
 
 @dataclass(frozen=True)
 class Entry:
-    """A submission that is still hidden."""
+    """A submission that is committed but not yet revealed."""
 
     client: Client
     ticket: Ticket
@@ -321,7 +321,7 @@ class Entry:
     parameters: Path | None
 
     async def reveal(self) -> None:
-        """Wait for its turn, and reveal it: a model stays hidden until it is evaluated."""
+        """Wait for the submission's turn, and reveal it. Until then, nobody can copy the model."""
         await sdk_contributor.reveal(self.client, self.ticket, self.index, self.parameters)
 
 

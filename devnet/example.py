@@ -1,4 +1,4 @@
-"""The example project that the network publishes, from `examples/square`. Needs no torch."""
+"""Loads `examples/square`, the project that the local network publishes. It does not need torch."""
 
 import json
 from dataclasses import replace
@@ -12,17 +12,17 @@ from zarathustra.sdk.project.definition import Artefacts
 FOLDER = SCAFFOLD
 TRAINING_SCRIPT = FOLDER / ("fit.py" if find_spec("torch") is None else "train.py")
 FEW_SAMPLES = 256
-INITIAL_SEED = 2  # of `initial.safetensors`; a fixed one makes two demos comparable
+INITIAL_SEED = 2  # the seed of `initial.safetensors`; fixed, so that demo runs are comparable
 
 
 def load_artefacts(folder: Path = FOLDER, *, drop_box: str = "") -> Artefacts:
-    """Load the artefacts that the owner publishes; `drop_box`: its address, for the metadata."""
+    """Load the project's artefacts, and write the upload service's URL (`drop_box`) into the metadata."""
     artefacts = sdk_folder.load_artefacts(folder)
     metadata = {**json.loads(artefacts.metadata), "dropBox": drop_box}
     return replace(artefacts, metadata=json.dumps(metadata).encode())
 
 
 def shorten_evaluation(artefacts: Artefacts) -> Artefacts:
-    """Let the evaluator draw fewer samples, for runs with hundreds of tasks: one then takes about 0.05 s."""
+    """Reduce the evaluator's sample count, for runs with hundreds of tasks. A task then takes about 0.05 s."""
     evaluator = {**json.loads(artefacts.evaluator), "samples": FEW_SAMPLES}
     return replace(artefacts, evaluator=json.dumps(evaluator).encode())

@@ -1,4 +1,4 @@
-"""`zarathustra devnet fund`: coins for any address on a network that `devnet up` keeps running."""
+"""`zarathustra devnet fund`: gives test ETH to an address on a network that `devnet up` is running."""
 
 from contextlib import suppress
 from pathlib import Path
@@ -15,16 +15,16 @@ from zarathustra.sdk.network import load_network
 
 
 async def fund(address: str, directory: Path | None) -> str:
-    """Give coins to an address on the network of a run, by default the newest that runs. Return what was done.
+    """Fund an address on the network in `directory`, or on the newest running one. Return a message for the user.
 
-    Raises ValueError for what is no address, and ChainError when no network runs on anvil.
+    Raises ValueError for an invalid address, and ChainError if no network is running on anvil.
     """
     account = parse_address(address)
     folders = [directory] if directory else sorted(RUNS.glob("*/"), reverse=True)
     for folder in folders:
         if not (folder / "network.json").exists():
             continue
-        chain = Anvil(log_file=folder / "logs" / "anvil.log")  # never started: it only says how an anvil funds accounts
+        chain = Anvil(log_file=folder / "logs" / "anvil.log")  # never started; used only for its RPC call
         async with HttpRpc(load_network(folder / "network.json").rpc_urls) as rpc:
             with suppress(Retry):
                 await chain.fund(rpc, account, FAUCET)

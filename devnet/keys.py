@@ -1,4 +1,4 @@
-"""New development keys for one run, in keystores with weak encryption: they protect nothing of value."""
+"""Generates development keys for one run. Their keystores use weak encryption, because they protect nothing."""
 
 import secrets
 from dataclasses import dataclass
@@ -12,7 +12,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_e
 
 @dataclass(frozen=True)
 class OperatorKeys:
-    """The keys of one operator: owner (stake), signing (hot), voting, keeper; and their files for the services."""
+    """An operator's owner (stake), signing, keeper and BLS voting keys, with the files that its services read."""
 
     number: int
     directory: Path
@@ -52,7 +52,7 @@ class OperatorKeys:
 
 @dataclass(frozen=True)
 class AdministratorKey:
-    """The account that proposes to the timelock, pauses and rules on disputes; and its files for the CLI."""
+    """The administrator's key and its files. It proposes timelock operations, pauses, and resolves disputes."""
 
     directory: Path
     key: EcdsaSecretKey
@@ -96,7 +96,7 @@ def create_operator_keys(number: int, directory: Path) -> OperatorKeys:
 
 
 def _create_password(directory: Path, path: Path) -> str:
-    """Create the directory, and a password in a file of it that only this user reads."""
+    """Create the directory, write a random password to a file that only this user can read, and return it."""
     directory.mkdir(parents=True, mode=0o700)
     password = secrets.token_hex(16)
     path.touch(mode=0o600)

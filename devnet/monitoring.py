@@ -1,4 +1,4 @@
-"""Prometheus beside a development network: it asks every service, and knows the alerts."""
+"""Runs Prometheus for a local network. It scrapes every service, and loads the project's alert rules."""
 
 import json
 from collections.abc import Mapping
@@ -16,7 +16,7 @@ READY: Final = "/-/ready"
 
 
 async def start_prometheus(devnet: Devnet) -> str:
-    """Start it with the network's other processes, and return its address when it answers."""
+    """Start Prometheus under the network's supervisor, and return its URL once it is ready."""
     specs = [process.spec for process in devnet.supervisor.processes]
     targets = {spec.name: spec.ready_url.removeprefix("http://").removesuffix("/readyz") for spec in specs}
     places = [{"targets": [address], "labels": {"instance": name}} for name, address in targets.items()]
@@ -27,7 +27,7 @@ async def start_prometheus(devnet: Devnet) -> str:
 
 
 def build_prometheus(program: str, directory: Path, targets: Mapping[str, object]) -> ProcessSpec:
-    """Return how to run a Prometheus that asks the services every second. `targets`: how its job finds them."""
+    """Return the process specification of a Prometheus that scrapes every second. `targets` is its discovery config."""
     job = {"job_name": "zarathustra", "scrape_interval": "1s", **targets}
     configuration = directory / "prometheus.yaml"
     configuration.write_text(json.dumps({"rule_files": [str(ALERTS)], "scrape_configs": [job]}))  # JSON is YAML

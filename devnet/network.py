@@ -48,8 +48,8 @@ from zarathustra.sdk.network import PROCESSOR_ENGINES, Network, NetworkFile, sav
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
-READY_SECONDS = 300.0  # usually 15; a machine with much else to do needs minutes
-# A broker whose heartbeat is late is shut out. On a crowded machine, with short sessions, it does not get in again.
+READY_SECONDS = 300.0  # usually 15 s, but minutes on a busy machine
+# Kafka fences a broker whose heartbeat is late. With short sessions on a busy machine, it never manages to rejoin.
 PATIENT_BROKER = "broker.session.timeout.ms=18000\n"
 SETTINGS: Mapping[str, type[object]] = {
     "indexer": IndexerSettings,
@@ -66,7 +66,7 @@ SETTINGS: Mapping[str, type[object]] = {
 
 @dataclass(frozen=True)
 class Misbehaviour:
-    """Which operators lie, and how. `devnet.liars` has the code."""
+    """Selects the dishonest operators of a network; see `devnet.liars`."""
 
     lying_performers_submission: int | None = None  # the performer of this submission's first attempt lies
     lying_attester: int | None = None  # the number of the operator that rejects everything
@@ -74,7 +74,7 @@ class Misbehaviour:
 
 @dataclass
 class Devnet:
-    """A running network and the values from its setup. The keys are development keys of this run."""
+    """A running local network, with its processes, endpoints and development keys."""
 
     directory: Path
     network: Network
@@ -91,17 +91,17 @@ class Devnet:
 
     @property
     def portal_url(self) -> str:
-        """Where people look at the marketplace."""
+        """The URL of the portal."""
         return self._find_url("portal")
 
     @property
     def drop_box_url(self) -> str:
-        """Where contributors without an IPFS node put their parameters."""
+        """The URL of the upload service, for contributors without an IPFS node."""
         return self._find_url("dropbox")
 
     @property
     def network_without_node(self) -> Network:
-        """The network as most contributors have it: they can read the store, and not write to it."""
+        """The network as seen by a contributor without an IPFS node, who can read the store but not write to it."""
         return replace(self.network, ipfs_api_url="", ipfs_gateway_urls=(self.network.ipfs_api_url,))
 
     def _find_url(self, service: str) -> str:
@@ -109,7 +109,7 @@ class Devnet:
         return spec.ready_url.removesuffix("/readyz")
 
     async def fund(self, address: Address, amount: Wei = FAUCET) -> None:
-        """Give `address` coins of the chain, and as much of the development token."""
+        """Give `address` test ETH, and the same amount of the development token."""
         await self.chain.fund(self.rpc, address, amount)
         async with in_a_hurry(self.chain, self.rpc):
             await self.token.give(address, amount)
@@ -126,16 +126,16 @@ async def run_devnet(
     period_s: int = PERIOD_SECONDS,
     choose_specs: Callable[[Devnet], Sequence[ProcessSpec]] | None = None,
 ) -> AsyncIterator[Devnet]:
-    """Start a network in the existing, empty `directory`, yield it when it is ready, and stop all of it at the end.
+    """Start a network in the existing, empty `directory`, yield it once it is ready, and stop it on exit.
 
-    `choose_specs` says which services run, and how; by default those of `build_specs`. `period_s` is how long a
-    competition takes claims, and how long each turn lasts.
+    `choose_specs` returns the services to run, by default `build_specs`. `period_s` is the length of a competition's
+    claim period and of each turn.
     """
     async with AsyncExitStack() as stack:
         with progress.step(f"Chain ({chain_name}), Apache Kafka and content store; contracts, operators"):
             chain = await stack.enter_async_context(build_chain(chain_name, directory / "logs", block_time_s))
             broker = KafkaBroker(directory / "kafka", extra_properties=PATIENT_BROKER)
-            stack.push_async_callback(broker.kill)  # its log is deleted: no need for an orderly stop
+            stack.push_async_callback(broker.kill)  # its data is deleted, so it needs no clean shutdown
             starting = asyncio.create_task(broker.start())
             stack.callback(starting.cancel)
             # Entered after chain and broker, so that the services stop before them.
@@ -210,7 +210,7 @@ def start_store(supervisor: Supervisor, directory: Path) -> str:
 def build_specs(
     devnet: Devnet, misbehaviour: Misbehaviour = Misbehaviour(), *, collect_blocks: int = 0
 ) -> list[ProcessSpec]:
-    """Return how each service runs. `collect_blocks`: how long the aggregator waits for votes beyond the quorum."""
+    """Return the default services. `collect_blocks` is how long the aggregator waits for more votes after a quorum."""
     build = SpecBuilder(devnet)
     specs = [
         build.indexer(),
@@ -229,22 +229,22 @@ def build_specs(
 
 
 class SpecBuilder:
-    """Environment and command of each service of one network."""
+    """Builds the command and environment of each service of a network."""
 
     def __init__(self, devnet: Devnet) -> None:
         self._devnet = devnet
-        self._listens = {  # of the services that others must find
+        self._listens = {  # fixed in advance, because other services connect to them
             "evaluator": f"127.0.0.1:{find_free_port()}",
             "dropbox": devnet.network.upload_url.removeprefix("http://"),
         }
-        self._shared = {  # each service gets the settings that it knows
+        self._shared = {  # each service gets only the settings that it declares
             "KAFKA_BOOTSTRAP_SERVERS": devnet.broker.bootstrap_servers,
             "ETH_RPC_URLS": ",".join(devnet.network.rpc_urls),
             "DEPLOYMENT_FILE": str(devnet.directory / "deployment.json"),
             "IPFS_API_URL": devnet.network.ipfs_api_url,
             "EVALUATOR_URL": f"tcp:{self._listens['evaluator']}",
             "FORMATS": ",".join(devnet.network.formats),
-            "NODE_API_LISTEN": "127.0.0.1:0",  # a free port, which the service's log names
+            "NODE_API_LISTEN": "127.0.0.1:0",  # a free port, which the service logs
             "LOG_LEVEL": "INFO",
         }
 
@@ -253,7 +253,7 @@ class SpecBuilder:
         known = list_variables(SETTINGS[name.partition("-")[0]])
         shared = {name: text for name, text in self._shared.items() if name in known}
         settings = {**shared, "HTTP_LISTEN": listen, **environment}
-        prefixed = {PREFIX + name: text for name, text in settings.items()}  # so that an unknown setting is refused
+        prefixed = {PREFIX + name: text for name, text in settings.items()}  # services reject unknown prefixed settings
         return ProcessSpec(name, python_service(module), prefixed, f"http://{listen}/readyz")
 
     def indexer(self) -> ProcessSpec:
@@ -312,7 +312,7 @@ class SpecBuilder:
             "services.aggregator",
             **self._operator(keys),
             DATA_DIR=str(keys.directory / "aggregator"),
-            TAKEOVER_BLOCKS="0",  # the only aggregator of the network: it need not wait for another's turn
+            TAKEOVER_BLOCKS="0",  # the network has no other aggregator to wait for
             COLLECT_BLOCKS=str(collect_blocks),
         )
 

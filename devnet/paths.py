@@ -1,4 +1,4 @@
-"""Where things lie: in a checkout below its root, for an installed package in the user's own folders.
+"""The cache and run directories: inside a checkout, or in the user's XDG directories for an installed package.
 
 ROOT is the folder that has `services` and `devnet`: the checkout, or `zarathustra/network` of the installed package.
 """
@@ -18,14 +18,14 @@ def _find_own_folder(variable: str, default: str) -> Path:
     return Path(os.environ.get(variable) or Path.home() / default) / "zarathustra"
 
 
-# Programs that are fetched once, and a folder for each run.
+# CACHE holds downloaded programs, and RUNS has a folder for each run.
 CACHE: Final = ROOT / ".cache" if _IS_CHECKOUT else _find_own_folder("XDG_CACHE_HOME", ".cache")
 RUNS: Final = ROOT / ".devnet" if _IS_CHECKOUT else _find_own_folder("XDG_STATE_HOME", ".local/state") / "devnet"
 
 
 @contextmanager
 def in_turn(folder: Path) -> Iterator[None]:
-    """Create the folder, and keep it for one process at a time."""
+    """Create the folder, and hold an exclusive file lock on it within the context."""
     folder.mkdir(parents=True, exist_ok=True)
     with (folder / "fetch.lock").open("w") as lock:
         fcntl.flock(lock, fcntl.LOCK_EX)

@@ -1,4 +1,4 @@
-"""The end of a demo: the closing tables, and the same data as `summary.json`."""
+"""The demo's summary: tables for the terminal, and the same data as `summary.json`."""
 
 import json
 from collections.abc import Sequence
@@ -32,7 +32,7 @@ def print_closing(console: Console, outcomes: Outcomes, progress: Progress, devn
 
 
 def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: MemoryPeak) -> Path:
-    """Write `summary.json`, the closing tables for programs, and the reports. Return the path of the summary."""
+    """Write `summary.json` and the evaluation reports. Return the summary's path."""
     summary: dict[str, Any] = {
         "success": outcomes.is_success,
         "project": {
@@ -77,7 +77,7 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
 def _build_submissions(outcomes: Outcomes) -> Table:
     table = Table(title="f(x) = x² (scores: R² on fresh data; blocks: from reveal to settlement, a second each)")
     table.add_column("#")
-    table.add_column("what")  # only this wraps: a terminal has 80 columns
+    table.add_column("what")  # the only column that wraps, so that the table fits in 80 characters
     table.add_column("outcome", no_wrap=True)
     for name in ("champion", "challenger", "gain ≥", "blocks"):
         table.add_column(name, justify="right", no_wrap=True)
@@ -116,7 +116,7 @@ def _build_competition(results: Results) -> Table:
 
 
 def count_blocks(outcomes: Outcomes, index: SubmissionIndex) -> int:
-    """Return the blocks from a submission's reveal to its settlement, with its wait for earlier ones."""
+    """Return the number of blocks from a submission's reveal to its settlement, including its time in the queue."""
     facts = (SubmissionRevealed, SubmissionSettled)
     blocks = [
         event.block_number
@@ -149,7 +149,7 @@ def _build_times(progress: Progress, devnet: Devnet, peak: MemoryPeak) -> Table:
 
 
 def build_expectations(title: str, expectations: Sequence[Expectation]) -> Table:
-    """Return a table of what was expected, each with whether it is so."""
+    """Return a table of expected results, each marked as passed or failed."""
     table = Table(title=title)
     table.add_column("expected")
     table.add_column("")

@@ -1,8 +1,8 @@
-"""`python -m devnet.testnet` founds a network whose chain, Kafka and content store run elsewhere: in containers.
+"""`python -m devnet.testnet` bootstraps a network whose chain, Kafka and content store run in other containers.
 
-In `--directory` it leaves what services need: `deployment.json`, and development keys in a folder for each operator.
-With `--release` it runs in a Kubernetes cluster, and leaves the same as Secrets and a ConfigMap of that Helm release.
-A network that was founded before is left as it is.
+It writes `deployment.json` and each operator's development keys to `--directory`. With `--release`, it runs in a
+Kubernetes cluster and also stores them as Secrets and a ConfigMap of that Helm release. A network that has already been
+bootstrapped is left unchanged.
 """
 
 import argparse
@@ -32,16 +32,16 @@ from zarathustra.formats.versions import OPT_IN_FORMATS
 from zarathustra.sdk.network import NetworkFile, save_network
 from zarathustra.telemetry.log import configure_logging, get_logger
 
-START_SECONDS: Final = 300.0  # until chain and Kafka must answer: their images may have to be pulled first
+START_SECONDS: Final = 300.0  # the time limit for the chain and Kafka to start, including image pulls
 POLL_SECONDS: Final = 1.0
-DEPLOYMENT: Final = "deployment.json"  # written last: where it is, the network is founded
+DEPLOYMENT: Final = "deployment.json"  # written last, so it marks a completed bootstrap
 ENGINES: Final = (FLOAT32, EXACT)  # the default image has no torch, which the engine `cpu` needs
 LOST_CHAIN: Final = "the chain no longer has this network's contracts: see 'Start over' in docs/guides/test-networks.md"
 
 
 @dataclass(frozen=True)
 class Parts:
-    """What runs elsewhere, and how many operators the network gets."""
+    """The endpoints of the external services, and the number of operators to register."""
 
     rpc_url: str
     bootstrap_servers: str
@@ -58,7 +58,7 @@ def main() -> int:
     parser.add_argument("--upload-url", default="", help="the upload service; with it, the network offers competitions")
     parser.add_argument("--operators", type=int, default=3)
     parser.add_argument("--directory", type=Path, required=True, help="an existing folder")
-    parser.add_argument("--release", help="publish to the cluster this runs in, under names that begin so")
+    parser.add_argument("--release", help="also store the files in this cluster, for the named Helm release")
     arguments = parser.parse_args()
     parts = Parts(
         arguments.rpc_url, arguments.bootstrap_servers, arguments.ipfs_url, arguments.operators, arguments.upload_url
@@ -72,7 +72,7 @@ def main() -> int:
 
 
 async def run(parts: Parts, directory: Path, release: str | None) -> None:
-    """Found the network unless that was done, and publish it if a release is named."""
+    """Bootstrap the network if necessary. With a `release`, store the resulting files in the cluster."""
     async with AsyncExitStack() as stack:
         cluster = None if release is None else await stack.enter_async_context(in_cluster(release))
         if cluster is not None and (files := await cluster.fetch_config("deployment")):
@@ -92,19 +92,19 @@ async def run(parts: Parts, directory: Path, release: str | None) -> None:
 
 
 async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:
-    """Raise Invalid(WRONG_DEPLOYMENT) if the chain lost its state since the network was founded."""
+    """Raise Invalid(WRONG_DEPLOYMENT) if the chain has lost the deployed contracts."""
     governance = load_record(deployment_file).deployment.get_contract(GOVERNANCE).address
     if await rpc.call("eth_getCode", format_data(governance), "latest") == "0x":
         raise Invalid(Reason.WRONG_DEPLOYMENT, LOST_CHAIN)
 
 
 async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
-    """Deploy the contracts, register operators with new keys, seal the set, create the topics; write the files."""
+    """Deploy the contracts, register operators with new keys, create the Kafka topics, and write the files."""
     _remove_leftovers(directory)
-    chain = Anvil()  # never started: it only says how an anvil funds accounts and mines
+    chain = Anvil()  # never started; used only for its RPC calls
     operators = [create_operator_keys(number, directory / f"operator-{number}") for number in _numbers(parts)]
     administrator = create_administrator_key(directory / "administrator")
-    await chain.end_setup(rpc)  # otherwise each block that is mined on demand puts the chain's clock a second ahead
+    await chain.end_setup(rpc)  # otherwise each block that is mined on demand advances the clock by a second
     async with in_a_hurry(chain, rpc):
         record = await deploy_contracts(chain, rpc, administrator, administrator.address, parts.operators)
         file = NetworkFile((parts.rpc_url,), parts.ipfs_url, record, engines=ENGINES)
@@ -117,9 +117,9 @@ async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
 
 
 async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
-    """Write the Secrets that the services mount, then the ConfigMap that says that all is there.
+    """Write the Secrets that the services mount, and then the ConfigMap that marks the bootstrap as complete.
 
-    No service starts without that ConfigMap, so what an interrupted run left may be replaced.
+    No service starts without that ConfigMap, so the Secrets of an interrupted run can safely be replaced.
     """
     for name in ("administrator", *(f"operator-{number}" for number in _numbers(parts))):
         await cluster.write("Secret", name, read_files(directory / name))
@@ -127,7 +127,7 @@ async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
 
 
 async def wait_until_answered(ask: Callable[[], Awaitable[object]]) -> None:
-    """Ask until there is an answer; what is not up yet raises Retry."""
+    """Call `ask` until it no longer raises Retry or OSError."""
     logged = ""
     while True:
         try:

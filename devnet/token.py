@@ -1,6 +1,6 @@
-"""The development token: an ERC-20 without value, so that projects in a token can be tried.
+"""A worthless ERC-20 token, for trying out projects that pay in a token.
 
-The administrator allows it as any token is allowed: through the timelock, after its delay.
+The administrator allows it through the timelock, like any other token.
 """
 
 import asyncio
@@ -24,13 +24,13 @@ from zarathustra.signing.keys import EcdsaSecretKey
 PLAIN: Final = "DevelopmentToken"
 RESET_FIRST: Final = "ResetFirstToken"
 SUPPLY: Final = Wei(10**27)
-MIN_FEE: Final = Wei(10**14)  # as the coin's
+MIN_FEE: Final = Wei(10**14)  # the same as for ETH
 ABI_FOLDER: Final = Path(__file__).resolve().parent / "abi"
 
 
 @dataclass(frozen=True)
 class DevelopmentToken:
-    """The token, and the account that gives it away."""
+    """The development token's address, and the faucet account that holds its supply."""
 
     address: Address
     faucet: Token
@@ -46,7 +46,10 @@ def load_token_abi(name: str = PLAIN) -> Abi:
 
 
 async def deploy_token(rpc: Rpc, sender: Sender, *, name: str = PLAIN) -> DevelopmentToken:
-    """Deploy a token of `contracts/devtokens`. The sender holds all of it, and must send nothing else meanwhile."""
+    """Deploy a token from `contracts/devtokens`.
+
+    `sender` gets the supply, and must send no other transaction meanwhile.
+    """
     contract = load_token_abi(name)
     arguments = encode_arguments(contract.constructor_inputs, (sender.address, SUPPLY))
     address = compute_contract_address(sender.address, await sender.fetch_next_nonce())
@@ -60,7 +63,7 @@ async def allow_token(file: NetworkFile, key: EcdsaSecretKey, token: Address, *,
     async with open_administrator(file, key, poll_seconds=poll_seconds) as administrator:
         scheduled = await perform(administrator, call)
         if not isinstance(scheduled, ScheduledOperation):
-            return  # without a timelock the administrator has made the call
+            return  # there is no timelock, so the call was executed directly
         while scheduled.state is OperationState.WAITING:
             await asyncio.sleep(poll_seconds)
             scheduled = await administrator.reader.fetch_operation(scheduled.operation_id)

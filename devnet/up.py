@@ -1,4 +1,4 @@
-"""`make devnet`: a network that keeps running, with an open project and the commands to take part in it."""
+"""`make devnet`: keeps a network running with an open project, and prints the commands to try it."""
 
 import asyncio
 import contextlib

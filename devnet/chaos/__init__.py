@@ -1,1 +1,1 @@
-"""`python -m devnet chaos`: everything fails in turn while contributors submit; then the run is checked."""
+"""`python -m devnet chaos`: injects failures while contributors submit models, and then checks the results."""

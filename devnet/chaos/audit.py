@@ -1,4 +1,4 @@
-"""Whether a chaos run lost, doubled or confused anything: chain, bus and logs are read back and compared."""
+"""Checks a chaos run for lost, duplicate or conflicting results, by comparing the chain, Kafka and the logs."""
 
 import json
 from collections import Counter
@@ -18,25 +18,25 @@ from zarathustra.core.facts.events import ChainEvent, TaskExpired, TaskRejected,
 
 @dataclass(frozen=True)
 class History:
-    """All that chain, bus and logs say about the run."""
+    """The record of a run, from the chain, Kafka and the logs."""
 
     entries: Sequence[Entry]
-    events: Sequence[ChainEvent]  # of the chain
-    records: Sequence[Any]  # of the bus, decoded, as often as they were sent
+    events: Sequence[ChainEvent]  # from the chain
+    records: Sequence[Any]  # from Kafka, decoded, including duplicates
     dead_letters: Mapping[str, int]  # by reason
-    posts: Mapping[str, int]  # of each aggregator process that was ever the one to post
+    posts: Mapping[str, int]  # certificates posted by each aggregator process that held the lease
 
 
 @dataclass(frozen=True)
 class Verdict:
-    """What was promised and whether it holds; and counts that only inform."""
+    """The checks of a run with their results, and informational counts."""
 
     expectations: Sequence[Expectation]
     notes: Mapping[str, str] = field(default_factory=dict)
 
 
 async def read_history(devnet: Devnet, entries: Sequence[Entry]) -> History:
-    """Read everything back. Waits until the last event is final, and for a while until the bus has it too."""
+    """Collect the run's history. Waits until the last event is finalized, and for a limited time until Kafka has it."""
     access = BusAccess(devnet.broker.bootstrap_servers)
     events = await fetch_events(devnet.rpc, devnet.network.deployment)
     records, dead_letters = await read_records(access, events), await count_dead_letters(access, events)
@@ -44,7 +44,7 @@ async def read_history(devnet: Devnet, entries: Sequence[Entry]) -> History:
 
 
 def judge(history: History) -> Verdict:
-    """Compare what happened with what must have happened."""
+    """Check a run's history against the expected outcomes and invariants."""
     are_right = bool(history.entries) and all(entry.found is entry.expected for entry in history.entries)
     replicas = [name for name in history.posts if name.removesuffix(REPLICA) == f"aggregator-{REPLICATED}"]
     checks = {
@@ -64,7 +64,7 @@ def _note(history: History, facts: Sequence[object]) -> Mapping[str, str]:
         ),
         "rejected or expired": ", ".join(f"{name} ×{count}" for name, count in attempts.items()),
         "settled in a later attempt": str(sum(isinstance(fact, TaskSubmitted) and fact.attempt > 0 for fact in facts)),
-        "records given up": ", ".join(f"{reason} ×{count}" for reason, count in history.dead_letters.items()),
+        "dead letters": ", ".join(f"{reason} ×{count}" for reason, count in history.dead_letters.items()),
         "certificates posted": ", ".join(f"{name} {count}" for name, count in history.posts.items()),
     }
 

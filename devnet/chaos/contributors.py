@@ -1,8 +1,8 @@
-"""The load of a chaos run: contributors who submit models whose outcomes are known before.
+"""The load generator of a chaos run: contributors who submit models with known outcomes.
 
-Each has a project of its own. Its first submission is a trained model, which improves the champion. Then worse models
-and copies of the champion follow, each after the last one's outcome. They use the same client as
-`submission submit`, without retries of their own: an error after the ticket is saved fails the run.
+Each contributor has its own project. Its first submission is a trained model, which becomes the champion. Worse models
+and copies of the champion follow, one at a time. Contributors use the same client as `submission submit` and add no
+retries, so an error after the ticket is saved fails the run.
 """
 
 import asyncio
@@ -26,13 +26,13 @@ from zarathustra.sdk.project.initial import build_random_parameters
 from zarathustra.sdk.reading.watch import wait_for_project_open
 
 COPY_EVERY: Final = 4
-PATIENT: Final = replace(TERMS, attempt_blocks=60)  # no outage here lasts for an attempt
-WORSE_SCALE: Final = 3.0  # of random weights: far from any useful model
+PATIENT: Final = replace(TERMS, attempt_blocks=60)  # longer than any injected outage
+WORSE_SCALE: Final = 3.0  # the scale of random weights, far from any useful model
 
 
 @dataclass(frozen=True)
 class Entry:
-    """One submission, from its first call to its outcome."""
+    """A submission with its expected outcome, actual outcome and duration."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -42,7 +42,7 @@ class Entry:
 
 
 class Pace:
-    """Lets submissions begin at a steady rate, until the time is over."""
+    """Rate limiter that starts submissions at a steady rate until the run ends."""
 
     def __init__(self, rate: float, seconds: float) -> None:
         self._gap_s = 1 / rate
@@ -50,7 +50,7 @@ class Pace:
         self._end = self._next + seconds
 
     async def wait(self) -> bool:
-        """Wait for the next beginning; return False when the time is over. A beginning that nobody took is lost."""
+        """Wait for the next start time; return False if the run has ended. Unused start times do not accumulate."""
         begin = max(self._next, time.monotonic())
         if begin >= self._end:
             return False
@@ -60,7 +60,7 @@ class Pace:
 
 
 async def publish(devnet: Devnet, count: int) -> list[ProjectId]:
-    """Publish so many projects, and return them once they are open."""
+    """Publish `count` projects, and return their ids once they are open."""
     async with open_account(devnet) as owner:
         artefacts = shorten_evaluation(load_artefacts())
         projects = await asyncio.gather(*(publish_project(owner, artefacts, PATIENT) for _ in range(count)))
@@ -69,7 +69,7 @@ async def publish(devnet: Devnet, count: int) -> list[ProjectId]:
 
 
 async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace: Pace) -> list[Entry]:
-    """Submit to a project until the time is over; return what became of it."""
+    """Submit models to a project until the run ends, and return their results."""
     entries: list[Entry] = []
     tickets = TicketFolder(devnet.directory / f"tickets-{project_id}")
     async with open_account(devnet) as client:
@@ -81,7 +81,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
             except Retry as error:
                 if "ticket" in error.details:
                     raise
-                continue  # the checks failed, before anything was kept or paid
+                continue  # the initial checks failed, so nothing was saved or paid
             submission = await Extender(client, project_id, entered.index).wait_for_outcome()
             entered.end(tickets, is_final=True)
             entries.append(Entry(project_id, entered.index, expected, submission.outcome, time.monotonic() - started))
@@ -89,7 +89,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
 
 
 def _choose(client: Client, project_id: ProjectId, trained: bytes, count: int) -> tuple[bytes, Outcome]:
-    """Return the next parameters and their outcome."""
+    """Return the weights of the next submission, and its expected outcome."""
     if count == 0:
         return trained, Outcome.IMPROVED
     if count % COPY_EVERY == 0:

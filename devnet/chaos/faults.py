@@ -1,8 +1,8 @@
-"""What fails in a chaos run, one after the other; a frozen process thaws while others fail.
+"""The faults that a chaos run injects. They start one after another, and can overlap.
 
-Every service is killed with SIGKILL. The holder of each lease is frozen for longer than the bus waits for it: its
-replica must take over, and what it still does when it thaws must have no effect. The broker is killed, restarted in
-order and frozen; the chain is frozen.
+Every service is killed with SIGKILL. Each lease holder is frozen for longer than its Kafka session: its replica must
+take over, and whatever it does after resuming must have no effect. The broker is killed, restarted cleanly and frozen,
+and the RPC node is frozen.
 """
 
 import asyncio
@@ -18,25 +18,25 @@ import aiohttp
 from devnet.chaos.fleet import LEASES, REPLICA
 from devnet.network import Devnet
 
-FREEZE_S: Final = 20.0  # a member that is silent for 10 s loses its place in the group
+FREEZE_S: Final = 20.0  # Kafka removes a consumer from its group after 10 s of silence
 BROKER_OUTAGE_S: Final = 5.0
-NODE_OUTAGE_S: Final = 12.0  # longer than a request waits
-BACK_S: Final = 600.0  # past this the run fails; usually 10
+NODE_OUTAGE_S: Final = 12.0  # longer than the RPC timeout
+BACK_S: Final = 600.0  # the time limit for recovery, which usually takes 10 s
 
 
 @dataclass(frozen=True)
 class Fault:
-    """One fault, and how long after its end everything that it hit was ready again."""
+    """An injected fault. `back_s` is the time from its end until all affected services were ready again."""
 
     kind: str
     target: str
-    at_s: float  # since the first one
+    at_s: float  # since the first fault
     back_s: float
 
 
 @dataclass(frozen=True)
 class _Move:
-    """A fault to come. `strike` returns when the fault has ended, with the names of the services to wait for."""
+    """A planned fault. `strike` injects it, waits for its end, and returns the services that must recover."""
 
     kind: str
     target: str
@@ -44,7 +44,7 @@ class _Move:
 
 
 async def strike_all(devnet: Devnet, seconds: float) -> list[Fault]:
-    """Spread the faults over `seconds`; return once everything is ready again. Raises ProcessError if it is not."""
+    """Inject all faults over `seconds`, and wait for recovery. Raises ProcessError if a service does not recover."""
     moves = plan_moves(devnet)
     started = time.monotonic()
     async with asyncio.TaskGroup() as group:
@@ -56,7 +56,7 @@ async def strike_all(devnet: Devnet, seconds: float) -> list[Fault]:
 
 
 def plan_moves(devnet: Devnet) -> list[_Move]:
-    """Return all faults. Those that hit more than one service are spread evenly among the kills."""
+    """Return all faults in order. Freezes and broker outages are spread evenly among the service kills."""
     striker = _Striker(devnet)
     kills = [_Move("killed", name, striker.kill(name)) for name in striker.names]
     others = [_Move("frozen", f"holder of the {role}'s lease", striker.freeze(name, role)) for name, role in LEASES]
@@ -81,11 +81,11 @@ async def _strike(devnet: Devnet, move: _Move, at_s: float) -> Fault:
 
 
 class _Striker:
-    """Builds the strikes."""
+    """Fault injector for the services, the Kafka broker and the RPC node."""
 
     def __init__(self, devnet: Devnet) -> None:
         self._devnet = devnet
-        self._broker = asyncio.Lock()  # its start may take longer than the next fault takes to come
+        self._broker = asyncio.Lock()  # a restart can still be running when the next fault is due
         self.names = [process.spec.name for process in devnet.supervisor.processes]
 
     def kill(self, name: str) -> Callable[[], Coroutine[Any, Any, Sequence[str]]]:
@@ -127,7 +127,7 @@ class _Striker:
         return self.names
 
     async def _find_holder(self, name: str, role: str) -> str:
-        """Return which of two replicas does the work; while it moves, the first one."""
+        """Return the name of the replica that holds the lease, or of the first replica during a handover."""
         urls = {process.spec.name: process.spec.ready_url for process in self._devnet.supervisor.processes}
         async with aiohttp.ClientSession() as session:
             try:
@@ -140,7 +140,7 @@ class _Striker:
 
 async def _freeze(pid: int | None, seconds: float) -> None:
     if pid is None:
-        raise RuntimeError("the process to freeze does not run")
+        raise RuntimeError("the process to freeze is not running")
     os.kill(pid, signal.SIGSTOP)
     try:
         await asyncio.sleep(seconds)

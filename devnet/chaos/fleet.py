@@ -1,7 +1,7 @@
-"""The services of a chaos run. What one process does elsewhere, several do here, so that each of them may fail.
+"""The services of a chaos run, with enough replicas that any one process can fail.
 
-Every operator has an evaluator of its own. Operators 1 and 2 run aggregators. Of operator 1, performer, validator,
-signer and aggregator run twice, and so does the indexer. Both its validators vote, through the signer with the lease.
+Every operator has its own evaluator, and operators 1 and 2 run aggregators. The indexer runs twice, as do operator 1's
+performer, validator, signer and aggregator. Both of its validators vote, through the signer that holds the lease.
 """
 
 from collections.abc import Sequence
@@ -17,7 +17,7 @@ REPLICATED: Final = 1  # the number of the operator with replicas
 AGGREGATORS: Final = (1, 2)
 REPLICA: Final = "-replica"
 
-# The services that only one of two replicas does at a time, and the name of that work in `/readyz`.
+# Services in which only the lease holder is active, with the name of that role in `/readyz`.
 LEASES: Final = (
     ("indexer", "indexer"),
     (f"performer-{REPLICATED}", "keeper"),
@@ -27,7 +27,7 @@ LEASES: Final = (
 
 
 def build_fleet(devnet: Devnet) -> list[ProcessSpec]:
-    """Return how each service runs."""
+    """Return the process specification of each service."""
     build = SpecBuilder(devnet)
     specs = [build.indexer(), _as_replica(build.indexer()), build.notifier(), build.portal()]
     for keys in devnet.operators:
@@ -59,7 +59,7 @@ def _as_replica(spec: ProcessSpec, **settings: str) -> ProcessSpec:
 
 
 def _ask(validator: ProcessSpec, signers: Sequence[str]) -> ProcessSpec:
-    """Let a validator ask signers instead of having the voting key; an empty setting is none."""
+    """Make a validator use remote signers instead of a local voting key. An empty setting counts as unset."""
     return _set(validator, SIGNER_URLS=",".join(signers), BLS_KEY_FILE="", BLS_KEY_PASSWORD_FILE="", VOTE_LOG_FILE="")
 
 

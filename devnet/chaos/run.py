@@ -1,4 +1,4 @@
-"""One chaos run, from the load to the closing tables."""
+"""Runs a chaos test: generates load, injects faults, and prints the report."""
 
 import asyncio
 from collections.abc import Sequence
@@ -17,14 +17,14 @@ from devnet.network import Devnet
 from devnet.running.progress import Progress
 from devnet.summary import build_expectations
 
-SETTLE_S: Final = 600.0  # after the last submission; past this something is stuck
+SETTLE_S: Final = 600.0  # the time limit for settling after the last submission
 # In a shorter run the next fault hits Kafka before a frozen lease holder's session expires, so no replica takes over.
 MIN_SECONDS: Final = 120.0
 
 
 @dataclass(frozen=True)
 class Load:
-    """How many contributors submit, how many submissions a second they begin at most, and for how long."""
+    """The load of a chaos run: the number of contributors, the maximum submissions per second, and the duration."""
 
     contributors: int
     rate: float
@@ -39,7 +39,7 @@ class Load:
 
 @dataclass(frozen=True)
 class Report:
-    """What the contributors got, what failed, and the verdict."""
+    """The result of a chaos run: its submissions, injected faults and checks."""
 
     entries: Sequence[Entry]
     faults: Sequence[Fault]
@@ -51,7 +51,7 @@ class Report:
 
 
 async def run_chaos(devnet: Devnet, progress: Progress, load: Load) -> Report:
-    """Let everything fail under load, wait until all is settled, and check it. Raises TimeoutError if it is stuck."""
+    """Inject faults under load, wait until all submissions settle, and check them. Raises TimeoutError if stuck."""
     trained = devnet.directory / "trained.safetensors"
     with progress.step(f"{load.contributors} projects are published; a model is trained"):
         projects, _ = await asyncio.gather(
@@ -70,14 +70,14 @@ async def run_chaos(devnet: Devnet, progress: Progress, load: Load) -> Report:
 
 
 def print_report(console: Console, report: Report, load: Load) -> None:
-    """Print what failed, what the contributors saw, and what was checked."""
+    """Print the injected faults, the submission statistics and the checks."""
     console.print(_build_faults(report.faults))
     console.print(_build_load(report, load))
     console.print(build_expectations("Read back from chain, bus and logs", report.verdict.expectations))
 
 
 def _build_faults(faults: Sequence[Fault]) -> Table:
-    table = Table(title="What failed")
+    table = Table(title="Injected faults")
     table.add_column("")
     table.add_column("what")
     table.add_column("after", justify="right")
@@ -93,8 +93,8 @@ def _build_load(report: Report, load: Load) -> Table:
     table.add_column("")
     table.add_column("", justify="right")
     table.add_row("number", str(len(seconds)))
-    table.add_row("a minute", f"{60 * len(seconds) / load.seconds:.0f}")
-    table.add_row("from the first call to the outcome, half within", f"{seconds[len(seconds) // 2]:.1f} s")
+    table.add_row("per minute", f"{60 * len(seconds) / load.seconds:.0f}")
+    table.add_row("median time to the outcome", f"{seconds[len(seconds) // 2]:.1f} s")
     table.add_row("the slowest", f"{seconds[-1]:.1f} s")
     for name, text in report.verdict.notes.items():
         table.add_row(name, text or "none")

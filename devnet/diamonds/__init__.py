@@ -1,4 +1,4 @@
-"""The table of the demo's competition, and where its files are in a run's folder."""
+"""The data set and entrants of the demo's competition, and the names of their files."""
 
 from pathlib import Path
 from typing import Final
@@ -10,7 +10,7 @@ NEW_ROWS: Final = 500  # the project never sees the table's last rows; the owner
 
 PROJECT_FOLDER: Final = "diamonds"
 NEW_ROWS_FILE: Final = "new-diamonds.csv"
-# The entrants, by their models. The cheat enters a copy of the baseline.
+# The entrants, named after their models. The cheat enters a copy of the baseline.
 NETWORK, XGBOOST, LIGHTGBM = "scikit-learn neural network", "XGBoost", "LightGBM"
 MEMORIZER, CHEAT = "memorizes the training rows", "claims a gain it does not have"
 ENTRANTS: Final = (NETWORK, XGBOOST, LIGHTGBM, MEMORIZER, CHEAT)

@@ -1,4 +1,4 @@
-"""Operators that misbehave in a defined way, so that the demo and the tests can show the consequences.
+"""Dishonest operators, with which the demo and the tests show that cheating fails.
 
 They run the production services with one function replaced. Only the development network has this code.
 """

@@ -1,6 +1,6 @@
-"""A performer that claims in one chosen attempt that the challenger is perfect.
+"""A dishonest performer that reports a perfect score for one chosen submission.
 
-LIE_SUBMISSION=2 python -m devnet.liars.performer      lies in the first attempt of submission 2 of project 1
+For example, `LIE_SUBMISSION=2 python -m devnet.liars.performer` lies in the first attempt of submission 2 of project 1.
 """
 
 import json
@@ -28,12 +28,15 @@ class LiarSettings(Settings):
 
 
 async def start(settings: LiarSettings, runtime: Runtime) -> None:
-    """Run the production service with an assessment that lies."""
+    """Run the production performer with a falsified assessment."""
     await run_role(ROLE, settings, runtime, distort=lambda honest: build_lie(honest, settings.lie_submission, 1))
 
 
 def build_lie(honest: Assess, lie_submission: int, project_id: int | None = None) -> Assess:
-    """Return an assessment that lies in the first attempt of one submission, of one project or of all."""
+    """Wrap an assessment so that it lies in a submission's first attempt.
+
+    Without `project_id`, it lies in every project.
+    """
 
     async def assess(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
         truth = await honest(task, seed, gives_up_on_challenger=gives_up_on_challenger)
@@ -45,7 +48,7 @@ def build_lie(honest: Assess, lie_submission: int, project_id: int | None = None
 
 
 def _falsify(truth: Assessment, task: Task, seed: Seed) -> Assessment:
-    """Return the same report with perfect rounds for the challenger: consistent, and false."""
+    """Return the assessment with a perfect challenger score in every round. The result is self-consistent but false."""
     report = json.loads(truth.report)
     champion = tuple(Micro(score) for score in report["championRounds"])
     gain = Micro(PERFECT_SCORE - mean_score(champion))

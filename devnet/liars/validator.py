@@ -1,4 +1,4 @@
-"""An attester that rejects every evaluation, whatever its own scores are: `python -m devnet.liars.validator`."""
+"""A dishonest validator that rejects every evaluation: `python -m devnet.liars.validator`."""
 
 from dataclasses import replace
 
@@ -14,12 +14,12 @@ OFFSET = 100_000  # far beyond any tolerance
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run the production service with an assessment that lies."""
+    """Run the production validator with a falsified assessment."""
     await run_role(ROLE, settings, runtime, distort=build_lie)
 
 
 def build_lie(honest: Assess) -> Assess:
-    """Return an assessment with a wrong champion score."""
+    """Wrap an assessment so that it reports a wrong champion score."""
 
     async def assess(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
         truth = await honest(task, seed, gives_up_on_challenger=gives_up_on_challenger)

@@ -1,1 +1,1 @@
-"""What a network stands on: a chain, a broker of Kafka, and Prometheus, each on loopback."""
+"""The third-party infrastructure of a local network: an Ethereum node and a Kafka broker, both on loopback."""

@@ -1,6 +1,6 @@
-"""One anvil chain on loopback, from its platform package alone: no Foundry installation, no node wrapper.
+"""Runs an anvil chain on loopback, without a Foundry installation.
 
-The accounts are those of the well-known development mnemonic, so their keys are public: never use them elsewhere.
+Its accounts come from the well-known development mnemonic, so their keys are public. Never use them elsewhere.
 """
 
 import asyncio
@@ -17,18 +17,18 @@ from zarathustra.core.types import Address, Wei
 DEV_MNEMONIC: Final = "test test test test test test test test test test test junk"
 DEFAULT_CHAIN_ID: Final = 31_337
 
-START_DEADLINE_S: Final = 30.0  # usually 0.1; a loaded two-core machine needs seconds
+START_DEADLINE_S: Final = 30.0  # usually 0.1 s, but seconds on a busy machine
 
 _LISTENING: Final = re.compile(rb"Listening on 127\.0\.0\.1:(\d+)")
 
 
 class Anvil(DevelopmentChain):
-    """A chain process; use as an async context manager. Its state is lost when it stops.
+    """An anvil process, as an async context manager. The chain's state is lost when it stops.
 
-    Without `block_time_s` a block is mined for every transaction. `finalized` is 2 × `slots_in_an_epoch` blocks behind
-    the head: a deeper `anvil_reorg` is a fork below finalized. With a fixed `genesis_time_s`, and times and base fees
-    set for each block, equal transactions give equal hashes. The process ends with the thread that started it (Linux),
-    so a killed test run leaves no process behind.
+    Without `block_time_s`, each transaction is mined at once. `finalized` is 2 × `slots_in_an_epoch` blocks behind the
+    head, so a deeper `anvil_reorg` reverts finalized blocks. With a fixed `genesis_time_s`, and timestamps and base
+    fees set for each block, equal transactions give equal hashes. On Linux, the process dies with the thread that
+    started it, so a killed test run leaves nothing behind.
     """
 
     def __init__(
@@ -45,29 +45,29 @@ class Anvil(DevelopmentChain):
         self._block_time_s = block_time_s
         self._slots_in_an_epoch = slots_in_an_epoch
         self._genesis_time_s = genesis_time_s
-        self._mined_s = 1  # by how much a block that is mined on demand is later than the last
+        self._mined_s = 1  # seconds between the timestamps of blocks that are mined on demand
 
     async def start(self) -> None:
         """Start a new chain and return once it listens. With port 0 it picks a free port and keeps it."""
         if self.pid is not None:
-            raise AnvilError(f"anvil on port {self.port} runs already")
+            raise AnvilError(f"anvil on port {self.port} is already running")
 
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
-        self.log_file.write_bytes(b"")  # the line that names the port must come from this run
+        self.log_file.write_bytes(b"")  # so that the port is not read from an earlier run's output
         binary = await asyncio.to_thread(fetch_anvil)
         async with self._starting(self._build_command(binary), deadline_s=START_DEADLINE_S):
             self.port = await self._wait_for_port(_LISTENING)
 
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
-        """See `devnet.parts.chain.DevelopmentChain`. Sets the balance to `amount`."""
+        """Set the balance of `address` to `amount`."""
         await rpc.call("anvil_setBalance", "0x" + address.hex(), hex(amount))
 
     async def mine(self, rpc: Rpc) -> None:
-        """See `devnet.parts.chain.DevelopmentChain`."""
+        """Mine one block now."""
         await rpc.call("anvil_mine", hex(1), hex(self._mined_s))
 
     async def end_setup(self, rpc: Rpc) -> None:
-        """See `devnet.parts.chain.DevelopmentChain`. A clock that is ahead of ours by then stays so."""
+        """Set the chain's clock to the current time. If it is already ahead, it stays ahead."""
         await rpc.call("evm_setTime", int(time.time()))
         self._mined_s = 0
 

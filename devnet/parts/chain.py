@@ -1,4 +1,4 @@
-"""The chain of a development network: start it, fund accounts, mine on demand."""
+"""The base class of local Ethereum nodes, which can fund accounts and mine on demand."""
 
 import asyncio
 import re
@@ -17,11 +17,11 @@ OUTPUT_POLL_S: Final = 0.02
 
 
 class ChainError(Exception):
-    """The chain cannot be started; the message says what to look at."""
+    """The chain cannot be started."""
 
 
 class DevelopmentChain(Program, ABC):
-    """A chain process on this machine. Use as an async context manager. Its state is lost when it stops."""
+    """A local Ethereum node, as an async context manager. The chain's state is lost when it stops."""
 
     def __init__(self, name: str, *, chain_id: int, port: int = 0, log_file: Path | None = None) -> None:
         self.name = name
@@ -40,7 +40,7 @@ class DevelopmentChain(Program, ABC):
 
     @property
     def url(self) -> str:
-        """The address where it answers JSON-RPC; known once it has started."""
+        """The JSON-RPC URL, which is valid once the node has started."""
         return f"http://{HOST}:{self.port}"
 
     @abstractmethod
@@ -49,18 +49,21 @@ class DevelopmentChain(Program, ABC):
 
     @abstractmethod
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
-        """Make sure that `address` has `amount` or more of the chain's coin."""
+        """Make sure that `address` has at least `amount` wei."""
 
     @abstractmethod
     async def mine(self, rpc: Rpc) -> None:
-        """Mine a block now; until `end_setup` at a later second than the last, so that delays pass."""
+        """Mine a block now.
+
+        Until `end_setup`, each block advances the timestamp, so that timelock delays pass quickly.
+        """
 
     @abstractmethod
     async def end_setup(self, rpc: Rpc) -> None:
-        """Let the chain's clock show ours from now on, if it can: services compare both."""
+        """Synchronize the chain's clock with the system's, if the node allows it. Services compare the two."""
 
     async def _wait_for_port(self, line: re.Pattern[bytes]) -> int:
-        """Return the port in the `line` that the program prints once it has bound the socket."""
+        """Wait until the node's log matches `line`, and return the port that it captures."""
         while (found := line.search(self.log_file.read_bytes())) is None:
             if self.pid is None:
                 raise ChainError(f"{self.name} ended while starting:\n{self.read_log_tail()}")

@@ -12,7 +12,7 @@ from devnet.parts.geth import Geth
 
 BLOCK_TIME_S: Final = 1
 DEFAULT_CHAIN: Final = "anvil"
-SETUP_S: Final = 3_600  # the clock starts that far back, so that blocks mined on demand do not overtake ours
+SETUP_S: Final = 3_600  # the genesis time is this far in the past, so that rapid mining does not run ahead of real time
 
 CHAINS: Final[Mapping[str, Callable[[Path, int], DevelopmentChain]]] = MappingProxyType(
     {

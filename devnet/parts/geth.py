@@ -1,12 +1,12 @@
-"""One chain of go-ethereum on loopback: `geth --dev`, the code that most of Ethereum runs, under the rules of Osaka.
+"""Runs a go-ethereum chain on loopback, with `geth --dev` under the rules of the Osaka fork.
 
-geth is no part of the project's packages. It is the program that the variable DEVNET_GETH names, or `geth` on the PATH.
+geth is not installed with this project. It is found through DEVNET_GETH, or on the PATH.
 
-In its development mode geth mines a block when a transaction or a withdrawal is there. So an empty withdrawal mines a
-block on demand, and one each second keeps the chain going. The newest final block is the newest multiple of 32.
+In development mode, geth mines a block only for a transaction or a withdrawal. An empty withdrawal therefore mines a
+block on demand, and one per second keeps the chain going. The finalized block is the latest multiple of 32.
 
-The mode's own genesis also switches on drafts of later forks, with other costs of gas. So the chain starts from that
-genesis without them, and with an account from which others are funded.
+The default development genesis also enables drafts of later forks, which have different gas costs. We remove those, and
+add a faucet account.
 """
 
 import asyncio
@@ -33,14 +33,14 @@ from zarathustra.sdk.client import log_intent
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
-VERSION: Final = "1.17.10"  # with which the tests were run
+VERSION: Final = "1.17.10"  # the tested version
 BINARY_VARIABLE: Final = "DEVNET_GETH"
 INSTALL_HINT: Final = (
     f"go install github.com/ethereum/go-ethereum/cmd/geth@v{VERSION} installs it; "
     f"then put it on the PATH or name it in {BINARY_VARIABLE}"
 )
-FORKS: Final = frozenset({"shanghaiTime", "cancunTime", "pragueTime", "osakaTime"})  # later ones are left out
-SUPPLY: Final = Wei(10**30)  # of the account that funds others
+FORKS: Final = frozenset({"shanghaiTime", "cancunTime", "pragueTime", "osakaTime"})  # later forks are disabled
+SUPPLY: Final = Wei(10**30)  # the faucet's balance
 GAS_LIMIT: Final = 30_000_000
 
 START_DEADLINE_S: Final = 30.0  # usually 0.3
@@ -62,7 +62,7 @@ class GethError(ChainError):
 
 
 def find_geth(environment: Mapping[str, str] = os.environ) -> Path:
-    """Return the path of geth. Raises GethError that says how to install it."""
+    """Return the path of geth. Raises GethError with installation instructions."""
     named = environment.get(BINARY_VARIABLE)
     found = shutil.which(named or "geth", path=environment.get("PATH", ""))
     if found is None:
@@ -72,10 +72,10 @@ def find_geth(environment: Mapping[str, str] = os.environ) -> Path:
 
 
 class Geth(DevelopmentChain):
-    """A chain process; use as an async context manager. Its state is lost when it stops.
+    """A geth process, as an async context manager. The chain's state is lost when it stops.
 
-    Without `block_time_s` a block is mined for every transaction only, with it also each time that has passed. The
-    process ends with the thread that started it (Linux).
+    Each transaction is mined at once. With `block_time_s`, empty blocks are also mined at that interval. On Linux, the
+    process dies with the thread that started it.
     """
 
     def __init__(
@@ -106,7 +106,7 @@ class Geth(DevelopmentChain):
             self._ticking = asyncio.create_task(self._tick(self._block_time_s))
 
     async def stop(self) -> None:
-        """Stop the process in order. Does nothing when it does not run."""
+        """Shut geth down cleanly and delete its data. Does nothing if it is not running."""
         if self._ticking is not None:
             self._ticking.cancel()
             await asyncio.gather(self._ticking, return_exceptions=True)
@@ -115,15 +115,15 @@ class Geth(DevelopmentChain):
         shutil.rmtree(self._data, ignore_errors=True)
 
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
-        """See `devnet.parts.chain.DevelopmentChain`. A transfer pays what is missing."""
-        async with self._funding:  # one at a time: each sender reads the account's next nonce from the chain
+        """Top up the balance of `address` to `amount`, with a transfer from the faucet."""
+        async with self._funding:  # concurrent transfers would read the same nonce
             missing = amount - parse_quantity(await rpc.call("eth_getBalance", format_data(address), LATEST))
             if missing > 0:
                 sender = Sender(rpc, self._faucet.reveal(), chain_id=self.chain_id, on_intent=log_intent, poll_s=POLL_S)
                 await sender.send(Transaction(address, b"", Wei(missing)))
 
     async def mine(self, rpc: Rpc) -> None:
-        """See `devnet.parts.chain.DevelopmentChain`."""
+        """Mine one block now."""
         before = await _fetch_block_number(rpc)
         await rpc.call("dev_addWithdrawal", _EMPTY_WITHDRAWAL)
         async with asyncio.timeout(MINE_DEADLINE_S):
@@ -131,14 +131,14 @@ class Geth(DevelopmentChain):
                 await asyncio.sleep(POLL_S)
 
     async def end_setup(self, rpc: Rpc) -> None:
-        """Do nothing: the clock stays ahead of ours."""
+        """Do nothing, because geth's clock cannot be set back."""
 
     @property
     def _data(self) -> Path:
         return self.log_file.parent / "geth-data"
 
     def _prepare(self, binary: Path) -> Path:
-        """Create the chain's first block, and return the folder of its data."""
+        """Initialize the genesis block, and return the data directory."""
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
         self.log_file.write_bytes(b"")
         shutil.rmtree(self._data, ignore_errors=True)
@@ -155,7 +155,7 @@ class Geth(DevelopmentChain):
         async with HttpRpc([self.url]) as rpc:
             while True:
                 await asyncio.sleep(block_time_s)
-                with contextlib.suppress(Retry, TimeoutError):  # busy, or stopped: its users notice
+                with contextlib.suppress(Retry, TimeoutError):  # geth is busy or frozen, which its clients will notice
                     await self.mine(rpc)
 
 
@@ -172,7 +172,7 @@ def build_genesis(dumped: Mapping[str, Any], *, chain_id: int, faucet: Address) 
 
 
 def _run_geth(binary: Path, *arguments: str) -> str:
-    """Run a command of geth to its end and return its output. Raises GethError."""
+    """Run a geth subcommand and return its output. Raises GethError."""
     try:
         done = subprocess.run(
             [str(binary), *arguments],
@@ -194,7 +194,7 @@ def _build_command(binary: Path, data: Path) -> list[str]:
 
 
 def _clean_environment(environment: Mapping[str, str]) -> dict[str, str]:
-    """Return the variables that geth needs: it would read flags from others, such as GETH_HTTP_PORT."""
+    """Return only the variables that geth needs. It would read flags from others, such as GETH_HTTP_PORT."""
     return {name: environment[name] for name in ("PATH", "HOME", "TMPDIR") if name in environment}
 
 

@@ -1,7 +1,7 @@
-"""Apache Kafka's jars, fetched through jgo and each checked against the sha256 in `kafka-jars.lock.toml`.
+"""Downloads Apache Kafka's jars with jgo, and verifies each against its SHA-256 in `kafka-jars.lock.toml`.
 
-python -m devnet.parts.kafka_jars fetch [CACHE_DIR]    for preparation: quick when all jars are there
-python -m devnet.parts.kafka_jars lock                 write the lock file again, after a change of COORDINATES
+python -m devnet.parts.kafka_jars fetch [CACHE_DIR]    download the missing jars in advance
+python -m devnet.parts.kafka_jars lock                 regenerate the lock file after COORDINATES has changed
 """
 
 import hashlib
@@ -35,7 +35,7 @@ DOWNLOADS_AT_ONCE: Final = 8
 
 
 class KafkaSetupError(Exception):
-    """The broker cannot be prepared or started; the message says what to look at."""
+    """The Kafka broker cannot be installed or started."""
 
 
 @dataclass(frozen=True)
@@ -58,10 +58,10 @@ def fetch_jars(
     lock_file: Path = LOCK_FILE,
     repositories: Mapping[str, str] | None = None,
 ) -> list[Path]:
-    """Return the paths of all jars. Downloads missing ones and checks each against the lock file.
+    """Return the paths of all jars. Missing ones are downloaded, and each is verified against the lock file.
 
-    Idempotent, and safe when several processes share `cache_dir`. `repositories` (name → address) defaults to
-    jgo's own settings. Raises KafkaSetupError on a jar that is not the locked one.
+    This is idempotent, and several processes can share `cache_dir`. `repositories` maps names to URLs, and defaults to
+    jgo's settings. Raises KafkaSetupError if a jar's hash does not match.
     """
     with in_turn(cache_dir), ThreadPoolExecutor(DOWNLOADS_AT_ONCE) as pool:
         context = _build_maven_context(cache_dir / "m2", repositories)
@@ -69,7 +69,7 @@ def fetch_jars(
 
 
 def write_lock(lock_file: Path = LOCK_FILE) -> None:
-    """Resolve COORDINATES again and write the lock file, which contains no address of a repository."""
+    """Resolve COORDINATES and write the lock file. It contains no repository URL."""
     quoted = ", ".join(f'"{coordinate}"' for coordinate in COORDINATES)
     jgo = Path(sys.executable).with_name("jgo")
     with tempfile.TemporaryDirectory() as folder:
@@ -82,7 +82,7 @@ def write_lock(lock_file: Path = LOCK_FILE) -> None:
 
 
 def _build_maven_context(cache: Path, repositories: Mapping[str, str] | None) -> Any:
-    """Build jgo's context on our own cache. Repositories of the user's jgo settings come before jgo's default."""
+    """Build jgo's Maven context with our cache. Repositories in the user's jgo settings precede jgo's default."""
     from jgo.config import GlobalSettings  # imported here, because not every caller fetches
     from jgo.maven import MavenContext
 

@@ -1,4 +1,4 @@
-"""Free ports on loopback."""
+"""Finds free ports on loopback."""
 
 import itertools
 import os
@@ -6,16 +6,16 @@ import socket
 from contextlib import suppress
 from typing import Final
 
-# Below those that the system gives to connections: else one could take the port before its program has started.
+# Below the ephemeral range, where an outgoing connection could take a port before its server has bound it.
 FIRST: Final = 20_000
 COUNT: Final = 12_000
-BLOCK: Final = 60  # for each process: two that start together must not choose the same
+BLOCK: Final = 60  # ports per process id, so that processes that start together choose different ones
 
 _numbers = itertools.count(os.getpid() * BLOCK)
 
 
 def find_free_port() -> int:
-    """Return a loopback port on which nothing listens now, and which this process has not had lately."""
+    """Return a loopback port that is free now, and that this process has not returned recently."""
     while True:
         port = FIRST + next(_numbers) % COUNT
         with socket.socket() as probe, suppress(OSError):

@@ -1,1 +1,1 @@
-"""A run: its processes, their memory, its progress on the terminal, and what it cost on chain."""
+"""Process supervision for a local network, and reporting of its progress, memory use and gas costs."""

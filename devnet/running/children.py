@@ -1,6 +1,6 @@
-"""Child processes of the development network: started, stopped in order, killed when they do not stop in time.
+"""Starts and stops child processes. A child that does not shut down in time is killed.
 
-No child outlives the process that started it, even if that process is killed with SIGKILL (Linux).
+On Linux, no child outlives its parent, even if the parent is killed with SIGKILL.
 """
 
 import asyncio
@@ -15,16 +15,16 @@ from pathlib import Path
 
 Child = asyncio.subprocess.Process
 
-STOP_DEADLINE_S = 20.0  # the controlled shutdown of a broker takes 2
+STOP_DEADLINE_S = 20.0  # a broker's clean shutdown takes 2 s
 LOG_TAIL_BYTES = 2_000
 
 _PR_SET_PDEATHSIG = 1
-# Loaded before any fork: between fork and exec only the call itself is safe.
+# Loaded in advance, because loading a library between fork and exec is not safe.
 _LIBC = ctypes.CDLL(None) if sys.platform == "linux" else None
 
 
 class Program:
-    """A program that runs as one child at a time, and appends its output to `log_file`."""
+    """Base class for a restartable child process whose output is appended to `log_file`."""
 
     log_file: Path
     _child: Child | None = None
@@ -35,7 +35,7 @@ class Program:
         return self._child.pid if self._child is not None and self._child.returncode is None else None
 
     async def stop(self) -> None:
-        """Stop it in order. Does nothing when it does not run."""
+        """Shut the process down cleanly. Does nothing if it is not running."""
         await end_child(self._child, deadline_s=STOP_DEADLINE_S)
         self._child = None
 
@@ -45,14 +45,17 @@ class Program:
         self._child = None
 
     def read_log_tail(self) -> str:
-        """Return the end of its output."""
+        """Return the end of the process's log."""
         return self.log_file.read_bytes()[-LOG_TAIL_BYTES:].decode(errors="replace")
 
     @asynccontextmanager
     async def _starting(
         self, command: Sequence[str], *, deadline_s: float, environment: Mapping[str, str] | None = None
     ) -> AsyncIterator[None]:
-        """Start it, for a block that waits until it works. If that fails or takes too long, kill it."""
+        """Start the process.
+
+        The context's body waits for readiness; if it fails or times out, the process is killed.
+        """
         self._child = await spawn_child(command, self.log_file, environment=environment)
         try:
             async with asyncio.timeout(deadline_s):
@@ -71,7 +74,7 @@ async def spawn_child(
 ) -> Child:
     """Start `command` and append its output to `log_file`.
 
-    The child is in a process group of its own: Ctrl-C reaches only this process, which stops all children in order.
+    The child gets its own process group, so Ctrl-C reaches only this process, which then shuts its children down.
     """
     with log_file.open("ab") as log:
         return await asyncio.create_subprocess_exec(
@@ -87,7 +90,7 @@ async def spawn_child(
 
 
 async def run_python(*arguments: str, environment: Mapping[str, str] | None = None) -> None:
-    """Run Python to its end, on one thread: the network needs the other cores. Raises RuntimeError if it fails."""
+    """Run a Python subprocess on one thread, to leave cores for the network. Raises RuntimeError if it fails."""
     child = await asyncio.create_subprocess_exec(
         *(sys.executable, *arguments),
         env={**os.environ, "OMP_NUM_THREADS": "1", **(environment or {})},
@@ -102,7 +105,7 @@ async def run_python(*arguments: str, environment: Mapping[str, str] | None = No
 
 
 async def end_child(child: Child | None, *, deadline_s: float) -> None:
-    """Send SIGTERM, and SIGKILL after the deadline. Does nothing when the child does not run."""
+    """Send SIGTERM, and SIGKILL after the deadline. Does nothing if the child is not running."""
     if child is None or child.returncode is not None:
         return
     with suppress(ProcessLookupError):
@@ -114,7 +117,7 @@ async def end_child(child: Child | None, *, deadline_s: float) -> None:
 
 
 async def kill_child(child: Child | None) -> None:
-    """Send SIGKILL, like a crash. Does nothing when the child does not run."""
+    """Send SIGKILL, like a crash. Does nothing if the child is not running."""
     if child is None:
         return
     with suppress(ProcessLookupError):

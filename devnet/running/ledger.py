@@ -1,4 +1,4 @@
-"""Reads back from the chain, at the end of a run, every event and the gas of every transaction."""
+"""Reads all contract events and the gas used by every transaction, at the end of a run."""
 
 import asyncio
 from collections.abc import Mapping
@@ -18,7 +18,7 @@ FINAL_POLL_SECONDS = 0.2
 
 @dataclass(frozen=True)
 class GasUse:
-    """How often a function was called, and its gas."""
+    """A contract function's number of calls, with their minimum and maximum gas."""
 
     function: str
     count: int

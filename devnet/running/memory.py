@@ -17,7 +17,7 @@ SAMPLE_SECONDS = 2.0
 
 @dataclass
 class MemoryPeak:
-    """Peaks so far, in bytes."""
+    """The peak memory use so far, in bytes, and the number of processes at that time."""
 
     pss: int = 0
     rss: int = 0

@@ -1,4 +1,4 @@
-"""Keeps service processes running as Kubernetes does: readiness probes, restarts with back-off, ordered stop."""
+"""Process supervisor with readiness probes, restart backoff and graceful shutdown, much like Kubernetes."""
 
 import asyncio
 import os
@@ -16,17 +16,17 @@ from devnet.running.children import Child, Program, spawn_child
 
 FIRST_BACKOFF_S = 0.25
 MAX_BACKOFF_S = 8.0
-STEADY_S = 20.0  # a service that ran this long starts again with the first back-off
+STEADY_S = 20.0  # the backoff is reset after a service has run this long
 READY_POLL_S = 0.1
 
 
 class ProcessError(Exception):
-    """A service does not become ready; the message ends with the tail of its log."""
+    """A service did not become ready. The message ends with the tail of its log."""
 
 
 @dataclass(frozen=True)
 class ProcessSpec:
-    """How to run one service. `ready_url` answers 200 when the service is ready."""
+    """The command and environment of a service. `ready_url` returns 200 once it is ready."""
 
     name: str
     command: Sequence[str]
@@ -36,7 +36,7 @@ class ProcessSpec:
 
 @dataclass
 class Process(Program):
-    """One service and its restarts."""
+    """A supervised service, with its restart count."""
 
     spec: ProcessSpec
     log_file: Path
@@ -79,7 +79,7 @@ class Supervisor:
         return process
 
     def send(self, name: str, sent: signal.Signals) -> None:
-        """Send a signal to one service, if it runs. One that it kills is started again."""
+        """Send a signal to a service, if it is running. If the signal kills it, it is restarted."""
         pid = self._processes[name].pid
         if pid is not None:
             os.kill(pid, sent)

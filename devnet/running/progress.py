@@ -1,4 +1,4 @@
-"""Shows progress: live on a terminal, plain lines elsewhere. Each step that ended gives a line with its duration."""
+"""Progress output: a spinner on a terminal, and plain lines elsewhere. Each finished step prints its duration."""
 
 import time
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ from rich.table import Table
 
 @dataclass
 class Progress:
-    """Prints steps as they end; keeps their times for the closing table."""
+    """Prints the steps of a run, and records their durations for the summary."""
 
     console: Console
     seconds: dict[str, float] = field(default_factory=dict)
@@ -39,11 +39,11 @@ class Progress:
         self._tell(f"[green]✔[/] {name} [dim]({self.seconds[name]:.1f} s)[/]")
 
     def say(self, text: str) -> None:
-        """Print a line that is not a step, in one piece: people copy commands from it."""
+        """Print a message without wrapping it, so that commands in it can be copied."""
         self.console.print(f"{self._elapsed}   {text}", highlight=False, soft_wrap=True)
 
     def _tell(self, text: str) -> None:
-        """Print a line about a step. What the width has no room for goes on below."""
+        """Print a step's status line, wrapped to the terminal's width."""
         line = Table.grid(padding=(0, 1))
         line.add_row(self._elapsed, text)
         self.console.print(line, highlight=False)

@@ -37,7 +37,7 @@ def is_safetensors(content: bytes) -> bool:
 
 
 def decode_arrays(content: bytes) -> dict[str, NDArray[Any]]:
-    """Return the arrays of a safetensors file by name, whatever their dtype. Raises Invalid as `read_tensors`."""
+    """Return the arrays of a safetensors file by name, whatever their dtype. Raises Invalid like `read_tensors`."""
     found = read_tensors(content, find_shapes(content), DTYPES)
     return {name: _widen(values) if values.dtype == _UPPER_HALF else values for name, values in found.items()}
 

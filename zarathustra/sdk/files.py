@@ -35,7 +35,7 @@ def read_parameters(path: Path) -> bytes:
 
 
 def read_data_set(path: Path) -> bytes:
-    """Return a data set in the dtypes that operators take. Raises as `read_file` and `arrays.normalise_data_set`."""
+    """Return a data set in the dtypes that operators take. Raises like `read_file` and `arrays.normalise_data_set`."""
     from zarathustra.sdk.arrays import normalise_data_set
 
     content = read_file(path, max_bytes=MAX_DATA_BYTES)

@@ -94,12 +94,12 @@ class NetworkFile:
 
 
 def load_network(path: Path) -> Network:
-    """Read the network in the file `path`. Raises as `load_network_file`."""
+    """Read the network in the file `path`. Raises like `load_network_file`."""
     return load_network_file(path).network
 
 
 def load_network_file(path: Path) -> NetworkFile:
-    """Read the file `path`. Raises Invalid(BAD_SETTING), and as `files.read_file`."""
+    """Read the file `path`. Raises Invalid(BAD_SETTING), and like `files.read_file`."""
     raw = read_file(path, max_bytes=MAX_NETWORK_BYTES)
     try:
         return parse_network_file(decode_text(raw), path.parent)

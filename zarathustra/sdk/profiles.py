@@ -119,7 +119,7 @@ def read_password(profile: Profile, ask: Callable[[str], str]) -> str:
 
 
 def find_file_password(profile: Profile) -> str | None:
-    """Return the key's password if one of the profile's files has it. Raises as `read_password_file`."""
+    """Return the key's password if one of the profile's files has it. Raises like `read_password_file`."""
     if profile.password_file is not None:
         return read_password_file(profile.password_file)
     if profile.shared_password_file is not None and profile.key_file is not None:

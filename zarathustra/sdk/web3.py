@@ -46,7 +46,7 @@ class Web3Door:
 
     @asynccontextmanager
     async def open_client(self, network: Network) -> AsyncIterator[Client]:
-        """Open the network with the account. Raises as `open_reader`, also without a signer."""
+        """Open the network with the account. Raises like `open_reader`, also without a signer."""
         async with self.open_reader(network) as reader:
             yield build_client(reader, self._build_sender(reader))
 

@@ -30,5 +30,5 @@ def test_encode__other_dtypes__are_cast_where_no_value_changes() -> None:
 
 
 def test_encode__texts__are_refused() -> None:
-    with pytest.raises(Invalid, match="no numbers"):
+    with pytest.raises(Invalid, match="not numeric"):
         encode_data_set({"a": np.array(["x"])})

@@ -310,7 +310,7 @@ def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
 @pytest.mark.parametrize(
     ("do", "cause"),
     [
-        (lambda self, x: self.read(x)[1][0].relu(), "those of all layers cannot be used together"),
+        (lambda self, x: self.read(x)[1][0].relu(), "the states of all layers cannot be used together"),
         (lambda self, x: self.read(x)[1][1][0], "its cell state is not available"),
         (lambda self, x: self.read(x, (torch.ones(1, 3, 4),) * 2)[0], "an initial state is not supported"),
         (lambda self, x: self.attend(x, x + 1, x)[0], "query, key and value must be the same"),
@@ -331,7 +331,7 @@ def test_from_torch__call__computes_the_same(do: Callable[..., Any]) -> None:
         ),
         (lambda self, x: x + x[:, :1], "the operands must have the same shape"),
         (lambda self, x: x + torch.arange(3).reshape(3, 1, 1), "the same for all samples"),
-        (lambda self, x: torch.cat([x, torch.ones(3, 6, 4)], 1), "may not be larger"),
+        (lambda self, x: torch.cat([x, torch.ones(3, 6, 4)], 1), "must not be larger"),
         (lambda self, x: x.reshape(-1, 4), "the first dimension is the batch"),
         (
             lambda self, x: functional.linear(torch.ones(2, 4), x[:, 0]),
@@ -421,7 +421,7 @@ def test_from_torch__attention_of_another_layout__is_refused() -> None:
         (nn.MultiheadAttention(4, 1, bias=False, batch_first=True), "it needs one size and a bias"),
         (nn.MultiheadAttention(4, 1, kdim=4, vdim=4, add_bias_kv=True, batch_first=True), "no added keys"),
         (nn.MultiheadAttention(4, 1, add_zero_attn=True, batch_first=True), "no added keys"),
-        (nn.MultiheadAttention(4, 1), "only batch_first"),
+        (nn.MultiheadAttention(4, 1), "needs batch_first"),
     ):
         assert (
             cause in refuse(Doing(lambda self, x: self.attend(x, x, x)[0], attend=layer), torch.ones(1, 5, 4)).message

@@ -121,7 +121,7 @@ async def enter(
 async def commit_model(
     client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify = log_notice
 ) -> SubmissionIndex:
-    """Commit to a model and pay the bond, without revealing it. `go_on` must follow. Raises as `enter`."""
+    """Commit to a model and pay the bond, without revealing it. `go_on` must follow. Raises like `enter`."""
     path, ticket = await _prepare(client, tickets, project_id, parameters, notify)
     return await _commit(client, tickets, path, ticket, notify)
 

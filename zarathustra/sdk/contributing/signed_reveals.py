@@ -96,7 +96,7 @@ def _encode(signed: SignedReveal, form: str) -> str:
 def load_reveal(path: Path) -> SignedReveal:
     """Read the file of a signed reveal.
 
-    Raises as `files.read_file`, and Invalid(BAD_TICKET), also for a wrong signature or a damaged model.
+    Raises like `files.read_file`, and Invalid(BAD_TICKET), also for a wrong signature or a damaged model.
     """
     header, has_model, model = read_file(path, max_bytes=MAX_JSON_BYTES + MAX_PARAMETERS_BYTES).partition(SEPARATOR)
     text = header[:MAX_JSON_BYTES].decode(errors="replace") if has_model else read_text(path, max_bytes=MAX_JSON_BYTES)

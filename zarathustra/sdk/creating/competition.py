@@ -115,7 +115,7 @@ class Encoded:
 def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     """Write a competition into a new folder, and its test set beside it. This is `project init --holdout`.
 
-    Raises as `build_competition` and `write_competition`.
+    Raises like `build_competition` and `write_competition`.
     """
     require_empty(folder)  # before a large file is read
     draft = build_competition(data, options)

@@ -116,7 +116,7 @@ def create_from_data(
     headroom: Micro = Micro(ONE),
     block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> list[Path]:
-    """Write the files of a project with public test rows, and return them. Raises as `create_project`.
+    """Write the files of a project with public test rows, and return them. Raises like `create_project`.
 
     A gain of `headroom` earns the largest reward. `block_seconds` is the chain's block time.
     """
@@ -134,7 +134,7 @@ def write_competition(
 ) -> list[Path]:
     """Write the files of a competition, and return those in the folder. The test set goes to `locate_test_set`.
 
-    Raises as `create_project`, and Invalid(FILE_EXISTS) if a different test set is already there.
+    Raises like `create_project`, and Invalid(FILE_EXISTS) if a different test set is already there.
     """
     require_empty(folder)
     files = _add_drop_box(_list_files(artefacts, terms), drop_box)

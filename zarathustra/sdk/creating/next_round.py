@@ -114,7 +114,7 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     it. `options.holdout` is the share of the new data to hide, and the rest is added to the training data. In a raw
     table, the new categories of those rows get the next free codes.
 
-    Raises as `init_competition`.
+    Raises like `init_competition`.
     """
     files.require_empty(folder)
     if not last.artefacts.preprocessing:

@@ -51,7 +51,7 @@ MAX_HIDDEN_SEQUENCES: Final = 1_000  # enough for a tight bound; owner, entrants
 def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
     """Build a project whose test text is public. `tokenizer` is a Hugging Face `tokenizer.json`.
 
-    Raises Invalid(BAD_DATA) if the text is too short or too long, and as `load_tokens`.
+    Raises Invalid(BAD_DATA) if the text is too short or too long, and like `load_tokens`.
     """
     text = load_tokens(corpus, tokenizer)
     fitted = _choose_length(text, 1, sequences=MIN_ROUNDS * SAMPLES[0])
@@ -76,7 +76,7 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
 
 
 def build_text_parts(corpus: Path, options: Options) -> Parts:
-    """Build a competition whose test set is the end of the text. Raises as `build_text_start`."""
+    """Build a competition whose test set is the end of the text. Raises like `build_text_start`."""
     if options.model is not None:
         raise Invalid(Reason.BAD_SETTING, "--model is for tables and images; a text has a fixed architecture")
     if options.group or options.time or options.metric or options.target or options.dropped or options.has_classes:

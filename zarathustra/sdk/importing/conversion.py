@@ -102,7 +102,7 @@ def describe_model(model: Any, *, example: Any = None) -> Signature:
 
 @contextmanager
 def _quietly() -> Iterator[None]:
-    """Silence the libraries, which warn about the unusual rows of the self-check."""
+    """Silence the libraries, which warn about the unusual test rows used for verification."""
     with warnings.catch_warnings(action="ignore"), np.errstate(all="ignore"):
         yield
 

@@ -72,7 +72,7 @@ class LocalProject:
 async def publish_folder(client: Client, folder: Path, *, test_set: Path | None = None) -> ProjectId:
     """Check and publish the project in a folder. If an earlier call or command was interrupted, this finishes it.
 
-    `test_set` is the hidden test set, if it is not next to the folder. Raises as the steps below and `publish_project`.
+    `test_set` is the hidden test set, if it is not next to the folder. Raises like its steps and `publish_project`.
     """
     project = await fit_to_network(client.reader, load_project(folder, test_set))
     payment = open_project_payment(client.reader.deployment, client.address, project)

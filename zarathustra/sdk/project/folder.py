@@ -62,7 +62,7 @@ def load_artefacts(folder: Path) -> Artefacts:
 
 
 def load_terms(folder: Path, limits: MarketLimits) -> Terms:
-    """Return the terms in an owner's folder. Raises as `files.read_text` and `terms.parse_terms`."""
+    """Return the terms in an owner's folder. Raises like `files.read_text` and `terms.parse_terms`."""
     return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits)
 
 

@@ -11,7 +11,7 @@ from zarathustra.store.cid import parse_cid
 
 
 async def fetch_preprocessing(reader: Reader, project_id: ProjectId) -> bytes:
-    """Return a project's preprocessing file; empty if it has none. Raises as `ArtefactReader.fetch`."""
+    """Return a project's preprocessing file; empty if it has none. Raises like `ArtefactReader.fetch`."""
     cid = await fetch_metadata_cid(reader, project_id, await reader.market.fetch_project(project_id))
     return await fetch_linked_preprocessing(reader, await reader.artefacts.fetch(cid, max_bytes=MAX_METADATA_BYTES))
 

@@ -104,5 +104,5 @@ async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project
 
 
 async def load_metadata(reader: Reader, cid: Cid) -> Metadata:
-    """Return the metadata that `cid` names. Raises as `ArtefactReader.fetch` and `parse_metadata`."""
+    """Return the metadata that `cid` names. Raises like `ArtefactReader.fetch` and `parse_metadata`."""
     return parse_metadata(await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES))

@@ -46,7 +46,7 @@ def load_table(
     In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
 
     `dropped` columns are left out before they are parsed. `texts` are read as text whatever they hold. `kept` columns
-    are read even if they are the index of pandas. Raises Invalid(BAD_DATA) with the cause, and as `files.read_file`.
+    are read even if they are the index of pandas. Raises Invalid(BAD_DATA) with the cause, and like `files.read_file`.
     """
     if isinstance(path, Path) and is_image_folder(path):
         if dropped:
@@ -65,7 +65,7 @@ def load_rows(
     """Read the columns named in `kinds` for prediction, in the form of `Table.columns`. Every row is kept, in order.
 
     `source` is a path, a mapping of columns, a pandas DataFrame or an Arrow table. `decimal` and `dates` are those of
-    the training `Table`; they apply where the source is ambiguous. Raises as `load_table`.
+    the training `Table`; they apply where the source is ambiguous. Raises like `load_table`.
     """
     with _explain_damage(source):
         raw = _read(source, Request(list(kinds), is_training=False))

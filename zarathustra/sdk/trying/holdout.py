@@ -69,7 +69,7 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
 
 
 def _load(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
-    """Return the evaluator with the test set's rows. Unlike `prepare_evaluator`, this refuses the training file."""
+    """Return the evaluator with the test set's rows. Unlike `prepare_evaluator`, this rejects the training file."""
     evaluator = parse_evaluator(raw, architecture.engine)
     if evaluator.holdout is None or evaluator.data is None:
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")

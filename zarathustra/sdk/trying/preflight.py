@@ -152,8 +152,8 @@ async def try_competition(
 ) -> CompetitionPreflight:
     """Score the baseline as operators will: on the training rows after publishing, and later on the test set.
 
-    No other model sees the test set, so an owner learns as little about it as possible. Raises as `score_test_set` and
-    `validate_attempt_blocks`, and Invalid if the baseline has no score on the training rows.
+    No other model sees the test set, so an owner learns as little about it as possible. Raises like `score_test_set`
+    and `validate_attempt_blocks`, and Invalid if the baseline has no score on the training rows.
     """
     started = time.monotonic()
     (scores,) = await score_test_set(artefacts, test_set)

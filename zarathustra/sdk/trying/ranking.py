@@ -49,7 +49,7 @@ class Reversal:
 def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:
     """Return a significant reversal; None if there is none, or if the project is not one that this can test.
 
-    It tests one output on augmented public rows of up to MAX_COLUMNS numbers. Raises as `prepare_evaluator`.
+    It tests one output on augmented public rows of up to MAX_COLUMNS numbers. Raises like `prepare_evaluator`.
     """
     if not artefacts.data or is_python(artefacts.evaluator):
         return None

@@ -194,7 +194,7 @@ async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tup
 
 
 async def evaluate_jailed(request: EvaluateRequest) -> EvaluateResult:
-    """Evaluate as an operator does. Raises as `require_torch`, and Retry(SANDBOX_UNAVAILABLE)."""
+    """Evaluate as an operator does. Raises like `require_torch`, and Retry(SANDBOX_UNAVAILABLE)."""
     require_torch(request.architecture)
     async with Scorer() as scorer:
         return await evaluate(scorer.score, request, await scorer.start(request.architecture))

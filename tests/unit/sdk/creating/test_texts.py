@@ -62,8 +62,8 @@ def test_build_text_start__tokenizer__travels_with_the_data(tmp_path: Path) -> N
     ("text", "rules", "reason", "message"),
     [
         (TEXT[:4000], None, Reason.BAD_DATA, "too short"),
-        (TEXT, '{"model_max_length": 512}', Reason.BAD_DATA, "no tokenizer.json"),
-        (TEXT, b"\x0a\x0esentencepiece\xff", Reason.BAD_DATA, "no tokenizer.json"),
+        (TEXT, '{"model_max_length": 512}', Reason.BAD_DATA, "not a tokenizer.json"),
+        (TEXT, b"\x0a\x0esentencepiece\xff", Reason.BAD_DATA, "not a tokenizer.json"),
     ],
     ids=["short", "settings", "sentencepiece"],
 )

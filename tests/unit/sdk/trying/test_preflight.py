@@ -144,6 +144,6 @@ async def test_try__evaluator_never_ends__says_so_before_anybody_pays() -> None:
         parse_parameters(job.parameters, TENSORS)
         raise Retry(Reason.TIMEOUT, "the evaluator used up its processor time")
 
-    with pytest.raises(Invalid, match="used up its processor time: operators give") as caught:
+    with pytest.raises(Invalid, match="used up its processor time: operators have the same limits") as caught:
         await try_with(run)
     assert caught.value.reason is Reason.TIMEOUT

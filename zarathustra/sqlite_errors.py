@@ -1,4 +1,4 @@
-"""What SQLite says when the disk does not take a page: no room, or a quota or limit that only the system knows."""
+"""Recognizes the SQLite errors that a full disk, a quota or a file size limit causes."""
 
 import sqlite3
 from collections.abc import Iterator
@@ -8,12 +8,12 @@ from typing import Final
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 
-_NO_ROOM: Final = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR})
+_DISK_FULL_CODES: Final = frozenset({sqlite3.SQLITE_FULL, sqlite3.SQLITE_IOERR})
 
 
 @contextmanager
 def noticing_full_disk(file: str) -> Iterator[None]:
-    """Turn SQLite's errors of a full disk into Retry(STORE_FULL). What it was about to write is undone."""
+    """Convert SQLite's disk-full errors into Retry(STORE_FULL). The failed write is rolled back."""
     try:
         yield
     except sqlite3.OperationalError as error:
@@ -23,6 +23,6 @@ def noticing_full_disk(file: str) -> Iterator[None]:
 
 
 def is_full(error: BaseException | None) -> bool:
-    """Return whether this is SQLite's error of a full disk."""
+    """Return whether an exception is SQLite's disk-full or I/O error."""
     # The higher bits of the code say which call failed.
-    return isinstance(error, sqlite3.OperationalError) and error.sqlite_errorcode & 0xFF in _NO_ROOM
+    return isinstance(error, sqlite3.OperationalError) and error.sqlite_errorcode & 0xFF in _DISK_FULL_CODES

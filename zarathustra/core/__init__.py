@@ -1,1 +1,1 @@
-"""Pure decisions: values in, values out. No clock, randomness, environment, logging or I/O."""
+"""The protocol's types and decisions, as pure functions with no clock, randomness, environment, logging or I/O."""

@@ -1,4 +1,4 @@
-"""A mapping that forgets its oldest entries: what strangers cause to be remembered has a bound."""
+"""A size-limited dict, so that untrusted input cannot make a cache grow without bound."""
 
 from collections import OrderedDict
 from typing import TypeVar
@@ -8,7 +8,7 @@ V = TypeVar("V")
 
 
 class BoundedDict(OrderedDict[K, V]):
-    """Holds at most `limit` entries, those that were added last. To set a key again does not make it newer."""
+    """A dict of at most `limit` entries that evicts the oldest first. Updating a key does not refresh it."""
 
     def __init__(self, limit: int) -> None:
         super().__init__()

@@ -62,7 +62,7 @@ class Competition:
 
     @property
     def is_released(self) -> bool:
-        """Whether the test set has been named on chain."""
+        """Whether the owner has released the test set on chain."""
         return self.claims_until != 0
 
 
@@ -70,7 +70,7 @@ NO_COMPETITION: Final = Competition(Phase.NONE, ZERO32, ZERO32, 0, 0, 0, 0, 0, 0
 
 
 class Periods(NamedTuple):
-    """Seconds from the deadline to the earliest release, for making claims, and for one claimant's turn."""
+    """A competition's periods in seconds: from deadline to earliest release, for claims, and per claimant's turn."""
 
     release_delay: int
     claim_time: int
@@ -78,7 +78,7 @@ class Periods(NamedTuple):
 
 
 class Registration(NamedTuple):
-    """When a commitment was registered, and the number of its claim. Each is zero if there is none."""
+    """The time at which a commitment was registered, and the number of its claim. Each is zero if absent."""
 
     registered_at: int
     number: int
@@ -86,7 +86,7 @@ class Registration(NamedTuple):
 
 @dataclass(frozen=True)
 class Claim:
-    """An entrant's bonded claim that its model beats the baseline by at least `gain`. `bond` is what is left of it."""
+    """An entrant's bonded claim that its model beats the baseline by at least `gain`. `bond` is the remaining bond."""
 
     author: Address
     bond: Wei

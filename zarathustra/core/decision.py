@@ -1,4 +1,4 @@
-"""An attester's answer to a performer's proposal: no vote, approve, reject with a reason, or abstain."""
+"""Decides how an attester responds to a performer's proposal: ignore it, approve, reject or abstain."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -23,7 +23,7 @@ class Answer(StrEnum):
 
 @dataclass(frozen=True)
 class Decision:
-    """An answer, with its reason unless it approves."""
+    """An attester's decision on a proposal. Rejections and abstentions carry a reason."""
 
     answer: Answer
     reason: Reason | None = None
@@ -39,11 +39,11 @@ APPROVAL = Decision(Answer.APPROVE)
 def check_proposal(
     evaluation: Evaluation, task: Task, operators: OperatorSet, *, seed: Seed, block: BlockNumber
 ) -> None:
-    """Raise Invalid unless an attester may vote: open task, effective attempt, its performer, the right input.
+    """Raise Invalid unless the task is open and the proposal has the current attempt, performer and input.
 
-    A proposal that fails here gets no vote, not even a rejection. No certificate over a wrong performer or input can
-    be posted. And if a reorganisation of the seed block makes the input right later, the vote log would already hold
-    the operator's one vote on that input.
+    A proposal that fails this check gets no vote, not even a rejection. A certificate for the wrong performer or input
+    could not be posted anyway. And if a reorg of the seed block later made that input correct, the slashing-protection
+    database would already hold the operator's only vote on it.
     """
     if task.status is not TaskStatus.OPEN:
         raise Invalid(Reason.TASK_CLOSED, "task is final", status=task.status.name)
@@ -56,7 +56,7 @@ def check_proposal(
 
 
 def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, seed: Seed) -> None:
-    """Raise Invalid unless the proposal is by its attempt's performer and for the task's input."""
+    """Raise Invalid unless the proposal comes from its attempt's performer and has the task's input hash."""
     performer = performer_of(operators.operators, seed, evaluation.attempt)
     if performer.operator_id != evaluation.performer:
         raise Invalid(Reason.WRONG_PERFORMER, "not this attempt's performer", sent=evaluation.performer.hex())
@@ -65,14 +65,14 @@ def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, se
 
 
 def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = True) -> Decision:
-    """Compare the performer's scores with the attester's own.
+    """Compare the performer's scores with the attester's own, and approve, reject or abstain.
 
-    A rejection can get the performer slashed, so an attester rejects only what every honest machine must find wrong:
-    another result of an evaluation that `is_exact`, bit-exact by construction. On any other mismatch it abstains:
+    A rejection can get the performer slashed, so an attester rejects only a result that every honest machine must find
+    wrong: a mismatch in a bit-exact evaluation (`is_exact`). It abstains on any other mismatch, including:
 
-    - UNAVAILABLE or UNFINISHED on one side only: that depends on the operator and the time.
-    - EVALUATOR_FAILED on one side only: a release refuses every format, engine, op, metric or key that it does not
-      know, and cannot tell it from a malformed one. The other side may run a later release.
+    - UNAVAILABLE or UNFINISHED on one side only, which depends on the operator and on timing.
+    - EVALUATOR_FAILED on one side only. A release cannot tell an unknown format, engine, op, metric or key from a
+      malformed one, and the other side may run a newer release.
     """
     if theirs.code is Code.UNFINISHED:
         return APPROVAL if ours.code is Code.UNFINISHED else Decision(Answer.ABSTAIN, Reason.TIMEOUT)
@@ -88,5 +88,8 @@ def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = Tru
 
 
 def compute_proof(operator: OperatorId, evaluation_hash: bytes, losses_digest: bytes) -> bytes:
-    """Return an attester's evaluation proof: only an evaluation yields the digest, and another's proof does not fit."""
+    """Return an attester's proof that it ran the evaluation itself.
+
+    The losses digest is known only from evaluating, and the operator id prevents copying another attester's proof.
+    """
     return keccak(PROOF_TAG + operator + evaluation_hash + losses_digest)

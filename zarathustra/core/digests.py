@@ -1,12 +1,12 @@
-"""The hashes that Python and the contracts must compute to the same bytes, one function for each.
+"""Hashes that Python and the contracts must compute identically: EIP-712 digests and identifiers.
 
-`contracts/src/libraries/Digests.sol` has the same functions in Solidity, except Envelope, which only Python needs.
-`tests/golden/digests.json` holds both to the same bytes. There are two families:
+`contracts/src/libraries/Digests.sol` has the same functions in Solidity, except for Envelope, which only Python needs.
+Both are tested against `tests/golden/digests.json`. There are two families:
 
     signed      keccak(0x19 ‖ 0x01 ‖ domain separator ‖ struct hash)        EIP-712
-    identifiers keccak(type hash ‖ words), one 32-byte word per field, texts and CIDs as their keccak
+    identifiers keccak(type hash ‖ words), one 32-byte word per field, strings and CIDs as their keccak
 
-CIDs are hashed as the UTF-8 bytes of their canonical text, because that is what the contract stores.
+CIDs are hashed as the UTF-8 bytes of their canonical string, because that is what the contract stores.
 """
 
 from dataclasses import dataclass
@@ -59,7 +59,7 @@ COMMITMENT_TYPE = (
     "string parametersCid,bytes32 salt)"
 )
 
-# The types of one-word fields: their bytes, or their least and largest value.
+# The ABI types of one-word fields, with their length in bytes or their range of values.
 WORD_LENGTH = 32
 LENGTHS = {"bytes32": 32, "address": 20}
 RANGES = {"bool": (0, 1), "int64": (-(2**63), 2**63 - 1)}
@@ -70,9 +70,9 @@ EIP2537_G1_LENGTH = 128  # x ‖ y, each 16 zero bytes and 48 bytes big-endian
 
 @dataclass(frozen=True)
 class Domain:
-    """The scope in which a signature is valid: one contract on one chain.
+    """An EIP-712 signing domain: one contract on one chain.
 
-    `verifying_contract` is AttestationCenter, except for KeyPossession and SigningConsent: there it is AvsGovernance.
+    `verifying_contract` is AttestationCenter, except for KeyPossession and SigningConsent, which use AvsGovernance.
     """
 
     chain_id: int
@@ -85,7 +85,7 @@ class Domain:
 
 @dataclass(frozen=True)
 class TaskInput:
-    """All data that decides what a task evaluates, except the seed; fixed on chain when the task opens."""
+    """The inputs of a task's evaluation, except the seed. They are fixed on chain when the task opens."""
 
     task_id: TaskId
     architecture_cid: Cid
@@ -93,10 +93,10 @@ class TaskInput:
     champion_cid: Cid
     challenger_cid: Cid
     rounds: int
-    k: int  # tasks that the project opened before this one, without the baseline's
+    k: int  # number of tasks that the project opened before this one, excluding the baseline's
     alpha_ppm: Ppm
     tolerance: Micro
-    data: bytes = b""  # 32 bytes that the project's gate named for the challenger; empty without a gate
+    data: bytes = b""  # 32-byte id of the data that the project's gate contract set; empty without a gate
 
     def __post_init__(self) -> None:
         validate_length("task_id", self.task_id, 32)
@@ -118,7 +118,7 @@ def evaluation_digest(domain: Domain, evaluation: Evaluation) -> Digest:
 
 
 def evaluation_hash(evaluation: Evaluation) -> bytes:
-    """Return the EIP-712 struct hash of an evaluation. It has no domain; a vote names its evaluation by it."""
+    """Return the EIP-712 struct hash of an evaluation, without a domain. Votes refer to evaluations by this hash."""
     return hash_struct(
         EVALUATION_TYPE,
         evaluation.task_id,
@@ -142,27 +142,28 @@ def vote_digest(domain: Domain, vote: Vote) -> Digest:
 def possession_digest(domain: Domain, owner: Address, operator: OperatorId, key_hash: bytes) -> Digest:
     """Return the digest that a new operator signs with its BLS key (proof of possession).
 
-    It binds the key to the operator's owner and to the signing address. Without the binding a stranger could register
-    with a copied proof. `domain` is AvsGovernance's.
+    The digest binds the key to the operator's owner and signing address, so that an attacker cannot register with a
+    copied proof. `domain` is that of AvsGovernance.
     """
     return _typed_data_digest(domain, hash_struct(POSSESSION_TYPE, owner, operator, key_hash))
 
 
 def consent_digest(domain: Domain, owner: Address, key_hash: bytes) -> Digest:
-    """Return the digest that a signing key signs (ECDSA): it consents to serve this owner with this BLS key.
+    """Return the digest with which a signing key (ECDSA) consents to being registered by this owner and BLS key.
 
-    Without it, anyone could register an announced signing address and lock it out. `domain` is AvsGovernance's.
+    Without the consent, anyone could register a known signing address and lock it out. `domain` is that of
+    AvsGovernance.
     """
     return _typed_data_digest(domain, hash_struct(CONSENT_TYPE, owner, key_hash))
 
 
 def entry_digest(domain: Domain, committed: bytes, payer: Address) -> Digest:
-    """Return what an author signs (ECDSA) to let `payer` enter its commitment. `domain` is ModelSubmission's."""
+    """Return the digest that a contributor signs (ECDSA) to let `payer` submit its commitment to ModelSubmission."""
     return _typed_data_digest(domain, hash_struct(ENTRY_TYPE, committed, payer))
 
 
 def reveal_digest(domain: Domain, committed: bytes, index: SubmissionIndex) -> Digest:
-    """Return what a contributor signs (ECDSA) to let anyone reveal its submission. `domain` is ModelSubmission's."""
+    """Return the digest that a contributor signs (ECDSA) to let anyone reveal its submission in ModelSubmission."""
     return _typed_data_digest(domain, hash_struct(REVEAL_TYPE, committed, index))
 
 
@@ -177,17 +178,17 @@ def envelope_digest(domain: Domain, topic: str, payload_hash: bytes, operator: O
     return _typed_data_digest(domain, hash_struct(ENVELOPE_TYPE, _hash_topic(topic), payload_hash, operator))
 
 
-@lru_cache(maxsize=16)  # there are fewer topics
+@lru_cache(maxsize=16)  # more than there are topics
 def _hash_topic(topic: str) -> bytes:
     return keccak(topic.encode())
 
 
 def payload_hash(value: bytes) -> bytes:
-    """Return keccak of a record's value bytes exactly as sent, so that they can be checked before they are decoded."""
+    """Return keccak of a Kafka record's raw value, so that its signature can be verified before it is decoded."""
     return keccak(value)
 
 
-@lru_cache(maxsize=8)  # one process signs and verifies for two contracts; it is most of the work of a digest
+@lru_cache(maxsize=8)  # this is most of a digest's cost, and a process uses only two domains
 def domain_separator(chain_id: int, verifying_contract: Address) -> bytes:
     """Return the EIP-712 domain separator of one contract on one chain."""
     name, version = keccak(DOMAIN_NAME.encode()), keccak(DOMAIN_VERSION.encode())
@@ -204,25 +205,25 @@ def task_id(
     submission_index: SubmissionIndex,
     opening: int,
 ) -> TaskId:
-    """Return the id of a submission's task. `opening` is 0 for its first task, 1 for the second, after an expiry."""
+    """Return the id of a submission's task. `opening` is 0 for the first task, and 1 for the retry after an expiry."""
     return TaskId(hash_struct(TASK_TYPE, chain_id, model_submission, project_id, submission_index, opening))
 
 
 def input_root(task: TaskId, *, terms: bytes, champion: bytes, challenger: bytes, k: int) -> bytes:
-    """Return the hash of a task's input without the seed; the event TaskOpened carries it.
+    """Return the hash of a task's input without the seed, as emitted in the TaskOpened event.
 
-    `champion` and `challenger`: `cid_hash` of the parameters, but `terms` for the baseline.
+    `champion` and `challenger` are the `cid_hash` of the model's weights, or `terms` for the baseline.
     """
     return hash_struct(INPUT_TYPE, task, terms, champion, challenger, k)
 
 
 def input_root_with_data(root: bytes, data: bytes) -> bytes:
-    """Return the hash that replaces `input_root` where a project's gate named the data."""
+    """Return the input root of a task whose project has a gate contract that sets the evaluation data."""
     return hash_struct(INPUT_WITH_DATA_TYPE, root, data)
 
 
 def terms_hash(params: ProjectParams) -> bytes:
-    """Return the hash of what all tasks of a project have in common. It stands for the baseline too."""
+    """Return the hash of the terms that all tasks of a project share. It also identifies the baseline model."""
     cids = map(cid_hash, (params.architecture_cid, params.parameters_cid, params.evaluator_cid))
     return hash_struct(TERMS_TYPE, *cids, params.rounds, params.alpha_ppm, params.tolerance)
 
@@ -247,7 +248,7 @@ def commitment(
     parameters_cid: Cid,
     salt: bytes,
 ) -> bytes:
-    """Return a contributor's commitment. It covers the contributor's address, so a copy cannot be revealed."""
+    """Return the commitment to a submission. It includes the contributor's address, so a copy cannot be revealed."""
     place = (chain_id, model_submission, project_id)
     return hash_struct(COMMITMENT_TYPE, *place, contributor, cid_hash(parameters_cid), salt)
 
@@ -258,7 +259,7 @@ def report_hash(report_cid: Cid) -> bytes:
 
 
 def cid_hash(cid: Cid) -> bytes:
-    """Return keccak of a CID's canonical text."""
+    """Return keccak of a CID's canonical string."""
     return keccak(cid.encode())
 
 
@@ -271,7 +272,7 @@ def _typed_data_digest(domain: Domain, struct_hash: bytes) -> Digest:
 
 
 def hash_struct(struct: str, *values: bytes | int) -> bytes:
-    """Return `keccak(abi.encode(typeHash, …))` for the type text and its fields. Give texts as their hashes.
+    """Return `keccak(abi.encode(typeHash, …))` for a struct's type string and fields. Pass strings as hashes.
 
     Raises Invalid if a value does not fit its type.
     """
@@ -283,16 +284,16 @@ def hash_struct(struct: str, *values: bytes | int) -> bytes:
 
 @cache
 def _parse_type(struct: str) -> tuple[bytes, tuple[str, ...]]:
-    """Return the hash of a type text, and the type of each field's word."""
+    """Return the type hash of a struct's type string, and the ABI type in which each field is encoded."""
     fields = struct[struct.index("(") + 1 : -1].split(",")
     names = (field.partition(" ")[0] for field in fields)
     return keccak(struct.encode()), tuple("bytes32" if name == "string" else name for name in names)
 
 
 def _encode_word(abi_type: str, value: bytes | int) -> bytes:
-    """Encode as eth_abi does, which takes much longer: an aggregator hashes each vote of each operator."""
+    """ABI-encode one value as a 32-byte word. eth_abi is too slow for an aggregator that hashes every vote."""
     if isinstance(value, bytes):
-        # What is too short would be padded: two different values would then share one hash.
+        # A short value would be padded, and two different values would then have the same hash.
         validate_length(abi_type, value, LENGTHS[abi_type])
         return value.rjust(WORD_LENGTH, b"\0")
     validate_range(abi_type, value, *RANGES[abi_type])

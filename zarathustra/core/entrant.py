@@ -1,4 +1,4 @@
-"""An entrant's stage in a competition, which decides what its client does next."""
+"""Works out an entrant's stage in a competition, which determines what its client does next."""
 
 from collections.abc import Sequence
 from enum import StrEnum
@@ -13,7 +13,7 @@ MAX_BETTER_CLAIMS: Final = 20
 
 
 class Stage(StrEnum):
-    """Where one account stands in one competition. The values appear in `--json` output."""
+    """The stage of one account in one competition. The values appear in `--json` output."""
 
     UNREGISTERED = "unregistered"  # a ticket exists, but its registration is not on chain yet
     REGISTERED = "registered"  # waiting for the test set
@@ -25,7 +25,7 @@ class Stage(StrEnum):
     REFUNDABLE = "refundable"
 
     WON = "won"
-    OUTRANKED = "outranked"  # a better claim won, or so many stand that claiming is pointless
+    OUTRANKED = "outranked"  # a better claim won, or there are too many better claims
     NO_GAIN = "no_gain"  # no model provably beats the baseline
     FAILED = "failed"  # the claim was false, or its author missed the turn
     MISSED = "missed"  # the deadline or the claim period passed
@@ -42,7 +42,7 @@ class Stage(StrEnum):
 
 
 def find_stage_without_claim(competition: Competition, *, has_registered: bool, has_unregistered: bool) -> Stage:
-    """Return the stage of an entrant who has made no claim, from which of its models are registered."""
+    """Return the stage of an entrant that has made no claim, based on whether its models are registered."""
     if competition.phase is Phase.REGISTRATION:
         return Stage.UNREGISTERED if has_unregistered else Stage.REGISTERED
     if not has_registered:
@@ -55,7 +55,7 @@ def find_stage_without_claim(competition: Competition, *, has_registered: bool, 
 
 
 def find_stage_of_claim(competition: Competition, number: int, claim: Claim, *, is_unrevealed: bool) -> Stage:
-    """Return the stage of a claim. `is_unrevealed` says that the submission in the market still awaits its reveal."""
+    """Return the stage of an entrant that has made a claim. `is_unrevealed` means that its submission is hidden."""
     if claim.status is ClaimStatus.STANDING and not competition.phase.is_over:
         if competition.best != number or competition.phase is Phase.CLAIMS:
             return Stage.CLAIMED

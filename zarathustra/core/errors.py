@@ -1,10 +1,13 @@
-"""Errors, by the reaction that they need.
+"""Exception classes, distinguished by how the caller should react.
 
-`Retry`: the cause can pass (a node is down, a block is not there yet). The map loop puts the record back, and
-dead-letters it after the last delivery attempt; the aggregator's fold waits. `TooEarly` is a Retry that is no failure.
-`Invalid`: the input is wrong and stays wrong; the record is dead-lettered at once. `Unknown` is an Invalid that a later
-release may have sent: where only our own services write, it is left out and counted.
-Any other exception is a bug: the service stops and a person must look.
+- `Retry`: a temporary failure, such as a node that is down or a block that has not arrived. The consumer loop requeues
+  the record and dead-letters it after the last delivery attempt. The aggregator waits instead.
+- `TooEarly`: a Retry that does not count as a failure.
+- `Invalid`: the input is wrong and will stay wrong. The record is dead-lettered at once.
+- `Unknown`: an Invalid that a newer release may have sent. On topics that only our own services write, the record is
+  skipped and counted.
+
+Any other exception is a bug and stops the service.
 """
 
 from zarathustra.core.reasons import Reason
@@ -31,7 +34,7 @@ class ZarathustraError(Exception):
 
 
 def escape(text: str) -> str:
-    """Return a text with codes for what a terminal would obey and not show: strangers' words may be in it."""
+    """Escape non-printable characters, so that untrusted text cannot send control codes to a terminal."""
     return "".join(one if one.isprintable() else ascii(one)[1:-1] for one in text)
 
 
@@ -40,9 +43,9 @@ class Retry(ZarathustraError):  # noqa: N818  (named for what the reader should 
 
 
 class TooEarly(Retry):
-    """Nothing failed: the input came before its time. It is handled again, and that counts as no failure.
+    """The input arrived too early and should be retried, without counting as a failure.
 
-    The raiser bounds how often: it raises Invalid once the time is over.
+    The code that raises this limits the retries, by raising Invalid once its deadline has passed.
     """
 
 
@@ -51,4 +54,4 @@ class Invalid(ZarathustraError):  # noqa: N818
 
 
 class Unknown(Invalid):
-    """A well-formed input of a kind that this release does not know: a later one may have brought it."""
+    """The input is well-formed, but of a type that this release does not know. A newer release may have sent it."""

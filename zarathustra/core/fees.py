@@ -1,4 +1,4 @@
-"""The least evaluation fees for which an operator performs: its own choice, above what the contract demands."""
+"""An operator's own minimum evaluation fees, which can be higher than the contract's minimum."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -12,9 +12,9 @@ MAX_FEE = 2**96 - 1  # the largest fee that the contract stores
 
 @dataclass(frozen=True)
 class FeeFloors:
-    """The least fee by token, in the token's smallest unit; the zero address is the chain's coin.
+    """The minimum fee per token, in the token's smallest unit. The zero address stands for ETH.
 
-    A token that is not named has no floor.
+    Tokens that are not listed have no minimum.
     """
 
     by_token: Mapping[Address, Wei]
@@ -26,32 +26,32 @@ class FeeFloors:
 
     @property
     def is_set(self) -> bool:
-        """Whether any fee could be too low."""
+        """Whether any token has a minimum fee above zero."""
         return any(self.by_token.values())
 
     def accept(self, token: Address, fee: Wei) -> bool:
-        """Return whether the fee is not below the token's floor."""
+        """Return whether the fee is at least the token's minimum."""
         return fee >= self.by_token.get(token, 0)
 
     def weigh(self, token: Address, fee: Wei) -> float:
-        """Return how many times the least fee it is. A token that is not named may be worth nothing, and weighs 0."""
+        """Return the fee as a multiple of the token's minimum, or 0 for an unlisted token, which may be worthless."""
         return fee / max(1, self.by_token[token]) if token in self.by_token else 0.0
 
 
 def parse_floors(coin: int, tokens: Sequence[str]) -> FeeFloors:
-    """Build floors from a number of wei and texts such as `0x…=100`. Raises Invalid(BAD_SETTING)."""
+    """Build the minimum fees from an amount in wei and strings such as `0x…=100`. Raises Invalid(BAD_SETTING)."""
     try:
         pairs = [_parse_floor(text) for text in tokens]
         if len(dict(pairs)) < len(pairs):
-            raise ValueError("a token is named twice")
+            raise ValueError("a token is listed twice")
         return FeeFloors({**dict(pairs), ZERO_ADDRESS: Wei(coin)})
     except (ValueError, Invalid) as error:
-        raise Invalid(Reason.BAD_SETTING, "read least fees", error=str(error)) from error
+        raise Invalid(Reason.BAD_SETTING, "read minimum fees", error=str(error)) from error
 
 
 def _parse_floor(text: str) -> tuple[Address, Wei]:
     token, _, amount = text.partition("=")
     address = Address(bytes.fromhex(token.strip().removeprefix("0x")))
     if address == ZERO_ADDRESS:
-        raise ValueError("MIN_FEE is the coin's")
+        raise ValueError("use MIN_FEE for the minimum fee in ETH")
     return address, Wei(int(amount))

@@ -1,4 +1,4 @@
-"""Size limits that stores, messages and readers of artefacts share."""
+"""Artefact size limits shared by stores, messages and parsers."""
 
 MAX_ARTEFACT_BYTES = 288 * 1024 * 1024  # the largest artefact of any engine: 150 million parameters in 16 bits
-MAX_DATA_BYTES = 64 * 1024 * 1024  # a data set or a base, which a worker holds beside the largest model
+MAX_DATA_BYTES = 64 * 1024 * 1024  # a data set or base model, which a worker holds in addition to the model

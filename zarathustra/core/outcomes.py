@@ -1,16 +1,16 @@
-"""The code of an evaluation, and the outcome that a settled task gives its submission."""
+"""Enums for the result of an evaluation and the final outcome of a submission."""
 
 from enum import IntEnum
 from typing import Final
 
 
 class Code(IntEnum):
-    """The conclusion of an evaluation, `Evaluation.code` on chain. Append-only, shared with `contracts/src/types`."""
+    """The result code of an evaluation, `Evaluation.code` on chain. Append-only, shared with `contracts/src/types`."""
 
     NONE = 0  # never signed: an empty struct must not read as a valid evaluation
     VALID = 1
     INVALID = 2  # the challenger is at fault
-    UNAVAILABLE = 3  # the challenger's parameters cannot be fetched; all else can
+    UNAVAILABLE = 3  # only the challenger's weights cannot be fetched
     EVALUATOR_FAILED = 4  # champion, architecture or evaluator fails: the project owner is at fault
     UNFINISHED = 5  # no machine finished in time: no verdict on the model
 
@@ -30,4 +30,4 @@ class Outcome(IntEnum):
     UNREVEALED = 9
 
 
-SCORED: Final = frozenset({Outcome.IMPROVED, Outcome.NOT_IMPROVED, Outcome.WORSE})  # those whose numbers mean something
+SCORED: Final = frozenset({Outcome.IMPROVED, Outcome.NOT_IMPROVED, Outcome.WORSE})  # outcomes that have scores

@@ -20,11 +20,11 @@ from zarathustra.core.types import (
 )
 
 MAX_TASK_BLOCKS = 8_000  # seed delay and all attempts together; no project may have longer tasks
-FREE_TASKS = 2  # of one submission; further tasks must be prepaid
-MAX_TASKS = 255  # of one submission, free and prepaid together
-MAX_OPEN_BLOCKS = 15_768_000  # how long a project may take submissions
+FREE_TASKS = 2  # per submission; further tasks must be prepaid
+MAX_TASKS = 255  # per submission, free and prepaid together
+MAX_OPEN_BLOCKS = 15_768_000  # how long a project may accept submissions
 
-# Several markets can have the same operators. A project's number says which one it is in.
+# Several markets can share one set of operators. A project's id encodes its market.
 FIRST_MARKET = 0
 PROJECTS_OF_MARKET = 2**32  # market m counts its projects from m · 2³²
 MAX_PROJECT = ProjectId(256 * PROJECTS_OF_MARKET - 1)
@@ -36,7 +36,7 @@ def market_of(project_id: ProjectId) -> int:
 
 
 class ProjectStatus(IntEnum):
-    """Append-only, shared with `contracts/src/types`."""
+    """The lifecycle status of a project. Append-only, shared with `contracts/src/types`."""
 
     NONE = 0
     BASELINE = 1
@@ -47,7 +47,7 @@ class ProjectStatus(IntEnum):
 
 
 class SubmissionStatus(IntEnum):
-    """Append-only, shared with `contracts/src/types`."""
+    """The lifecycle status of a submission. Append-only, shared with `contracts/src/types`."""
 
     NONE = 0
     COMMITTED = 1
@@ -57,16 +57,22 @@ class SubmissionStatus(IntEnum):
 
 
 class Need(IntEnum):
-    """What the head of a project needs before its task can open. Append-only, shared with `contracts/src/types`."""
+    """The condition that a project's next submission is waiting for before its task can open.
+
+    Append-only, shared with `contracts/src/types`.
+    """
 
     NOTHING = 0
-    REVEAL = 1  # all else is there: its contributor's time runs
+    REVEAL = 1  # only the reveal is missing, and its deadline is running
     OPERATORS = 2  # too few operators
     DATA = 3  # the project's gate is closed
 
 
 class RewardRule(IntEnum):
-    """FIXED pays `max_reward`; LINEAR pays `min(max_reward, reward_rate × gain_lower_bound)`. Append-only."""
+    """How a winner's reward is computed. Append-only.
+
+    FIXED pays `max_reward`, and LINEAR pays `min(max_reward, reward_rate × gain_lower_bound)`.
+    """
 
     FIXED = 0
     LINEAR = 1
@@ -74,13 +80,13 @@ class RewardRule(IntEnum):
 
 @dataclass(frozen=True)
 class ProjectParams:
-    """The choices of a project owner when it publishes a project. Amounts in the token's units, windows in blocks."""
+    """The parameters with which an owner creates a project. Amounts are in token units, periods in blocks."""
 
     architecture_cid: Cid
     parameters_cid: Cid
     evaluator_cid: Cid
-    metadata_cid: Cid  # what the project says about itself; no part of a task's input
-    token: Address  # zero: the chain's coin
+    metadata_cid: Cid  # the project's name and description; not part of a task's input
+    token: Address  # the zero address means ETH
     pool: Wei  # pays rewards
     budget: Wei  # pays the evaluation fees that the owner owes
     reward_rule: RewardRule
@@ -103,7 +109,7 @@ class ProjectParams:
     owner_pays_misses: bool
 
     def __post_init__(self) -> None:
-        """Check only what the ABI cannot encode; the contract checks the rest and reverts with a named error."""
+        """Check that the values fit their ABI types. The contract validates the rest and reverts with a named error."""
         validate_length("token", self.token, 20)
         for name in ("pool", "budget", "max_reward", "reward_rate", "bond", "fee"):
             validate_range(name, getattr(self, name), 0, 2**96 - 1)
@@ -111,9 +117,10 @@ class ProjectParams:
 
 @dataclass(frozen=True)
 class Project:
-    """One project at one block. `head` is its first submission that is not final, `evaluated` its next task's k.
+    """A project's on-chain state at one block.
 
-    No commits are taken from block `open_until` on, which is earlier than `params.open_until` once it is closed.
+    `head` is its first submission that is not final, and `evaluated` is the `k` of its next task. Commits are rejected
+    from block `open_until` on, which is earlier than `params.open_until` if the owner closed the project.
     """
 
     status: ProjectStatus
@@ -132,12 +139,11 @@ class Project:
 
 @dataclass(frozen=True)
 class Submission:
-    """One submission at one block. `parameters_cid` is empty while it is hidden.
+    """A submission's on-chain state at one block. `parameters_cid` is empty until the reveal.
 
-    `task_id` is the task that ended it, and the scores are that task's: all zero until it is final.
-
-    `since` is the block of the commit; after the reveal, that of the reveal. `k` and `opening` describe its latest
-    task; `opening` counts from 1, and 0 means that none was opened.
+    `task_id` and the scores are those of the task that ended the submission, and are zero until it is final. `since` is
+    the block of the commit, or of the reveal once revealed. `k` and `opening` describe the latest task. `opening`
+    counts from 1, and 0 means that no task was opened.
     """
 
     status: SubmissionStatus

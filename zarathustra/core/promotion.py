@@ -1,7 +1,7 @@
-"""The statistics of promotion: from two models' integer scores and losses to a lower confidence bound of the gain.
+"""Computes the lower confidence bound of a challenger's gain over the champion, from integer scores and losses.
 
-Every function must give the same integers on every machine: sums are exact, and the rest uses only operations that a
-standard specifies to the last digit. libm is not specified.
+Every function must return the same integers on every machine. Sums are exact, and all other operations are specified to
+the last digit by a standard, which rules out libm.
 """
 
 from collections.abc import Sequence
@@ -24,28 +24,29 @@ from zarathustra.core.types import (
 if TYPE_CHECKING:
     from zarathustra.core.statistics.bets import Losses
 
-MIN_ROUNDS = 16  # the mean of fewer is far from normal, and their spread says little
+MIN_ROUNDS = 16  # with fewer, the mean is far from normal and the standard deviation is unreliable
 MAX_K = 2**32 - 1  # keeps the level α_k above 10⁻²⁶, where PRECISION still leaves 50 correct digits
 MAX_ALPHA_PPM = 499_999  # a level of 50 % or more gives no lower bound
 LEVEL = Decimal("0.001")  # one-sided, for every entry on a hidden test set, and by default with `evaluator/3`
 MIN_LEVEL = Decimal("1e-12")
-GAIN_TOLERANCE_FACTOR = 6  # the bound combines two means and a spread: each moves by at most the tolerance
+GAIN_TOLERANCE_FACTOR = 6  # the bound combines two means and a standard deviation, each within the tolerance
 
-BORDERLINE = 1000  # a capital within a thousandth of 1/level may fall on the other side on another machine
-MAX_LOSS_NANO = 1000 * 10**9  # a sample's loss cannot cost more than the worst score
-FAILED_ROUND = Micro(-(2**63))  # in place of a score; only for a job that skips failed rounds
-MAX_LOSSES = 2**22  # of one model, in all rounds: 32 MiB
+BORDERLINE = 1000  # an e-value within 0.1 % of the threshold may cross it on another machine
+MAX_LOSS_NANO = 1000 * 10**9  # a sample's loss cannot exceed the worst score
+FAILED_ROUND = Micro(-(2**63))  # placeholder score, only for jobs that skip failed rounds
+MAX_LOSSES = 2**22  # per model, over all rounds: 32 MiB
 
 
 @dataclass(frozen=True, eq=False)
 class ModelRun:
-    """What scoring one model gives.
+    """The result of scoring one model: a score per round and, if the metric allows, a loss per sample.
 
-    `losses` has one integer a sample, 10⁻⁹, round after round; None if the metric is a property of whole rounds.
-    `quantum` is the least difference that one sample makes to a round's score, or 0 if the losses say it. No sample can
-    lose more than `largest_loss`. `largest_difference` is what two models may differ by on a sample, or 0 for no limit.
-    With `is_jackknife`, the scores are the pseudo-values of a hidden test set's blocks. Without `losses`, `checksum`
-    has 64 bits that depend on the result of every sample.
+    - `losses` holds one integer per sample in units of 10⁻⁹, in round order. It is None if the metric is defined only
+      on whole rounds; `checksum` then holds 64 bits that depend on every sample's result.
+    - `quantum` is the smallest change that one sample can make to a round's score, or 0 if the losses show it.
+    - `largest_loss` bounds the loss of any sample.
+    - `largest_difference` caps the difference between two models on one sample, or is 0 for no cap.
+    - `is_jackknife` means that the scores are jackknife pseudo-values of the blocks of a hidden test set.
     """
 
     scores: tuple[Micro, ...]
@@ -70,12 +71,12 @@ class ModelRun:
 
 @dataclass(frozen=True)
 class Gain:
-    """The lower bound of a challenger's gain.
+    """The lower confidence bound of a challenger's gain over the champion.
 
-    `other_bound` differs from it only in a borderline case: then another honest machine may find this one instead.
-    `is_approximate` says that the bound assumes nearly normal rounds, because the metric has no loss a sample.
-    `is_limited` says that the bets saw differences of samples up to the evaluator's limit only.
-    `is_jackknife` says that it is the bound on a hidden test set, which is approximate too.
+    - `other_bound` differs from `lower_bound` only in a borderline case, where another honest machine may get it.
+    - `is_approximate` means that the bound assumes nearly normal round scores, as there are no per-sample losses.
+    - `is_limited` means that the betting test clipped per-sample differences at the evaluator's limit.
+    - `is_jackknife` means that the bound is for a hidden test set, which is also approximate.
     """
 
     lower_bound: Micro
@@ -87,9 +88,9 @@ class Gain:
 
 @dataclass(frozen=True)
 class Scores:
-    """The code and numbers of an evaluation that operators compare; the numbers are 0 unless `code` is VALID.
+    """The part of an evaluation that operators compare. The numbers are 0 unless `code` is VALID.
 
-    `other_bound` is `Gain.other_bound` of an own evaluation, and None for one that another operator claims.
+    `other_bound` is `Gain.other_bound` for our own evaluation, and None for another operator's.
     """
 
     code: Code
@@ -122,7 +123,7 @@ def scores_agree(ours: Scores, theirs: Scores, tolerance: int) -> bool:
 
 
 def mean_score(rounds: Sequence[Micro]) -> Micro:
-    """Return the exact mean of the rounds, rounded once, half to even."""
+    """Return the exact mean of the round scores, rounded half to even."""
     if not rounds:
         raise Invalid(Reason.BAD_SCORE, "a mean needs at least one round")
 
@@ -137,13 +138,12 @@ def compute_gain(
 ) -> Gain:
     """Return the one-sided lower confidence bound of the gain, challenger − champion.
 
-    `level` is an evaluator's constant significance level: the largest chance that this entry is falsely promoted.
-    Without one, a project's task number k has the level α_k = α · 6 / (π² (k+1)²). Those sum to α, so over all tries
-    the chance of one false promotion is at most α.
+    `level` is the evaluator's constant significance level: the maximum probability of falsely promoting this entry.
+    Without it, a project's task number k is tested at α_k = α · 6 / (π² (k+1)²). These levels sum to α, so the
+    probability of any false promotion in the project is at most α.
 
-    With losses, a positive bound must pass two tests: Student's t on the rounds, and the bets on single samples.
-
-    On a hidden test set the bound is `jackknife_lower_bound` alone, whatever k and α are.
+    If per-sample losses exist, a positive bound must pass two tests: Student's t-test on the rounds, and the betting
+    test on the samples. On a hidden test set, the bound is just `jackknife_lower_bound`, regardless of k and α.
     """
     if champion.is_jackknife:
         bound = jackknife_lower_bound(champion.scores, challenger.scores)
@@ -155,7 +155,7 @@ def compute_gain(
     if champion.losses is None or challenger.losses is None or champion.losses.size != challenger.losses.size:
         raise Invalid(Reason.BAD_SCORE, "losses are not paired")
 
-    # numpy, which only the evaluator loads
+    # Imported here because it needs numpy, which only the evaluator service loads.
     from zarathustra.core.statistics.bets import compute_best_capital, compute_best_limited_capital
 
     limit = champion.largest_difference
@@ -175,15 +175,15 @@ def compute_gain(
 def gain_lower_bound(
     *, champion: Sequence[Micro], challenger: Sequence[Micro], k: int, alpha_ppm: Ppm, quantum: Micro = Micro(0)
 ) -> Micro:
-    """Return the Student-t bound of the mean paired difference of the rounds at the level α_k, rounded down once.
+    """Return the Student-t lower bound of the mean paired difference of round scores at level α_k, rounded down.
 
-    The standard deviation counts as at least one `quantum`: rounds that happen to be equal prove nothing.
+    The standard deviation is taken to be at least `quantum`, because rounds that happen to be equal prove nothing.
     """
     return _compute_student_bound(champion, challenger, _compute_level(k, alpha_ppm), quantum)
 
 
 def jackknife_lower_bound(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
-    """Return the Student-t bound of the gain from two models' pseudo-values, at LEVEL."""
+    """Return the Student-t lower bound of the gain at LEVEL, from two models' jackknife pseudo-values."""
     return _compute_student_bound(champion, challenger, LEVEL, Micro(0))
 
 

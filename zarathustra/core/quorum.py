@@ -1,4 +1,4 @@
-"""The stake that decides a vote, in integers without division or rounding: the formulas of AttestationCenter."""
+"""Quorum checks in exact integer arithmetic, with the same formulas as the AttestationCenter contract."""
 
 from zarathustra.core.types import Bps, Wei
 
@@ -6,7 +6,7 @@ BPS = 10_000
 
 
 def is_approved(*, signed: Wei, total: Wei, quorum_bps: Bps) -> bool:
-    """Return whether strictly more stake than the quorum approved: "more than 66 %" at 6,600."""
+    """Return whether the approving stake strictly exceeds the quorum: more than 66 % at 6,600 basis points."""
     return signed * BPS > total * quorum_bps
 
 

@@ -1,10 +1,10 @@
-"""Which addresses a request may go to that a stranger, or a mistake, can lead elsewhere."""
+"""SSRF guard: restricts outgoing requests to public IP addresses."""
 
 from ipaddress import IPv6Address, ip_address
 
 
 def may_reach(host: str, *, may_be_local: bool) -> bool:
-    """Return whether `host` is a public address, or one of this machine if that is allowed. Names are not resolved."""
+    """Return whether `host` is a public IP address, or loopback if `may_be_local`. Host names are not resolved."""
     try:
         address = ip_address(host)
     except ValueError:

@@ -1,4 +1,7 @@
-"""The seed of each round, of a task's seed. Alone here: what an owner's code is forked from does not load Keccak."""
+"""Derives each round's seed from the task's seed.
+
+This is a separate module so that the process from which project owners' code is forked need not load Keccak.
+"""
 
 from zarathustra.core.keccak import keccak
 from zarathustra.core.types import Seed, validate_length

@@ -1,12 +1,12 @@
-"""A task as the contracts store it, its operator set, and what follows from both.
+"""Evaluation tasks and operator sets as the contracts store them, and the timing of a task's attempts.
 
-Blocks of a task, with A = attempt_blocks:
+A task's blocks, with A = attempt_blocks:
 
     opened        seed_block           +A               +2A        …       deadline = seed_block + max_attempts × A
       │ seed delay │   attempt 0        │   attempt 1    │                  │ expire
-                   (a rejected certificate starts the next attempt at once; without one it starts after A blocks)
+                   (a rejection starts the next attempt at once; otherwise it starts after A blocks)
 
-The deadline's block is the first that belongs to no attempt.
+The deadline is the first block that belongs to no attempt.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -48,7 +48,7 @@ class TaskStatus(IntEnum):
 
 @dataclass(frozen=True)
 class Task:
-    """One task, read at one block. `attempt` and `attempt_start` are as stored; see `effective_attempt`."""
+    """A task's on-chain state at one block. The stored `attempt` can be stale; see `effective_attempt`."""
 
     task_id: TaskId
     project_id: ProjectId
@@ -73,7 +73,7 @@ class Task:
 
 @dataclass(frozen=True)
 class Operator:
-    """One occupied slot of a sealed set."""
+    """A member of a sealed operator set, with its slot, stake and BLS public key."""
 
     slot: Slot
     operator_id: OperatorId
@@ -88,7 +88,7 @@ class Operator:
 
 @dataclass(frozen=True)
 class OperatorSet:
-    """One sealed version. It never changes, so it may be cached without limit. `operators` are in slot order."""
+    """One sealed version of the operator set, in slot order. It is immutable, so it can be cached forever."""
 
     version: SetVersion
     operators: tuple[Operator, ...]
@@ -110,12 +110,12 @@ class OperatorSet:
         return self._by_id.get(operator_id)
 
     def sum_stakes(self, operators: Iterable[OperatorId]) -> Wei:
-        """Return the stake of these operators together; who is not in this set has none."""
+        """Return the combined stake of these operators. Non-members count as zero."""
         return Wei(sum(map(self.stakes.get, operators, repeat(Wei(0)))))
 
 
 def effective_attempt(task: Task, block: BlockNumber) -> Attempt | None:
-    """Return the attempt in force at `block`, or None before the seed block and from the deadline on."""
+    """Return the attempt that is current at `block`, or None before the seed block and from the deadline on."""
     if block < task.seed_block or block >= task.deadline:
         return None
     elapsed = max(0, block - task.attempt_start) // task.attempt_blocks
@@ -123,7 +123,7 @@ def effective_attempt(task: Task, block: BlockNumber) -> Attempt | None:
 
 
 def is_next_attempt(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
-    """Return whether `attempt` follows the one in force at `block`, or is the first of a task before its seed block."""
+    """Return whether `attempt` is the next one to start at `block`. Before the seed block, that is the first one."""
     effective = effective_attempt(task, block)
     if effective is None:
         return block < task.seed_block and attempt == task.attempt
@@ -131,44 +131,44 @@ def is_next_attempt(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
 
 
 def attempt_begin(task: Task, attempt: Attempt) -> BlockNumber:
-    """Return the first block of an attempt that is not over, if no rejected certificate starts it sooner."""
+    """Return the first block of a current or future attempt, assuming that no rejection starts it sooner."""
     return BlockNumber(task.attempt_start + (attempt - task.attempt) * task.attempt_blocks)
 
 
 def attempt_end(task: Task, attempt: Attempt) -> BlockNumber:
-    """Return the last block of an attempt that is not over, if no rejected certificate ends it sooner."""
+    """Return the last block of a current or future attempt, assuming that no rejection ends it sooner."""
     end = task.attempt_start + (attempt - task.attempt + 1) * task.attempt_blocks - 1
     return BlockNumber(min(end, task.deadline - 1))
 
 
 def is_half_over(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
-    """Return whether the middle of an attempt is reached: a missing challenger may then be called UNAVAILABLE."""
+    """Return whether half of the attempt has passed, after which a missing challenger counts as UNAVAILABLE."""
     return 2 * block >= attempt_begin(task, attempt) + attempt_end(task, attempt)
 
 
 def is_last_time(task: Task, block: BlockNumber) -> bool:
-    """Return whether operators may say that nobody finished the task: until then, somebody may."""
+    """Return whether the task is within one attempt of its deadline, when operators may report UNFINISHED."""
     return block >= task.deadline - task.attempt_blocks
 
 
 def compute_length(task: Task) -> int:
-    """Return how many blocks all attempts of a task take together, if none is certified."""
+    """Return the number of blocks from a task's seed block to its deadline."""
     return max(1, task.deadline - task.seed_block)
 
 
 def next_look(final_since: BlockNumber, head: BlockNumber) -> BlockNumber:
-    """Return the block at which to read a final task again that was read at `head`.
+    """Return the block at which to poll a final task again, after polling it at `head`.
 
-    A reorganisation can undo what made it final, but less and less probably: so its age doubles from look to look.
+    A reorg can reopen the task, but that becomes less likely over time, so the interval doubles with each poll.
     """
     return BlockNumber(head + max(1, head - final_since))
 
 
 def performer_of(operators: Sequence[Operator], seed: Seed, attempt: Attempt) -> Operator:
-    """Return the one operator that may propose in an attempt: occupied slot number (seed + attempt) mod n."""
+    """Return the performer of an attempt: the operator at index (seed + attempt) mod n."""
     return operators[(int.from_bytes(seed, "big") + attempt) % len(operators)]
 
 
 def turn_of(operators: Sequence[Operator], block: BlockNumber, turn_blocks: int) -> Operator:
-    """Return the operator whose turn it is at `block`. Only its post earns the aggregator's share of the fee."""
+    """Return the operator whose turn it is to post certificates at `block`, and to earn the aggregator's fee share."""
     return operators[(block // turn_blocks) % len(operators)]

@@ -1,6 +1,6 @@
 """A contributor's decisions after the commit: when to upload and reveal, when to give up, and when to pay for a task.
 
-The rule for uploads is that a model leaves its machine only while it has a task, or while a reveal would get it one.
+A model is uploaded only while it has an evaluation task, or while a reveal would open one.
 """
 
 from dataclasses import dataclass
@@ -16,11 +16,11 @@ LAST_BLOCKS: Final = 5  # before the reveal deadline; a transaction may need tha
 
 @dataclass(frozen=True)
 class Turn:
-    """What the chain says about one submission.
+    """The on-chain state that tells a contributor whether it is time to reveal a submission.
 
-    `is_due` means that the market accepts its reveal now. `is_task_certain` is false only on contracts 0.1.0, which
-    accept a reveal anywhere in the queue and may cancel it later. `blocks_left` counts to the reveal deadline, and is
-    None while that clock is not running. `ahead` is the number of pending submissions before this one.
+    `is_due` means that the market accepts the reveal now. `is_task_certain` is false only on contracts 0.1.0, which
+    accept a reveal anywhere in the queue and may cancel it later. `blocks_left` counts down to the reveal deadline, and
+    is None while no deadline is running. `ahead` is the number of pending submissions before this one.
     """
 
     status: SubmissionStatus
@@ -31,12 +31,12 @@ class Turn:
 
     @property
     def must_reveal_first(self) -> bool:
-        """Whether the upload has to wait for the task, because the reveal might be too late or get none."""
+        """Whether to reveal before uploading, because the reveal might come too late or not open a task."""
         return not self.is_task_certain or (self.blocks_left is not None and self.blocks_left <= LAST_BLOCKS)
 
 
 class Action(Enum):
-    """The client's next step."""
+    """The next step that a contributor's client takes for a submission."""
 
     WAIT = auto()
     STOP_CLOCK = auto()  # the reveal clock runs although no task can open: `advance` resets it
@@ -46,7 +46,7 @@ class Action(Enum):
 
 
 class Plan(Enum):
-    """What to do with a model at its turn."""
+    """The choice between revealing a model and giving it up, when its turn comes."""
 
     REVEAL = auto()
     FORFEIT = auto()  # one fee, and the model stays private
@@ -65,10 +65,11 @@ def choose_action(turn: Turn) -> Action:
 
 
 def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, owner_pays_misses: bool) -> Plan:
-    """Return the plan for an overtaken model, from its local `outcome` and `chance` against the new champion.
+    """Decide whether to reveal a model after the champion changed, from its local `outcome` and `chance` to win.
 
-    A failure of the evaluator says nothing about the model. Without `forfeit`, both silence and a worse model cost the
-    whole bond, so the cheapest exit is a reveal: without the file for one fee, or with it if the owner pays for a miss.
+    An evaluator failure says nothing about the model. On contracts without `forfeit`, both a missed reveal and a worse
+    model cost the whole bond. The cheapest exit is then to reveal the CID without the file, for one fee, or with the
+    file if the owner pays the fee for a miss.
     """
     if chance != 0 or outcome in (Outcome.IMPROVED, Outcome.EVALUATOR_FAILED):
         return Plan.REVEAL
@@ -78,5 +79,5 @@ def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, ow
 
 
 def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei) -> int:
-    """Return how many further tasks a contributor pays for. By default their fees add up to at most the bond."""
+    """Return how many extra evaluation tasks a contributor will prepay. By default they cost at most the bond."""
     return bond // fee if requested is None else requested

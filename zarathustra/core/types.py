@@ -1,4 +1,4 @@
-"""Ids and units. Values hold bytes; hex is for input and output only. Dataclasses refuse invalid values."""
+"""Basic types for ids, units and evaluations. Ids are raw bytes; hex is used only for input and output."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -19,7 +19,7 @@ ProjectId = NewType("ProjectId", int)  # 1, 2, 3, …
 SubmissionIndex = NewType("SubmissionIndex", int)  # within its project; 0 is the owner's baseline
 Attempt = NewType("Attempt", int)  # within its task; 0, 1, …
 SetVersion = NewType("SetVersion", int)  # sealed operator sets; 1, 2, …
-Slot = NewType("Slot", int)  # an operator's place in a set; 0 … 127
+Slot = NewType("Slot", int)  # an operator's index in a set; 0 … 127
 Cid = NewType("Cid", str)  # canonical text: CIDv1 base32
 Wei = NewType("Wei", int)
 Bps = NewType("Bps", int)  # 1/10,000
@@ -38,7 +38,7 @@ ZERO_ADDRESS = Address(bytes(20))
 
 
 class Topic(StrEnum):
-    """The topics of `proto/topics.yaml`."""
+    """The Kafka topics, as listed in `proto/topics.yaml`."""
 
     CHAIN_EVENTS = "chain-events.v1"
     EVALUATIONS = "evaluations.v1"
@@ -61,7 +61,7 @@ def validate_range(name: str, value: int, low: int, high: int) -> None:
 
 @dataclass(frozen=True)
 class Evaluation:
-    """A performer's claim in one attempt: the EIP-712 struct of `docs/protocol.md` §2, field for field."""
+    """A performer's evaluation result for one attempt. It mirrors the EIP-712 struct in `docs/protocol.md`."""
 
     task_id: TaskId
     attempt: Attempt
@@ -82,5 +82,5 @@ class Evaluation:
         validate_range("code", self.code, Code.VALID, Code.UNFINISHED)
         for name in ("champion_score", "challenger_score"):
             validate_range(name, getattr(self, name), -MAX_SCORE_MICRO, MAX_SCORE_MICRO)
-        # The bound may be below any possible score difference: a wide interval is honest.
+        # The bound can be lower than any possible score difference, because a confidence interval can be wide.
         validate_range("gain_lower_bound", self.gain_lower_bound, -(2**62), 2 * MAX_SCORE_MICRO)

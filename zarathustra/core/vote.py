@@ -7,7 +7,7 @@ from zarathustra.core.types import Attempt, TaskId, validate_length, validate_ra
 
 @dataclass(frozen=True)
 class Vote:
-    """The EIP-712 struct of `docs/protocol.md` §2, field for field."""
+    """An approval or rejection of one evaluation. It mirrors the EIP-712 struct in `docs/protocol.md`."""
 
     task_id: TaskId
     attempt: Attempt

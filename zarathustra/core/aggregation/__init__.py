@@ -1,15 +1,16 @@
-"""From attestations to certificates: one fold per task, values in and values out.
+"""The aggregator's state machine, which turns a task's attestations into a BLS quorum certificate.
 
     EvaluationAccepted ─┐                        ┌─▶ VerifySignatures ──(interpreter)──▶ SignaturesVerified ─┐
     AttestationAccepted ├─▶ fold(state, change) ─┼─▶ IssueCertificate, ReportStall, ReportConflict, …         │
     AbstentionAccepted  │      ▲                 └─▶ new state                                                │
     TaskRead ───────────┘      └─────────────────────────────────────────────────────────────────────────────┘
 
-An effect follows from the state and the change. The caller saves the state after it performed the effects, so after a
-crash the same change, or the next `TaskRead`, gives the lost effects again. Attestations are grouped by vote before
-stake is counted, and an operator counts once in each vote. Signatures are verified in batches, and only when a ballot's
-claimed stake would decide its vote: invalid signatures that could not decide anything cost no verification. The
-signatures of an operator that contradicts itself are verified too: they are the evidence for which it is slashed.
+`fold` is a pure reducer. The caller performs its effects first and saves the state afterwards, so after a crash the
+same change, or the next `TaskRead`, produces the lost effects again.
+
+Attestations are grouped by vote into ballots, and an operator counts once per ballot. Signatures are verified in
+batches, and only when a ballot has enough stake to decide its vote, so invalid signatures that could not matter cost
+nothing. Conflicting votes by one operator are verified too, because they are the evidence for slashing it.
 
     a vote's ballot:   collecting ──claimed stake decides──▶ verify ──good stake decides──▶ wait for more (briefly)
                            ▲                                   │                                    │

@@ -1,4 +1,4 @@
-"""The input of the fold: facts that were checked before they reach it."""
+"""Inputs of the aggregation reducer. The caller validates each one before passing it in."""
 
 from dataclasses import dataclass
 from typing import TypeAlias
@@ -11,9 +11,9 @@ from zarathustra.core.vote import Vote
 
 @dataclass(frozen=True)
 class TaskRead:
-    """The task on the operator's own node at `block`; also how the fold learns the time.
+    """A task as read from the operator's RPC node at `block`. This also tells the reducer the current block.
 
-    Status NONE: the node no longer knows the task.
+    Status NONE means that the node no longer knows the task.
     """
 
     task: Task
@@ -27,28 +27,28 @@ class TaskRead:
 
 @dataclass(frozen=True)
 class EvaluationAccepted:
-    """A proposal of the attempt's performer; its signature and input hash were checked."""
+    """A proposal from the attempt's performer, with a verified signature and input hash."""
 
     proposal: EvaluationProposed
 
 
 @dataclass(frozen=True)
 class AttestationAccepted:
-    """An attestation of a member of the task's set, in its own envelope; the BLS signature is not verified yet."""
+    """An authenticated attestation from a member of the task's operator set. Its BLS signature is unverified."""
 
     attestation: AttestationSigned
 
 
 @dataclass(frozen=True)
 class AbstentionAccepted:
-    """An abstention of a member of the task's set, in its own envelope."""
+    """An authenticated abstention from a member of the task's operator set."""
 
     abstention: Abstained
 
 
 @dataclass(frozen=True)
 class SignaturesVerified:
-    """The answer to `VerifySignatures`."""
+    """The result of a `VerifySignatures` effect: the operators with valid and with invalid signatures."""
 
     vote: Vote
     good: frozenset[OperatorId]

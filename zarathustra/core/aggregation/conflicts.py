@@ -1,4 +1,4 @@
-"""Operators whose votes contradict each other."""
+"""Detects operators that cast conflicting votes (equivocation)."""
 
 from zarathustra.core.aggregation.effects import Effect, Fault, OperatorBlamed
 from zarathustra.core.aggregation.state import TaskState
@@ -7,11 +7,11 @@ from zarathustra.core.vote import Vote
 
 
 def find_conflicting(state: TaskState) -> frozenset[tuple[Attempt, OperatorId]]:
-    """Return the operators with conflicting votes, each with the attempt. In that attempt their stake does not count.
+    """Return (attempt, operator) for each operator with conflicting votes. Its stake is ignored in that attempt.
 
     Two votes conflict if they approve two evaluations of one input, or approve and reject the same evaluation.
     """
-    if len(state.ballots) < 2:  # as in almost every task: all agree
+    if len(state.ballots) < 2:  # the common case: all operators agree
         return frozenset()
     cast: dict[tuple[Attempt, OperatorId], list[Vote]] = {}
     for vote, ballot in state.ballots.items():
@@ -26,7 +26,7 @@ def _has_conflict(state: TaskState, votes: list[Vote]) -> bool:
     if any(vote.evaluation_hash in rejected for vote in approved):
         return True
 
-    # A reorganised seed block changes the input: an approval before and one after it do not conflict.
+    # A reorg of the seed block changes the input, so approvals from before and after it do not conflict.
     known = [state.evaluations.get((vote.attempt, vote.evaluation_hash)) for vote in approved]
     inputs = [proposal.evaluation.input_hash for proposal in known if proposal is not None]
     return len(inputs) > len(set(inputs))

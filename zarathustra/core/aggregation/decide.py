@@ -1,4 +1,4 @@
-"""The second half of the fold: what follows from the state now."""
+"""Second step of the aggregation reducer: decide which effects the current state calls for."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, replace
@@ -23,7 +23,10 @@ from zarathustra.core.vote import Vote
 
 
 def decide(state: TaskState, rules: Rules) -> tuple[TaskState, tuple[Effect, ...]]:
-    """Return what follows from the state. Stops at the first batch to verify: folding its answer decides again."""
+    """Return the updated state and the effects that are due.
+
+    Stops at the first batch of signatures to verify. The reducer decides again when it receives the result.
+    """
     effects: list[Effect] = []
     ballots = dict(state.ballots)
     for tally in _tally(state):
@@ -42,7 +45,7 @@ def decide(state: TaskState, rules: Rules) -> tuple[TaskState, tuple[Effect, ...
 
 @dataclass(frozen=True)
 class _Tally:
-    """A ballot with its signers' stakes and keys, without conflicting operators and bad signatures."""
+    """A ballot with its signers' stakes and keys, excluding conflicting operators and invalid signatures."""
 
     vote: Vote
     ballot: Ballot
@@ -61,7 +64,7 @@ def _tally(state: TaskState) -> Iterator[_Tally]:
             continue
         is_approval = _needs_quorum(vote, proposal)
         if not decides(state, state.operators.sum_stakes(ballot.signatures), is_approval=is_approval):
-            continue  # as after most votes: they arrive before the quorum
+            continue  # the common case: no quorum yet
         members = [
             operator
             for operator in state.operators.operators
@@ -77,7 +80,7 @@ def _tally(state: TaskState) -> Iterator[_Tally]:
 
 
 def _is_collecting(state: TaskState, vote: Vote, ballot: Ballot) -> bool:
-    """Return whether a certificate waits for more votes than it needs."""
+    """Return whether a ballot that has a quorum is still waiting for additional votes."""
     return state.block < (ballot.collect_until or 0) and bool(find_silent(state, vote.attempt))
 
 
@@ -126,7 +129,7 @@ def _is_decisive(state: TaskState, tally: _Tally, operators: Iterable[Operator])
 
 
 def _needs_quorum(vote: Vote, proposal: EvaluationProposed) -> bool:
-    """Return whether a vote counts only beyond the quorum. Else it is enough that the rest cannot approve."""
+    """Return whether a vote needs a full quorum. Other votes only need enough stake to block an approval."""
     return vote.approved and proposal.evaluation.code is not Code.UNFINISHED
 
 

@@ -1,4 +1,4 @@
-"""The output of the fold: the effects to perform and the new state."""
+"""Outputs of the aggregation reducer: the effects to perform and the new state."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -13,7 +13,7 @@ from zarathustra.core.vote import Vote
 
 @dataclass(frozen=True)
 class Attester:
-    """An operator that signed a vote, with all that is needed to verify or aggregate its signature."""
+    """An operator that signed a vote, with the data needed to verify or aggregate its signature."""
 
     operator_id: OperatorId
     slot: Slot
@@ -23,7 +23,7 @@ class Attester:
 
 @dataclass(frozen=True)
 class VerifySignatures:
-    """Find out which of these signatures are good, and fold `SignaturesVerified`. At most one per transition."""
+    """Effect: verify these signatures and feed back `SignaturesVerified`. At most one occurs per transition."""
 
     vote: Vote
     signers: tuple[Attester, ...]
@@ -31,7 +31,10 @@ class VerifySignatures:
 
 @dataclass(frozen=True)
 class IssueCertificate:
-    """Aggregate and publish. Every signature is verified; the signers' stake decides. `signers` are in slot order."""
+    """Effect: aggregate these verified signatures into a certificate and publish it.
+
+    `signers` are in slot order and hold enough stake to decide the vote.
+    """
 
     vote: Vote
     proposal: EvaluationProposed
@@ -40,13 +43,13 @@ class IssueCertificate:
 
     @property
     def bitmap(self) -> int:
-        """The signers as bits: bit i = slot i."""
+        """The signers as a bitmap, where bit i stands for slot i."""
         return sum(1 << signer.slot for signer in self.signers)
 
 
 @dataclass(frozen=True)
 class ReportStall:
-    """Report that an attempt ended without a certificate or can no longer reach a quorum."""
+    """Effect: report that an attempt ended without a certificate or can no longer reach a quorum."""
 
     task_id: TaskId
     attempt: Attempt
@@ -55,16 +58,16 @@ class ReportStall:
 
 @dataclass(frozen=True)
 class ReportConflict:
-    """Publish evidence of an operator's conflicting votes, from which the contract slashes it."""
+    """Effect: publish evidence of an operator's conflicting votes, so that the contract can slash it."""
 
     found: ConflictFound
 
 
 class Fault(StrEnum):
-    """A fault that an operator's own records prove; its value is the word in logs and metrics."""
+    """Misbehaviour that an operator's own signed records prove. The value appears in logs and metrics."""
 
     BAD_SIGNATURE = "bad_signature"
-    TWO_SIGNATURES = "two_signatures"  # over one vote; only one can be valid, as BLS signatures are unique
+    TWO_SIGNATURES = "two_signatures"  # for one vote; BLS signatures are unique, so at most one is valid
     CONFLICTING_VOTES = "conflicting_votes"  # see `conflicts`
 
 
@@ -81,7 +84,7 @@ Effect: TypeAlias = VerifySignatures | IssueCertificate | ReportStall | ReportCo
 
 @dataclass(frozen=True)
 class Transition:
-    """The new state, None when nothing is kept of the task, and the effects."""
+    """The result of one reducer step: the new state (None if the task is dropped) and the effects to perform."""
 
     state: TaskState | None
     effects: tuple[Effect, ...] = ()

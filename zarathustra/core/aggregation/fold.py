@@ -1,4 +1,4 @@
-"""The fold itself: one change of one task, values in and values out."""
+"""The aggregation reducer: a pure function from a task's state and one change to a new state and effects."""
 
 from zarathustra.core.aggregation.apply import apply
 from zarathustra.core.aggregation.changes import Change, TaskRead
@@ -12,14 +12,14 @@ from zarathustra.core.task import TaskStatus
 
 
 def fold(state: TaskState | None, change: Change, rules: Rules) -> Transition:
-    """Fold one change. Duplicates change nothing; the order of records of different operators does not matter.
+    """Apply one change to a task's state. Duplicates are ignored, and the order across operators does not matter.
 
-    A state begins with the `TaskRead` of an open task; any other change of an unknown or forgotten task is dropped.
+    A state is created by the `TaskRead` of an open task. Any other change for an unknown or evicted task is dropped.
     """
     if state is None:
         return _begin(change, rules)
     if change == TaskRead(state.task, state.operators, state.block):
-        return Transition(state)  # as before each of a block's votes: what follows from it was done
+        return Transition(state)  # the same read precedes every vote in a block; nothing to do
 
     changed, blamed = apply(state, change)
     blamed += find_new_conflicts(state, changed)
@@ -28,8 +28,8 @@ def fold(state: TaskState | None, change: Change, rules: Rules) -> Transition:
 
     decided, effects = (changed, ()) if changed.final_since is not None else decide(changed, rules)
     if any(isinstance(effect, VerifySignatures) for effect in effects):
-        return Transition(decided, blamed + effects)  # folding its answer goes on from here
-    proven, proofs = prove(decided)  # a final task's votes can be punished too
+        return Transition(decided, blamed + effects)  # continues when the verification result arrives
+    proven, proofs = prove(decided)  # votes on a final task can still be slashed
     return Transition(proven, blamed + effects + proofs)
 
 

@@ -1,9 +1,8 @@
-"""Evidence of conflicting votes, in the form in which the contract slashes for it.
+"""Builds slashing evidence from an operator's conflicting votes.
 
-A conflict is provable once both evaluations are known, both are of one input, and both signatures are verified: only
-the signatures of an operator that contradicts itself are verified for this. It is reported once for each operator and
-input; whether that input is the task's own on chain is checked when the proof is filed (`is_punishable`), because a
-reorganisation can change it until then.
+A conflict is provable once both evaluations are known, have the same input, and both signatures are verified. Only
+signatures of conflicting votes are verified for this purpose. Each conflict is reported once per operator and input. A
+reorg can still change the task's input, so `is_punishable` checks it against the chain when the proof is filed.
 """
 
 from collections import Counter
@@ -29,16 +28,16 @@ class _Cast:
 
 
 def prove(state: TaskState) -> tuple[TaskState, tuple[Effect, ...]]:
-    """Return the reports of provable conflicts. Stops at the first signature to verify: its answer is folded first."""
+    """Return reports of provable conflicts. Stops at the first unverified signature and asks to verify it."""
     if state.task.status is TaskStatus.NONE:
-        return state, ()  # the chain does not know the task now, so nothing about it can be proven
-    if len(state.ballots) < 2:  # as in almost every task: all agree
+        return state, ()  # the task is not on chain, so nothing can be proven
+    if len(state.ballots) < 2:  # the common case: all operators agree
         return state, ()
 
     reports: list[Effect] = []
     votes = Counter(operator for ballot in state.ballots.values() for operator in ballot.signatures)
     for operator in state.operators.operators:
-        if votes[operator.operator_id] < 2:  # almost all of them, at each change
+        if votes[operator.operator_id] < 2:  # the common case, so skip it cheaply
             continue
         for first, second in _list_conflicts(state, operator):
             mark = (operator.operator_id, first.evaluation.input_hash)
@@ -53,22 +52,22 @@ def prove(state: TaskState) -> tuple[TaskState, tuple[Effect, ...]]:
 
 
 def is_punishable(found: ConflictFound, input_hash: bytes) -> bool:
-    """Return whether the contract slashes for this conflict, if `input_hash` is that of the task on chain.
+    """Return whether the contract would slash for this conflict, given the task's on-chain `input_hash`.
 
-    Votes on another input are no fault: the operator evaluated it before the seed block was reorganised.
+    Votes on a different input are not an offence: the operator cast them before a reorg changed the seed block.
     """
     return found.first.evaluation.input_hash == input_hash == found.second.evaluation.input_hash
 
 
 def _list_conflicts(state: TaskState, operator: Operator) -> Iterator[tuple[_Cast, _Cast]]:
-    """Yield the pairs of an operator's votes that the contract takes as a conflict, in a fixed order."""
+    """Yield the pairs of an operator's votes that the contract treats as conflicting, in a fixed order."""
     return (
         (first, second) for first, second in combinations(_list_cast(state, operator), 2) if _conflict(first, second)
     )
 
 
 def _list_cast(state: TaskState, operator: Operator) -> list[_Cast]:
-    """Return the operator's votes on known evaluations whose signatures are not known to be bad."""
+    """Return the operator's votes on known evaluations, except those whose signature proved invalid."""
     found = []
     for vote in sorted(state.ballots, key=vote_order):
         held = state.ballots[vote].signatures.get(operator.operator_id)

@@ -1,4 +1,4 @@
-"""The waiting times of an aggregator, the bounds on its memory, and the conditions of a certificate."""
+"""The aggregator's waiting times, its memory limits, and the conditions for issuing a certificate."""
 
 from dataclasses import dataclass
 
@@ -8,31 +8,31 @@ from zarathustra.core.task import Task, TaskStatus, effective_attempt, next_look
 from zarathustra.core.types import BlockNumber, Wei
 from zarathustra.core.vote import Vote
 
-# A performer can sign any number of evaluations of its own attempt at no cost. It harms only that attempt: the ones
-# with the lowest hashes are kept, whatever the order of arrival.
+# A performer can sign any number of evaluations for its attempt at no cost, so only those with the lowest hashes are
+# kept, regardless of arrival order. Flooding therefore harms only the performer's own attempt.
 MAX_EVALUATIONS_PER_ATTEMPT = 4
-# An operator can attest to any attempt and to invented evaluations. An honest one needs one vote per attempt; of more,
-# those of the latest attempts are kept. With 128 operators a state stays below half of a record's limit (1 MiB).
+# An operator can vote on any attempt and on made-up evaluations, while an honest one needs one vote per attempt. Votes
+# on the latest attempts are kept. With 128 operators, a state stays below half the record size limit (1 MiB).
 MAX_VOTES_PER_OPERATOR = 16
-MAX_ATTEMPTS_KEPT = 16  # the same bound for evaluations: the performers of many attempts can act together
-# Our node may not know yet of a rejection that began the next attempt. Votes on attempts further ahead are dropped.
+MAX_ATTEMPTS_KEPT = 16  # the same limit for evaluations, because performers can collude
+# Our node may not have seen the rejection that started the next attempt. Votes on attempts further ahead are dropped.
 MAX_ATTEMPTS_AHEAD = 2
-POSTING_BLOCKS = 2  # blocks kept free to post in: collecting signatures ends before them
+POSTING_BLOCKS = 2  # reserved for posting the certificate: signature collection ends this much earlier
 
 
 @dataclass(frozen=True)
 class Rules:
-    """Waiting times in blocks. Each operator chooses its own; they are not part of the protocol."""
+    """An aggregator's waiting times, in blocks. They are local settings and not part of the protocol."""
 
-    collect_blocks: int = 2  # after the quorum: the aggregator's share of the fee grows with the signed stake
-    reissue_blocks: int = 20  # a task that is still open this long after its certificate gets another one
-    forget_blocks: int = 64  # a reorganisation can undo a settlement; after this the state is dropped
+    collect_blocks: int = 2  # wait for more votes after the quorum: more signed stake earns a larger fee share
+    reissue_blocks: int = 20  # reissue the certificate if the task is still open after this long
+    forget_blocks: int = 64  # keep a final task's state this long, because a reorg can undo a settlement
 
 
 def may_certify(task: Task, vote: Vote, block: BlockNumber) -> bool:
-    """Return whether AttestationCenter would accept a certificate over `vote` at `block`, by time and status alone.
+    """Return whether the task's status and timing let AttestationCenter accept a certificate for `vote` at `block`.
 
-    An approval counts for any attempt that has begun, a rejection only for the effective one.
+    An approval is valid for any attempt that has begun, a rejection only for the current attempt.
     """
     effective = effective_attempt(task, block)
     if task.status is not TaskStatus.OPEN or effective is None:
@@ -41,7 +41,7 @@ def may_certify(task: Task, vote: Vote, block: BlockNumber) -> bool:
 
 
 def next_read(state: TaskState, rules: Rules) -> BlockNumber:
-    """Return the block at which the task is read again: a final one less and less often, until it is forgotten."""
+    """Return the block at which to poll the task again. Final tasks are polled with backoff until evicted."""
     if state.final_since is None:
         return BlockNumber(state.block + 1)
     return BlockNumber(min(next_look(state.final_since, state.block), state.final_since + rules.forget_blocks))

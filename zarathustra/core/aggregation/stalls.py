@@ -1,4 +1,4 @@
-"""Attempts that ended without a certificate or can no longer reach a quorum."""
+"""Detects stalled attempts: those that ended without a certificate or can no longer reach a quorum."""
 
 from collections.abc import Iterator, Set
 
@@ -10,12 +10,12 @@ from zarathustra.core.types import Attempt, OperatorId, Wei
 
 
 def find_stalled(state: TaskState) -> Iterator[Attempt]:
-    """Yield the known attempts that are over without a certificate, or can reach no quorum."""
+    """Yield the known attempts that ended without a certificate or can no longer reach a quorum."""
     issued = {vote.attempt for vote, ballot in state.ballots.items() if ballot.issued_at is not None}
     seen = {vote.attempt for vote in state.ballots} | {attempt for attempt, _ in state.evaluations}
     effective = effective_attempt(state.task, state.block)
     for attempt in seen - issued:
-        # The contract raises the stored attempt only after it rejected the one before: that one did not stall.
+        # The contract advances the stored attempt only on a rejection, so the previous attempt did not stall.
         was_rejected = attempt == state.task.attempt - 1
         is_over = state.block >= state.task.deadline or (effective is not None and attempt < effective)
         if (is_over and not was_rejected) or (attempt == effective and not _is_quorum_reachable(state, attempt)):
@@ -23,10 +23,10 @@ def find_stalled(state: TaskState) -> Iterator[Attempt]:
 
 
 def _is_quorum_reachable(state: TaskState, attempt: Attempt) -> bool:
-    """Return whether the operators that did not answer yet could still decide the attempt, either way."""
+    """Return whether the operators that have not voted yet could still get the attempt approved or rejected."""
     silent = state.operators.sum_stakes(find_silent(state, attempt))
     if decides(state, silent, is_approval=False):
-        return True  # until most have answered: no need to count what they said
+        return True  # most operators have not voted yet, so there is no need to count
     conflicting = find_conflicting(state)
     supports: dict[bool, int] = {True: 0, False: 0}
     for vote, ballot in state.ballots.items():

@@ -1,4 +1,4 @@
-"""An aggregator's knowledge of one task."""
+"""The state that an aggregator keeps for one task."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -11,7 +11,7 @@ from zarathustra.core.vote import Vote
 
 
 class Standing(IntEnum):
-    """The result of verifying a signature. Append-only: the numbers are stored."""
+    """The verification status of a signature. Append-only, because the numbers are stored."""
 
     UNVERIFIED = 0
     GOOD = 1
@@ -26,7 +26,7 @@ class HeldSignature:
 
 @dataclass(frozen=True)
 class Ballot:
-    """All that is known of one vote, with at most one signature per operator."""
+    """The signatures collected for one vote, at most one per operator, and the progress of its certificate."""
 
     signatures: Mapping[OperatorId, HeldSignature]
     collect_until: BlockNumber | None = None
@@ -35,16 +35,16 @@ class Ballot:
 
 @dataclass(frozen=True)
 class TaskState:
-    """One task as its aggregator sees it. Neither a state nor its mappings are ever mutated."""
+    """An aggregator's immutable state for one task: its proposals, ballots and abstentions."""
 
     task: Task
-    operators: OperatorSet  # as of the last `TaskRead`; a state that was stored comes back without them
+    operators: OperatorSet  # from the last `TaskRead`; not persisted with the state
     block: BlockNumber  # of the last `TaskRead`
     evaluations: Mapping[tuple[Attempt, bytes], EvaluationProposed]  # by attempt and evaluation hash
     ballots: Mapping[Vote, Ballot]
     abstained: frozenset[tuple[Attempt, OperatorId]]
     stalled: frozenset[Attempt]  # already reported
-    # Conflicts already reported, by operator and input hash. Only a reorganisation of the seed block adds an input.
+    # Conflicts already reported, by operator and input hash. A task has several inputs only after a seed block reorg.
     reported: frozenset[tuple[OperatorId, bytes]]
     final_since: BlockNumber | None
 

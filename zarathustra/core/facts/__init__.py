@@ -1,1 +1,1 @@
-"""What happened: the contracts' events, the operators' messages, and the histories that follow."""
+"""Contract events and operator messages as immutable values, and the histories derived from them."""

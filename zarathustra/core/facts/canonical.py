@@ -1,8 +1,8 @@
-"""Fork choice for readers of a chain: the records that new blocks add, and those that a reorganisation retracts.
+"""Reorg handling for chain followers: which events to publish for new blocks, and which to retract.
 
-A view is what a reader keeps of its chain, oldest block first. Its first block, the anchor, is final. The others, up to
-the newest one, the tip, may still be reorganised. The view keeps their events in order to retract them. Old blocks
-without events are forgotten, so a view stays small however long a chain finalises nothing.
+A view is a follower's window of recent blocks, oldest first. Its first block, the anchor, is finalized. The others, up
+to the tip, can still be reorged, so the view keeps their events in order to retract them. Old blocks without events are
+pruned, which keeps the view small even if the chain stops finalizing.
 
     anchor ─ b₁ ─ … ─ b₇ ─ b₈ ─ tip       b₇ is the newest that the node still has → retract tip's events, then b₈'s,
                                           each in reverse; then publish those of the blocks that now follow b₇
@@ -15,9 +15,9 @@ from typing import Final, NamedTuple, TypeAlias
 from zarathustra.core.facts.events import ChainEvent, Retracted
 from zarathustra.core.types import Address, BlockHash, BlockNumber, validate_length
 
-RECENT_BLOCKS: Final = 128  # of a view are kept whole: more than a chain that finalises has above its final block
-# A view's events: some megabytes. A stranger pays for each one. Beyond this, while a chain finalises nothing for long,
-# the oldest blocks count as final.
+RECENT_BLOCKS: Final = 128  # never pruned; more than a healthy chain has above its finalized block
+# Limits a view to a few megabytes, and each event costs an attacker gas. If the chain stops finalizing and the limit is
+# exceeded, the oldest blocks are treated as finalized.
 MAX_EVENTS: Final = 10_000
 
 ChainRecord: TypeAlias = ChainEvent | Retracted
@@ -25,7 +25,7 @@ ChainRecord: TypeAlias = ChainEvent | Retracted
 
 @dataclass(frozen=True)
 class Header:
-    """A block's place in its chain."""
+    """A block's number, hash, parent hash and timestamp."""
 
     number: BlockNumber
     block_hash: BlockHash
@@ -46,7 +46,7 @@ class Block:
 
 
 class TimedRecord(NamedTuple):
-    """A record to publish, with the time of the block that holds its event."""
+    """A record to publish, with the timestamp of the block that contains its event."""
 
     record: ChainRecord
     timestamp_s: int
@@ -54,7 +54,7 @@ class TimedRecord(NamedTuple):
 
 @dataclass(frozen=True)
 class View:
-    """The blocks that were taken in and still matter, by rising number. Never empty."""
+    """A chain follower's window of processed blocks that a reorg could affect, oldest first. Never empty."""
 
     blocks: tuple[Block, ...]
 
@@ -81,27 +81,27 @@ class Transition(NamedTuple):
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """A reader's whole state: its view, and the records that it is about to publish.
+    """A chain follower's saved state: its window of recent blocks, and the records that it is about to publish.
 
-    Records of a block that may be reorganised are published only after this is saved, and a reader that starts from it
-    publishes `pending` again. So a saved view knows each of these records, and the record is retracted even if its
-    block is reorganised away while no reader runs.
+    Records from unfinalized blocks are published only after the checkpoint is saved, and a follower that restarts from
+    it publishes `pending` again. The saved view therefore covers every published record, which can be retracted even if
+    the reorg happens while no follower is running.
     """
 
     chain_id: int
     model_submission: Address
     view: View
     pending: tuple[TimedRecord, ...] = ()
-    markets: tuple[int, ...] = ()  # the later ones whose events were read too
+    markets: tuple[int, ...] = ()  # the additional markets whose events were also read
 
     def __post_init__(self) -> None:
         validate_length("model_submission", self.model_submission, 20)
 
 
 def extend(view: View, blocks: Iterable[Block]) -> Transition:
-    """Take in the blocks after the tip, in order.
+    """Append new blocks to the view, and return their events for publishing.
 
-    Stops at the first one that does not follow: the chain changed while the blocks were read. `retreat` comes next.
+    Stops at the first block that is not a child of the previous one. That indicates a reorg, so call `retreat` next.
     """
     kept, records = list(view.blocks), list[TimedRecord]()
     for block in blocks:
@@ -109,13 +109,13 @@ def extend(view: View, blocks: Iterable[Block]) -> Transition:
             break
         kept.append(block)
         records += [TimedRecord(event, block.header.timestamp_s) for event in block.events]
-    return Transition(_forget(kept), tuple(records))
+    return Transition(_prune(kept), tuple(records))
 
 
 def retreat(view: View, newest: Header) -> Transition:
-    """Drop the blocks after `newest`, the view's newest block that is still canonical; retract their events.
+    """Roll the view back to `newest`, its last block that is still canonical, and retract the later events.
 
-    Raises ValueError when the view does not have that block.
+    Raises ValueError if that block is not in the view.
     """
     kept = [block for block in view.blocks if block.header.number <= newest.number]
     if not kept or kept[-1].header != newest:
@@ -126,9 +126,9 @@ def retreat(view: View, newest: Header) -> Transition:
 
 
 def finalize(view: View, final: Header) -> View:
-    """Move the anchor up to the newest block of the view that is final, and drop the blocks below it.
+    """Advance the view's anchor to its newest finalized block, and drop the older blocks.
 
-    The view is canonical: `retreat` comes first. A final block that contradicts it changes nothing.
+    The view must be canonical, so call `retreat` first. A finalized block that contradicts the view is ignored.
     """
     below = [block.header for block in view.blocks if block.header.number <= final.number]
     if not below or (below[-1].number == final.number and below[-1] != final):
@@ -137,17 +137,17 @@ def finalize(view: View, final: Header) -> View:
 
 
 def jump(view: View | None, final: Header) -> View:
-    """Start a new view at a final block, after every record up to it was published.
+    """Start a new view at a finalized block, once all records up to that block have been published.
 
-    Raises ValueError when the block is not above the tip.
+    Raises ValueError if the block is not above the tip.
     """
     if view is not None and final.number <= view.tip.number:
         raise ValueError(f"block {final.number} is not above the tip {view.tip.number}")
     return View((Block(final),))
 
 
-def _forget(blocks: Sequence[Block]) -> View:
-    """Return a view without what is no longer needed: old blocks without events, and events beyond the bound."""
+def _prune(blocks: Sequence[Block]) -> View:
+    """Build a view without old blocks that have no events, and with at most MAX_EVENTS events."""
     recent = max(len(blocks) - RECENT_BLOCKS, 1)
     kept = [blocks[0], *(block for block in blocks[1:recent] if block.events), *blocks[recent:]]
     anchor, count = 0, sum(len(block.events) for block in kept[1:])
@@ -162,7 +162,7 @@ def _is_child(header: Header, parent: Header) -> bool:
 
 
 def _may_follow(header: Header, earlier: Header) -> bool:
-    """Return whether the header's block can come later on the same chain; between the two, others may be forgotten."""
+    """Return whether `header` can be a descendant of `earlier`, allowing for pruned blocks in between."""
     return header.number > earlier.number + 1 or _is_child(header, earlier)
 
 

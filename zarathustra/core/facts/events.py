@@ -1,7 +1,7 @@
-"""Contract events: one frozen fact per event that services read, and the chain event that carries it.
+"""The contract events that services read, as frozen dataclasses, and the `ChainEvent` that wraps them.
 
-Field names are the ABI's in snake case, so one decoder serves all of them; a golden test compares both lists.
-Append-only: records that are already on the bus must stay readable.
+Field names are the ABI's in snake case, so one decoder handles all events. A golden test compares the two. Changes must
+be append-only, because records that are already in Kafka must stay readable.
 """
 
 import uuid
@@ -26,7 +26,7 @@ from zarathustra.core.types import (
     validate_length,
 )
 
-RECORD_NAMESPACE = uuid.UUID("6f1c3f0e-0a4b-5a68-9d0a-2a7d6e1b7c55")  # any constant; a new one changes every record id
+RECORD_NAMESPACE = uuid.UUID("6f1c3f0e-0a4b-5a68-9d0a-2a7d6e1b7c55")  # arbitrary; changing it changes every record id
 
 
 # ---- Administration
@@ -191,7 +191,10 @@ class PerformerGuilty:
 
 @dataclass(frozen=True)
 class TaskUnfinished:
-    """So much stake did not finish that the rest cannot approve. The task ends so unless it is settled in time."""
+    """Event: too much stake failed to finish the evaluation for an approval to be possible.
+
+    The task ends as unfinished unless it is settled before its deadline.
+    """
 
     task_id: TaskId
     attempt: Attempt
@@ -226,7 +229,7 @@ class ConflictProven:
 
 @dataclass(frozen=True)
 class FeesClaimedIn:
-    """As FeesClaimed, for the fees of a later market."""
+    """Event: an operator claimed its fees in a market other than the first. See `FeesClaimed`."""
 
     market: int
     operator: OperatorId
@@ -259,7 +262,7 @@ class MetadataChanged:
 
 @dataclass(frozen=True)
 class GateNamed:
-    """A project's gate, and the last block in which it may name data."""
+    """Event: a project was given a gate contract, which can set the evaluation data until block `until`."""
 
     project_id: ProjectId
     gate: Address
@@ -304,7 +307,7 @@ class SubmissionCommitted:
 
 @dataclass(frozen=True)
 class SubmissionPaidFor:
-    """Not its contributor, but `payer` paid the bond, and gets back what is left of it."""
+    """Event: `payer` paid the bond on the contributor's behalf, and will receive any refund."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -320,7 +323,10 @@ class SubmissionRevealed:
 
 @dataclass(frozen=True)
 class HeadWaits:
-    """The time of the project's next submission runs: it is dropped after block `until`. Not in the first release."""
+    """Event: the project's next submission is waiting for `need`, and is dropped after block `until`.
+
+    Contracts 0.1.0 do not emit it.
+    """
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -336,7 +342,7 @@ class SubmissionReopened:
 
 @dataclass(frozen=True)
 class SubmissionExtended:
-    """Further tasks were prepaid, at one fee each. Since contracts 0.3.0."""
+    """Event: additional evaluation tasks were prepaid for a submission, at one fee each. Since contracts 0.3.0."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -407,7 +413,7 @@ class BondSlashed:
 
 @dataclass(frozen=True)
 class BondReturned:
-    """What is left of a bond is in the credit that follows."""
+    """Event: the remainder of a bond was refunded. It is included in the `Credited` event that follows."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -417,7 +423,7 @@ class BondReturned:
 
 @dataclass(frozen=True)
 class EscrowReturned:
-    """What is left of pool and budget is in the credit that follows."""
+    """Event: the unused reward pool and fee budget were refunded. They are in the `Credited` event that follows."""
 
     project_id: ProjectId
     owner: Address
@@ -452,7 +458,10 @@ class CompetitionOpened:
 
 @dataclass(frozen=True)
 class ModelRegistered:
-    """Anyone may register a commitment for any author, so this does not prove that `author` takes part."""
+    """Event: a commitment to a model was registered in a competition.
+
+    Anyone can register a commitment for any author, so this does not prove that `author` takes part.
+    """
 
     project_id: ProjectId
     author: Address
@@ -461,7 +470,7 @@ class ModelRegistered:
 
 @dataclass(frozen=True)
 class HoldoutReleased:
-    """The test set is public. `data` is the sha2-256 digest in its CID."""
+    """Event: the hidden test set was released. `data` is the sha2-256 digest in its CID."""
 
     project_id: ProjectId
     data: bytes
@@ -480,7 +489,7 @@ class ClaimMade:
 
 @dataclass(frozen=True)
 class ClaimEntered:
-    """The claim is now the market's submission `index`."""
+    """Event: a competition claim was entered into the market as submission `index`, to be verified."""
 
     project_id: ProjectId
     number: int
@@ -489,7 +498,7 @@ class ClaimEntered:
 
 @dataclass(frozen=True)
 class ClaimRequeued:
-    """The claim got no verdict, through no fault of its author. It keeps its rank and gets a new turn."""
+    """Event: a claim got no verdict, through no fault of its author. It keeps its rank and gets a new turn."""
 
     project_id: ProjectId
     number: int
@@ -497,7 +506,10 @@ class ClaimRequeued:
 
 @dataclass(frozen=True)
 class ClaimEnded:
-    """`outcome` is the market's, or UNREVEALED for a missed turn. `lost` is the forfeited part of the bond."""
+    """Event: a competition claim won or failed.
+
+    `outcome` is that of its submission, or UNREVEALED for a missed turn. `lost` is the forfeited part of the bond.
+    """
 
     project_id: ProjectId
     number: int
@@ -589,7 +601,7 @@ Fact: TypeAlias = AdministrationFact | GovernanceFact | AttestationFact | Market
 
 @dataclass(frozen=True)
 class ChainEvent:
-    """One contract event with its place on chain. `project_id` is the record's key; 0 for a fact of no project."""
+    """A contract event with its block and log position. `project_id` is the Kafka key, or 0 if there is no project."""
 
     chain_id: int
     block_number: BlockNumber
@@ -606,20 +618,20 @@ class ChainEvent:
 
 @dataclass(frozen=True)
 class LaterFact:
-    """Stands for a stored fact that only a later release knows. `event`: the bytes of its whole chain event."""
+    """Placeholder for a stored event that only a newer release can decode. `event` is the encoded `ChainEvent`."""
 
     event: bytes
 
 
 @dataclass(frozen=True)
 class Retracted:
-    """A reorganisation removed `event`. Retractions are sent in reverse order of the removed branch's events."""
+    """Notice that a reorg removed `event`. Retractions are published in reverse order of the removed events."""
 
     event: ChainEvent
 
 
 def chain_record_id(record: ChainEvent | Retracted) -> uuid.UUID:
-    """Return the record's id, derived from its place on chain: the same event found twice is the same record."""
+    """Return a record id derived from the event's position on chain, so that duplicates have the same id."""
     event = record.event if isinstance(record, Retracted) else record
     kind = type(record).__name__
     return uuid.uuid5(RECORD_NAMESPACE, f"{kind}/{event.chain_id}/{event.block_hash.hex()}/{event.log_index}")

@@ -1,4 +1,4 @@
-"""The messages of operators on the bus: facts, named in the past tense. Each is sent in its sender's envelope."""
+"""The messages that operators publish to Kafka. Each is sent in an envelope signed by its sender."""
 
 import uuid
 from dataclasses import dataclass
@@ -21,7 +21,7 @@ from zarathustra.core.types import (
 
 @dataclass(frozen=True)
 class EvaluationProposed:
-    """A performer's evaluation in one attempt. `proof_of_task` is the report's CID."""
+    """A performer's signed evaluation result for one attempt. `proof_of_task` is the report's CID."""
 
     evaluation: Evaluation
     proof_of_task: Cid
@@ -42,7 +42,7 @@ class AttestationSigned:
     approved: bool
     operator: OperatorId
     signature: BlsSignature
-    reason: str  # of a rejection: a reason code; empty for an approval
+    reason: str  # reason code of a rejection; empty for an approval
     evaluation_proof: bytes = b""  # `decision.compute_proof`; empty if the result is not bit-exact, and before 0.3.0
 
     def __post_init__(self) -> None:
@@ -55,7 +55,7 @@ class AttestationSigned:
 
 @dataclass(frozen=True)
 class Abstained:
-    """An attester could not decide. `reason` is a reason code."""
+    """An attester's notice that it cannot vote on a proposal. `reason` is a reason code."""
 
     task_id: TaskId
     attempt: Attempt
@@ -72,7 +72,7 @@ class Abstained:
 
 @dataclass(frozen=True)
 class CertificateIssued:
-    """All that `submitTask` needs: an aggregate over one vote, beyond the quorum and already verified."""
+    """A quorum certificate, ready for `submitTask`: a proposal with the verified aggregate signature of one vote."""
 
     proposal: EvaluationProposed
     approved: bool
@@ -87,7 +87,7 @@ class CertificateIssued:
 
 @dataclass(frozen=True)
 class CertificatePosted:
-    """The contract accepted the poster's transaction. After a crash it may be reported again, from the chain."""
+    """Notice that the contract accepted a certificate's transaction. It may be repeated after a crash."""
 
     task_id: TaskId
     attempt: Attempt
@@ -100,7 +100,7 @@ class CertificatePosted:
 
 @dataclass(frozen=True)
 class TaskStalled:
-    """An attempt ended without a certificate, can reach no quorum, or the contract refused its certificate.
+    """Notice that an attempt ended without a certificate, cannot reach a quorum, or had its certificate refused.
 
     `reason` is a reason code.
     """
@@ -112,7 +112,7 @@ class TaskStalled:
 
 @dataclass(frozen=True)
 class CastVote:
-    """An operator's vote with the evaluation that it is about: all that is needed to verify the signature."""
+    """An operator's signed vote together with the evaluation voted on, which is enough to verify the signature."""
 
     evaluation: Evaluation
     approved: bool
@@ -124,7 +124,7 @@ class CastVote:
 
 @dataclass(frozen=True)
 class ConflictFound:
-    """One operator signed two votes that conflict; both signatures are verified. The contract slashes for them."""
+    """Slashing evidence: two conflicting votes by one operator, both with verified signatures."""
 
     operator: OperatorId
     first: CastVote
@@ -146,7 +146,7 @@ Message: TypeAlias = (
 
 
 def task_of(message: Message) -> TaskId:
-    """Return the task that a message is about; it is the record's key."""
+    """Return the id of the task that a message refers to, which is also its Kafka key."""
     match message:
         case EvaluationProposed():
             return message.evaluation.task_id
@@ -159,5 +159,5 @@ def task_of(message: Message) -> TaskId:
 
 
 def message_record_id(message: Message, value: bytes) -> uuid.UUID:
-    """Return the record's id, derived from its content: a message that is sent twice has one id."""
+    """Return a record id derived from the message's content, so that duplicates have the same id."""
     return uuid.uuid5(RECORD_NAMESPACE, f"{type(message).__name__}/{value.hex()}")

@@ -1,8 +1,8 @@
-"""What a new submission can still win. Nobody is invited to enter where a gain cannot be paid.
+"""Checks whether a project can still pay for a new submission, and how much that submission could win.
 
-When a submission's task opens, the market reserves the highest reward and one fee. Where either is missing, the
-submission is dropped; in a market of the first release its model is public by then. So this is asked before a bond is
-paid. It holds for now: those that wait may win first, and the owner can add money.
+When a submission's task opens, the market reserves the maximum reward and one fee. If either is missing, the submission
+is dropped, and on contracts 0.1.0 its model is already public by then. Clients therefore check before paying a bond.
+The result can change: earlier submissions may win first, and the owner can add funds.
 """
 
 from dataclasses import dataclass
@@ -10,7 +10,7 @@ from dataclasses import dataclass
 from zarathustra.core.project import ProjectStatus
 from zarathustra.core.types import Wei
 
-# Why a project takes no submissions, by its status.
+# Why a project does not accept submissions, by status.
 REFUSALS = {
     ProjectStatus.NONE: "there is no such project",
     ProjectStatus.BASELINE: "the operators have not scored the owner's baseline yet",
@@ -22,9 +22,10 @@ REFUSALS = {
 
 @dataclass(frozen=True)
 class Offer:
-    """A project's money and terms. `pool` and `budget` include what a running task holds: most of them do not win.
+    """A project's status, funds, maximum reward and fee, which determine what a new submission can win.
 
-    `is_over`: the block has come from which on the project takes no submissions.
+    `pool` and `budget` include the funds reserved for a running task, because most tasks do not win. `is_over` means
+    that the submission deadline has passed.
     """
 
     status: ProjectStatus
@@ -36,16 +37,16 @@ class Offer:
 
     @property
     def is_open(self) -> bool:
-        """Whether the market takes a submission, and its bond."""
+        """Whether the contract accepts a new submission and its bond."""
         return self.status is ProjectStatus.OPEN and not self.is_over
 
     @property
     def obstacle(self) -> str:
-        """Why a new submission can win nothing; empty if it can win."""
+        """The reason why a new submission cannot win anything, or an empty string if it can."""
         if self.status in REFUSALS:
             return REFUSALS[self.status]
         if self.is_over:
-            return "the project's time is over"
+            return "the project's deadline has passed"
         if self.pool < self.max_reward:
             return "the pool cannot pay one more reward"
         if self.budget < self.fee:
@@ -54,10 +55,10 @@ class Offer:
 
     @property
     def reward(self) -> Wei:
-        """The most that a new submission can win."""
+        """The maximum reward that a new submission can win."""
         return Wei(0) if self.obstacle else self.max_reward
 
     @property
     def winners(self) -> int:
-        """How many more submissions the project can pay, if each wins the highest reward."""
+        """The number of further winners that the project can pay, if each wins the maximum reward."""
         return 0 if self.obstacle else min(self.pool // self.max_reward, self.budget // self.fee)

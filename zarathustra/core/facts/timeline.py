@@ -1,10 +1,10 @@
-"""What happened to a submission, stage by stage, in the same words for every reader.
+"""Builds a submission's timeline of stages, which the CLI, the API and the portal all show.
 
 committed → revealed → queued (2 ahead) → waiting for seed block 812 → evaluating (attempt 0)
 → attested 2 of 3 (66.6 % of the stake) → certified → posted → settled: IMPROVED
 
-A rejected evaluation leads back to `evaluating`, a task that expired to `queued`. The chain's facts are enough for the
-stages of a settled submission. Operators' messages add times, reasons, and attempts without a verdict.
+A rejected evaluation leads back to `evaluating`, and an expired task to `queued`. Contract events alone give the stages
+of a settled submission. Operator messages add times, reasons, and attempts that got no verdict.
 """
 
 from collections import defaultdict
@@ -41,7 +41,7 @@ T = TypeVar("T")
 
 
 class Stage(StrEnum):
-    """How far a submission is. Append-only: programs compare these words."""
+    """The stage that a submission has reached. Append-only, because programs compare these values."""
 
     COMMITTED = "committed"
     REVEALED = "revealed"
@@ -65,7 +65,7 @@ WAITS: Final = MappingProxyType(
 
 @dataclass(frozen=True)
 class Seen:
-    """A fact, and what its reader knows of when it happened. Messages have no transaction."""
+    """A contract event or operator message, with its time and block if known. Messages have no transaction."""
 
     fact: Fact | Message
     time_ms: int | None = None  # since the epoch
@@ -75,10 +75,10 @@ class Seen:
 
 @dataclass(frozen=True)
 class Situation:
-    """What surrounds the submission now."""
+    """The current context of a submission: its queue position, the chain head and the operators' stakes."""
 
     ahead: int = 0  # earlier submissions of the project that are not final
-    head: BlockNumber | None = None  # None: not known; an attempt then begins with its first message
+    head: BlockNumber | None = None  # if unknown, an attempt begins with its first message
     stakes: Mapping[OperatorId, Wei] = field(default_factory=dict)  # of the task's operator set
 
 
@@ -89,16 +89,17 @@ class Step:
     stage: Stage
     text: str
     since_ms: int | None = None
-    actor: bytes = b""  # the account that brought the submission here
+    actor: bytes = b""  # the account that caused this step
     transaction_hash: bytes = b""
-    reason: str = ""  # a reason code: why it did not go on from here
+    reason: str = ""  # reason code for why the submission did not advance from here
 
 
 def build_timeline(seen: Sequence[Seen], situation: Situation = Situation()) -> tuple[Step, ...]:
-    """Return the steps of one submission, the latest last.
+    """Return the steps of one submission, oldest first.
 
-    `seen` are its own facts, those of its tasks in chain order, and messages about them in any order. For a baseline
-    the project's creation stands for commit and reveal. Messages are believed: leave out those of strangers.
+    `seen` holds the events of the submission and its tasks in chain order, and messages about them in any order. For a
+    baseline, the project's creation replaces the commit and reveal. Messages are trusted, so the caller must filter out
+    unauthenticated ones.
     """
     steps = [
         Step(Stage.COMMITTED, "committed", one.time_ms, fact.contributor, one.transaction_hash)
@@ -184,7 +185,7 @@ def _describe_post(verdict: Seen) -> Step:
 
 @dataclass(frozen=True)
 class _Tally:
-    """The votes for one verdict. `permille` of the stake is None where it is not known."""
+    """The vote count for one verdict. `permille` is its share of the stake, or None if unknown."""
 
     approved: bool
     count: int
@@ -205,7 +206,7 @@ def _read_tally(verdict: Fact | Message, stakes: Mapping[OperatorId, Wei]) -> _T
 
 
 def _count_votes(votes: Iterable[AttestationSigned], stakes: Mapping[OperatorId, Wei]) -> _Tally:
-    """Return the largest group of equal votes; an operator counts once in it."""
+    """Tally the largest group of identical votes, counting each operator once."""
     groups: dict[tuple[bytes, bool], set[OperatorId]] = defaultdict(set)
     for vote in votes:
         groups[vote.evaluation_hash, vote.approved].add(vote.operator)
@@ -217,13 +218,13 @@ def _count_votes(votes: Iterable[AttestationSigned], stakes: Mapping[OperatorId,
 
 
 def _compute_permille(stake: Wei, stakes: Mapping[OperatorId, Wei]) -> int | None:
-    """Return the share of the whole stake, rounded down: less than the quorum must not read as the quorum."""
+    """Return a stake's share of the total in permille, rounded down so that a near miss never shows as a quorum."""
     total = sum(stakes.values())
     return 1_000 * stake // total if total else None
 
 
 def _find_performer(facts: Sequence[Seen]) -> bytes:
-    """Return who evaluated: what the contract says comes before what messages claim."""
+    """Return the attempt's performer, preferring contract events to operator messages."""
     for one in facts:
         if isinstance(one.fact, TaskSubmitted | TaskRejected):
             return one.fact.performer
@@ -231,7 +232,7 @@ def _find_performer(facts: Sequence[Seen]) -> bytes:
 
 
 def _find_attempt(fact: Fact | Message) -> tuple[TaskId, Attempt] | None:
-    """Return the attempt that a fact belongs to; None for facts that show no progress of one."""
+    """Return the task and attempt that an event or message belongs to, or None if it shows no attempt's progress."""
     match fact:
         case EvaluationProposed():
             return fact.evaluation.task_id, fact.evaluation.attempt

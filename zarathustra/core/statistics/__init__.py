@@ -1,1 +1,1 @@
-"""The mathematics below `core.promotion`."""
+"""The statistical tests used by `core.promotion`."""

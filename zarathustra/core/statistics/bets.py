@@ -1,9 +1,10 @@
-"""A bettor who plays on single samples that the challenger loses less than the champion.
+"""A betting (e-value) test of whether the challenger has a lower per-sample loss than the champion.
 
-If it does not, no way to bet wins on average, so the capital seldom grows: the chance that it ever reaches c times the
-start is at most 1/c. This holds for every distribution of the losses, and needs no normal means.
+A simulated bettor stakes part of its capital on each sample. If the challenger is no better, no strategy gains on
+average, so the probability that the capital ever grows by a factor c is at most 1/c (Ville's inequality). This holds
+for any distribution of losses and assumes no normality.
 
-Only +, −, × and ÷ of float64, each rounded apart and in a fixed order: the same bits on every machine.
+The code uses only float64 +, −, × and ÷, rounded separately in a fixed order, so every machine gets the same bits.
 """
 
 import numpy as np
@@ -12,27 +13,27 @@ from numpy.typing import NDArray
 Losses = NDArray[np.int64]
 
 WARM_UP = 8  # the first eighth of the samples only sets the scale
-CLIP = 16  # × the champion's mean loss there: beyond it one loss would empty the bettor's pocket
-MAX_STAKE = 0.5  # of the capital
-FIRST_SQUARE = 0.25  # stands for one sample before the first: early stakes stay small
-# Where differences are limited, two bettors always stake the same share of what they have: a bold one, who finds small
-# steady gains, and a careful one, whom large differences do not ruin.
-BETTORS = ((0.9, 0.97), (0.1, 0.3))  # the share of the capital with which each begins, and the stake
+CLIP = 16  # clip losses at this multiple of the champion's mean warm-up loss, so that no outlier dominates
+MAX_STAKE = 0.5  # as a fraction of the capital
+FIRST_SQUARE = 0.25  # prior second moment, which keeps early stakes small
+# With clipped differences, the capital is split between two fixed-fraction strategies: a bold one that detects small,
+# steady gains, and a cautious one that survives large differences.
+BETTORS = ((0.9, 0.97), (0.1, 0.3))  # (share of the initial capital, fraction staked)
 
 
 def compute_best_capital(champion: Losses, challenger: Losses, largest_loss: int) -> float:
-    """Return the largest capital that the bettor ever has, from 1 at the start; infinity beyond the float's range.
+    """Return the peak capital of the betting test, starting from 1. Overflow gives infinity.
 
-    Both hold one loss a sample, in the same order, of at most `largest_loss`. Each stake follows from earlier samples
-    alone.
+    Both arrays hold one loss per sample, in the same order, of at most `largest_loss`. Each stake depends only on
+    earlier samples.
     """
     start = champion.size // WARM_UP
     width = min(CLIP * int(champion[:start].sum()) // max(start, 1), largest_loss)
     if width == 0:
-        return 1.0  # the champion makes no mistake: nothing to win
+        return 1.0  # the champion has no loss, so there is nothing to gain
 
     gains = (np.minimum(champion[start:], width) - np.minimum(challenger[start:], width)) / width
-    count = np.arange(gains.size)  # of the earlier samples
+    count = np.arange(gains.size)  # number of earlier samples
     mean = _sum_earlier(gains) / np.maximum(count, 1)
     mean_square = (FIRST_SQUARE + _sum_earlier(gains * gains)) / (count + 1)
     stakes = np.clip(mean / mean_square, 0, MAX_STAKE)
@@ -41,10 +42,10 @@ def compute_best_capital(champion: Losses, challenger: Losses, largest_loss: int
 
 
 def compute_best_limited_capital(champion: Losses, challenger: Losses, largest_difference: int) -> float:
-    """Return the same where the evaluator states the largest difference that a sample may count.
+    """Return the peak capital of the betting test, with per-sample differences clipped at `largest_difference`.
 
-    Models that differ little, always in the same direction, are then told apart by a few hundred samples: these bets
-    are far larger, and begin with the first sample.
+    The stakes are much larger than in `compute_best_capital` and start at the first sample, so a few hundred samples
+    can separate models that differ slightly but consistently.
     """
     gains = np.clip(champion - challenger, -largest_difference, largest_difference) / largest_difference
     with np.errstate(over="ignore"):
@@ -53,7 +54,7 @@ def compute_best_limited_capital(champion: Losses, challenger: Losses, largest_d
 
 
 def _sum_earlier(values: NDArray[np.float64]) -> NDArray[np.float64]:
-    """Return, for each value, the sum of all before it."""
+    """Return the exclusive prefix sums: for each value, the sum of the values before it."""
     sums = np.zeros_like(values)
-    np.cumsum(values[:-1], out=sums[1:])  # adds one after the other, in every version of numpy
+    np.cumsum(values[:-1], out=sums[1:])  # sums sequentially in every numpy version
     return sums

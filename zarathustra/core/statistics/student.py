@@ -1,6 +1,6 @@
-"""Quantiles of Student's t distribution, the same digits on every machine.
+"""Quantiles of Student's t distribution, with identical digits on every machine.
 
-`decimal` specifies +, −, ×, ÷ and √ to the last digit; a mathematical library does not.
+The code uses `decimal`, which specifies +, −, ×, ÷ and √ to the last digit, unlike a platform's math library.
 """
 
 from decimal import ROUND_HALF_EVEN, Context, Decimal
@@ -12,7 +12,7 @@ ARITHMETIC = Context(prec=PRECISION, rounding=ROUND_HALF_EVEN, Emin=-999_999, Em
 PI = Decimal("3.14159265358979323846264338327950288419716939937510582097494459230781640628620899862803482534211706798")
 
 BISECTIONS = 16
-CHORDS = 6  # each adds three digits or more: the result is right to 25 digits, its use needs 15
+CHORDS = 6  # each secant step adds at least three digits, giving 25 correct digits where 15 are needed
 
 
 @lru_cache(maxsize=256)
@@ -40,7 +40,7 @@ def compute_student_quantile(degrees: int, level: Decimal) -> Decimal:
 
 
 def _compute_upper_tail(degrees: int, t: Decimal) -> Decimal:
-    """Return P(T > t) for t > 0 and integer degrees of freedom: a finite sum, no special function."""
+    """Return P(T > t) for t > 0 and integer degrees of freedom, as a finite sum without special functions."""
     square = t * t
     sine = t / (degrees + square).sqrt()
     cosine_squared = degrees / (degrees + square)

@@ -1,1 +1,1 @@
-"""What people write and read: amounts, files typed by hand, and outcomes in words."""
+"""Parsing and formatting of human-facing text: amounts, dates, configuration files and outcomes."""

@@ -1,10 +1,9 @@
-"""Texts that people write by hand, as their editors save them: JSON, TOML and plain text.
+"""Tolerant parsing of hand-edited JSON, TOML and text files, with helpful error messages.
 
-What has one meaning is read: a mark at the beginning, UTF-16, old line ends, and blanks between values that a web page
-or a word processor made unbreakable or invisible. Everything else is refused with its line and column, its cause and
-what to do. The content is never shown: it may be a secret.
+Byte order marks, UTF-16, CR line endings, and no-break or invisible spaces between values are accepted. Any other
+problem is reported with its line, column, cause and a fix. Errors never quote values, which may be secrets.
 
-What strangers publish is read by `formats.strict_json`, which takes none of this.
+Untrusted, published files are parsed by `formats.strict_json` instead, which tolerates none of this.
 """
 
 import json
@@ -17,61 +16,64 @@ from typing import Any, Final, NoReturn
 
 MAX_NESTING: Final = 32  # levels of brackets; valid files have five
 
-# A text without an end reaches to the file's: a search that began anew at each quote in it would take hours.
-_JSON_TEXTS: Final = r'"(?:[^"\\]|\\.)*+"?'
-_STRING_OR_BRACKET: Final = re.compile(rf"{_JSON_TEXTS}|[\[{{]|[\]}}]", re.DOTALL)
+# An unterminated string matches to the end of the file. Restarting the search at each quote would take quadratic time.
+_JSON_STRING: Final = r'"(?:[^"\\]|\\.)*+"?'
+_STRING_OR_BRACKET: Final = re.compile(rf"{_JSON_STRING}|[\[{{]|[\]}}]", re.DOTALL)
 _STEPS: Final = {"[": 1, "{": 1, "]": -1, "}": -1}
 _TOML_TEXTS: Final = r'""".*?(?:"""|\Z)|\'\'\'.*?(?:\'\'\'|\Z)|"(?:[^"\\\n]|\\.)*+"?|\'[^\'\n]*+\'?|#[^\n]*'
-_WIDE_BLANKS: Final = "\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000"  # no-break, thin, ideographic …
-_NO_BLANKS: Final = "\u00ad\u200b-\u200f\u2060\ufeff"  # soft hyphen, of no width, marks of direction or of a file
-_INVISIBLE: Final = re.compile(f"[{_NO_BLANKS}]")
-_WIDE: Final = re.compile(f"[{_WIDE_BLANKS}]")
+_WIDE_SPACES: Final = "\u00a0\u1680\u2000-\u200a\u202f\u205f\u3000"  # no-break, thin, ideographic …
+_ZERO_WIDTH: Final = "\u00ad\u200b-\u200f\u2060\ufeff"  # soft hyphen, zero-width characters, direction marks, BOM
+_INVISIBLE: Final = re.compile(f"[{_ZERO_WIDTH}]")
+_WIDE: Final = re.compile(f"[{_WIDE_SPACES}]")
 _LONE_RETURN: Final = re.compile(r"\r(?!\n)")
 _QUOTES: Final = MappingProxyType({'"': '"', "'": "'", "“": "”", "‘": "’"})  # opening and closing
 
-# What stands where a parser stopped, and what to do about it.
+# Advice for the character at which the parser stopped.
 _CAUSES: Final = MappingProxyType(
     {
-        "'": "a single quote: JSON's texts stand in double quotes",
+        "'": "a single quote: JSON strings need double quotes",
         "/": "a comment: JSON has none, so remove it",
         "#": "a comment: JSON has none, so remove it",
         **dict.fromkeys("“”„‟«»″", 'a curly quote: write a plain "'),
         **dict.fromkeys("‘’‚‛‹›′´", 'a curly or slanted quote: write a plain "'),
-        "`": "a mark of Markdown: remove the lines that begin with ```",
-        "<": "the mark of a merge or of a web page: the file holds something else than values",
+        "`": "a Markdown code fence: remove the lines that begin with ```",
+        "<": "a merge conflict marker or an HTML tag: remove it",
         **dict.fromkeys("−–—", "a dash: write a plain -"),
-        **dict.fromkeys("，،", "a comma of another script: write a plain ,"),
-        **dict.fromkeys("：", "a colon of another script: write a plain :"),
+        **dict.fromkeys("，،", "a non-ASCII comma: write a plain ,"),
+        **dict.fromkeys("：", "a non-ASCII colon: write a plain :"),
         ";": "a semicolon: write a comma",
     }
 )
 _WORDS: Final = MappingProxyType({"True": "true", "False": "false", "None": "null", "undefined": "null"})
-# What Python's parsers say, and what a person can do.
-_PARSERS_WORDS: Final = (
-    ("Expecting property name", "wanted a name in double quotes"),
+# The messages of Python's JSON parser, and friendlier replacements.
+_PARSER_MESSAGES: Final = (
+    ("Expecting property name", "expected a key in double quotes"),
     ("Expecting ',' delimiter", "a comma or a closing bracket is missing before this"),
     ("Expecting ':' delimiter", "a colon is missing before this"),
-    ("Expecting value", "wanted a value: a text in double quotes, a number, true, false, null, a list or an object"),
-    ("Unexpected UTF-8 BOM", "a mark that nobody sees (BOM): save the file as UTF-8 without it"),
-    ("Extra data", "something stands behind the last bracket: remove it"),
-    ("Unterminated string", "this text has no closing quote"),
-    ("Invalid control character", r"a line break or a tab within a text: write \n or \t"),
-    ("Invalid \\", r"a backslash begins no such sign: write \\ for a plain one"),
+    (
+        "Expecting value",
+        "expected a value: a string in double quotes, a number, true, false, null, a list or an object",
+    ),
+    ("Unexpected UTF-8 BOM", "an invisible byte order mark (BOM): save the file as UTF-8 without it"),
+    ("Extra data", "extra text after the last bracket: remove it"),
+    ("Unterminated string", "this string has no closing quote"),
+    ("Invalid control character", r"a line break or a tab inside a string: write \n or \t"),
+    ("Invalid \\", r"an invalid escape sequence: write \\ for a backslash"),
 )
 
 
 def decode_text(raw: bytes) -> str:
-    """Decode a file that a person wrote. Raises ValueError with the place of what is not UTF-8, or UTF-16 with a mark.
+    """Decode a hand-edited file as UTF-8, UTF-16 or UTF-32. Raises ValueError with the position of an invalid byte.
 
-    Line ends stay as they are, but for those of old Macs, which other readers take for no line ends.
+    A lone CR becomes LF, because parsers do not treat it as a line ending. Other line endings are kept.
     """
     encoding = json.detect_encoding(raw)
     try:
         text = raw.decode(encoding)
     except UnicodeDecodeError as error:
         before = raw[: error.start].decode(encoding, errors="replace")
-        why = f"byte 0x{raw[error.start]:02x} is no {encoding.upper()}: save the file again as UTF-8"
-        raise _refuse(before + "?", len(before), why) from None
+        why = f"byte 0x{raw[error.start]:02x} is not valid {encoding.upper()}: save the file as UTF-8"
+        raise _error_at(before + "?", len(before), why) from None
     return _LONE_RETURN.sub("\n", text)
 
 
@@ -82,9 +84,9 @@ class FileSecret(str):
 
 
 def decode_secret(raw: bytes) -> FileSecret:
-    """Decode a file that holds a secret, and drop its line ends. Spaces stay: they may be part of a password.
+    """Decode a secret file and strip its line endings. Spaces are kept, because they may be part of a password.
 
-    A file with nothing but whitespace is empty. Errors never quote the content.
+    A file that contains only whitespace counts as empty. Errors never quote the content.
     """
     text = raw.decode(json.detect_encoding(raw))
     return FileSecret(text.strip("\r\n") if text.strip() else "")
@@ -110,12 +112,12 @@ def unquote(text: str) -> str:
 
 
 def tidy_json(text: str) -> str:
-    """Return a JSON text without what nobody sees between its values."""
-    return _tidy(text, _JSON_TEXTS)
+    """Remove invisible characters and normalize unusual spaces between the values of a JSON document."""
+    return _tidy(text, _JSON_STRING)
 
 
 def parse_json(text: str) -> Any:
-    """Parse a JSON document. Raises ValueError that names the line, also of a name that comes twice in an object."""
+    """Parse a JSON document. Raises ValueError with the line number for a syntax error or a duplicate key."""
     text = tidy_json(text)
     if is_nested_too_deep(text):
         raise ValueError(f"more than {MAX_NESTING} levels of brackets")
@@ -126,10 +128,10 @@ def parse_json(text: str) -> Any:
 
 
 def is_nested_too_deep(text: str) -> bool:
-    """Return whether brackets outside strings nest deeper than MAX_NESTING. Ask before a parser runs.
+    """Return whether brackets outside strings nest deeper than MAX_NESTING. Call this before parsing.
 
-    It recurses in C. The depth at which Python refuses, or the process crashes, depends on the platform and on
-    libraries that raise the limit of recursion (py_ecc does).
+    The JSON parser recurses in C. The depth at which it raises an error or crashes the process depends on the platform,
+    and on libraries such as py_ecc that raise the recursion limit.
     """
     depth = 0
     for match in _STRING_OR_BRACKET.finditer(text):
@@ -140,8 +142,9 @@ def is_nested_too_deep(text: str) -> bool:
 
 
 def parse_toml(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
-    """Parse a TOML document. Raises ValueError that names the line."""
-    text = _tidy(text, _TOML_TEXTS).replace("\r\n", "\n") + "\n"  # the parser names no line at the end of a document
+    """Parse a TOML document. Raises ValueError with the line number."""
+    # The newline makes errors on the last line report a line number.
+    text = _tidy(text, _TOML_TEXTS).replace("\r\n", "\n") + "\n"
     try:
         return tomllib.loads(text, parse_float=parse_float)
     except RecursionError:
@@ -151,45 +154,45 @@ def parse_toml(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[
         if place is None:  # it is at the end of the document
             raise ValueError("the file ends too early: a bracket or a quote is not closed") from None
         position = _find_lines(text)[int(place[1]) - 1] + int(place[2]) - 1
-        raise _refuse(text, position, _explain_toml(text, position, str(error)[: place.start()])) from None
+        raise _error_at(text, position, _explain_toml(text, position, str(error)[: place.start()])) from None
 
 
 def build_object(pairs: Sequence[tuple[str, Any]], text: str) -> dict[str, Any]:
-    """Return an object of the JSON document `text`, for its parser. Raises ValueError if a name comes twice."""
+    """Build a dict as the `object_pairs_hook` for the JSON document `text`. Raises ValueError on a duplicate key."""
     built = dict(pairs)
     if len(built) != len(pairs):
-        _refuse_duplicate(text)
+        _raise_duplicate_key(text)
     return built
 
 
 def explain_json(error: json.JSONDecodeError) -> ValueError:
-    """Return an error that says where a JSON text stops to be one, why, and what to do."""
+    """Convert a JSON syntax error into a ValueError that gives the position, the cause and a fix."""
     text, position = error.doc, error.pos
     before, sign = text[:position].rstrip(), text[position : position + 1]
     if not text.strip():
         return ValueError("the file is empty")
     if before.endswith(",") and (sign in ("]", "}") or (sign.isdigit() and before == text[:position])):
-        position = len(before) - 1  # the comma is wrong, not what follows
-    return _refuse(text, position, _explain_json(text, position, error.msg))
+        position = len(before) - 1  # point at the comma, not at what follows it
+    return _error_at(text, position, _explain_json(text, position, error.msg))
 
 
 def locate(text: str, position: int) -> str:
-    """Return a place as people count: from 1 on."""
+    """Format an offset into the text as a 1-based line and column."""
     lines = _find_lines(text)
     line = bisect(lines, position)
     return f"line {line}, column {position - lines[line - 1] + 1}"
 
 
 def _explain_json(text: str, position: int, said: str) -> str:
-    """Return why Python's parser stopped: by what it said, or by the sign that stands there."""
+    """Explain a JSON syntax error, based on the parser's message or the offending character."""
     rest = text[position:]
     if not rest.strip():
         return "the file ends too early: a bracket or a quote is not closed"
     if rest[0] == "," and rest[1:].lstrip()[:1] in ("]", "}"):
-        return "a comma without a value behind it: remove it"
+        return "a trailing comma: remove it"
     if re.match(r",\d", rest) and text[position - 1 : position].isdigit():
         return "a comma within a number: write a point"
-    found = next((words for begin, words in _PARSERS_WORDS if said.startswith(begin)), said)
+    found = next((words for begin, words in _PARSER_MESSAGES if said.startswith(begin)), said)
     if said.startswith(("Unterminated", "Invalid")):
         return found
     word = next((one for one in _WORDS if rest.startswith(one)), None)
@@ -197,10 +200,10 @@ def _explain_json(text: str, position: int, said: str) -> str:
 
 
 def _explain_toml(text: str, position: int, said: str) -> str:
-    """Return why Python's parser stopped: by what it said, or by the sign that stands there."""
+    """Explain a TOML syntax error, based on the parser's message or the offending character."""
     sign, before = text[position : position + 1], text[:position]
     if said.startswith("Cannot overwrite"):
-        return "this name has a value already: remove one"
+        return "this key is set twice: remove one"
     if sign == "," and before[-1:].isdigit():
         return "a comma within a number: write a point"
     if sign.isalpha() and re.search(r"[0-9] *$", before):
@@ -212,7 +215,7 @@ def _explain_toml(text: str, position: int, said: str) -> str:
 
 
 def _tidy(text: str, texts: str) -> str:
-    """Return a document in which blanks outside of its texts are plain, and what has no width is gone."""
+    """Normalize unusual spaces and remove zero-width characters, except inside strings that match `texts`."""
     if text.isascii():
         return text
     parts = re.split(f"({texts})", text, flags=re.DOTALL)
@@ -220,10 +223,10 @@ def _tidy(text: str, texts: str) -> str:
     return "".join(parts)
 
 
-def _refuse_duplicate(text: str) -> NoReturn:
-    """Raise ValueError with the place of a name that its object has already."""
+def _raise_duplicate_key(text: str) -> NoReturn:
+    """Find the first duplicate key in a JSON document, and raise ValueError with its position."""
     open_objects: list[set[str]] = []
-    for match in re.finditer(rf"({_JSON_TEXTS})(\s*:)?|[\[{{]|[\]}}]", text, flags=re.DOTALL):
+    for match in re.finditer(rf"({_JSON_STRING})(\s*:)?|[\[{{]|[\]}}]", text, flags=re.DOTALL):
         if match[0] in "[{":
             open_objects.append(set())
         elif match[0] in "]}":
@@ -231,15 +234,15 @@ def _refuse_duplicate(text: str) -> NoReturn:
         elif match[2]:
             name = json.loads(match[1])
             if name in open_objects[-1]:
-                raise _refuse(text, match.start(), f"the name {name[:40]!r} comes twice: remove one")
+                raise _error_at(text, match.start(), f"the key {name[:40]!r} appears twice: remove one")
             open_objects[-1].add(name)
-    raise ValueError("a name comes twice in an object")
+    raise ValueError("a key appears twice in an object")
 
 
 def _find_lines(text: str) -> list[int]:
-    """Return where each line begins."""
+    """Return the offset at which each line starts."""
     return [0, *(match.end() for match in re.finditer("\n", text))]
 
 
-def _refuse(text: str, position: int, why: str) -> ValueError:
+def _error_at(text: str, position: int, why: str) -> ValueError:
     return ValueError(f"{locate(text, position)}: {why}")

@@ -1,4 +1,4 @@
-"""Formats chain times for people."""
+"""Formats block timestamps for display."""
 
 from datetime import UTC, datetime
 from typing import Final

@@ -1,4 +1,4 @@
-"""What the outcome of a submission means for its contributor, and what to do next."""
+"""Explanations of each submission outcome for the contributor, with advice on what to do next."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -13,10 +13,10 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
         Outcome.NONE: "The submission is not final.",
         Outcome.IMPROVED: (
             "The model is the new champion. Its contributor gets the bond back and the reward, which may first be "
-            "withheld for a time in which it can be disputed."
+            "withheld for a dispute period."
         ),
         Outcome.NOT_IMPROVED: (
-            "It is not proven that the model is better by as much as the project asks for. The bond comes back, less "
+            "The model did not provably improve on the champion by the minimum gain. The bond comes back minus "
             "the fee unless the owner pays it. Try a model with `zarathustra submission dry-run` before you submit it."
         ),
         Outcome.WORSE: (
@@ -28,19 +28,19 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
             "`zarathustra submission dry-run` before you submit it."
         ),
         Outcome.UNAVAILABLE: (
-            "No operator could fetch the parameters. The bond comes back, less the fee. Keep the file on a node that "
-            "others reach, and submit it again."
+            "No operator could fetch the weights. The bond comes back minus the fee. Keep the file on a node that "
+            "others can reach, and submit it again."
         ),
         Outcome.EVALUATOR_FAILED: (
             "The project's own artefacts failed, which is its owner's fault. The bond comes back, and the project "
-            "takes no more submissions."
+            "accepts no more submissions."
         ),
         Outcome.EXPIRED: (
-            "None of its tasks got a verdict in time. The bond comes back, less the fee if no machine could finish the "
+            "None of its tasks got a verdict in time. The bond comes back minus the fee if no machine could finish the "
             "model. Submit it again."
         ),
         Outcome.CANCELLED: (
-            "The project could not evaluate the submission: its money is used up, it was suspended, or no task could "
+            "The project could not evaluate the submission: its funds ran out, it was suspended, or no task could "
             "open. The bond comes back."
         ),
         Outcome.UNREVEALED: (
@@ -71,9 +71,9 @@ CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
 
 
 def explain_outcome(outcome: Outcome, reason: Reason | None = None, *, is_claim: bool = False) -> str:
-    """Return what an outcome means and what to do next.
+    """Explain a submission's outcome and what to do next.
 
-    `reason` is the one in the report, if there is one. `is_claim` is for a submission in a competition.
+    `reason` is the reason in the evaluation report, if any. Set `is_claim` for a submission in a competition.
     """
     meaning = (CLAIM_MEANINGS if is_claim else MEANINGS)[outcome]
     return meaning if reason is None else f"{reason.code}: {reason.long} {meaning}"

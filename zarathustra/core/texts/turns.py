@@ -12,7 +12,7 @@ PYTHON_WARNING: Final = (
 
 
 def describe_turn(index: int, ahead: int, expected: int) -> str:
-    """Say when the turn of a submission may come."""
+    """Describe a submission's queue position and the estimated time of its turn."""
     if not ahead:
         return f"submission {index} is next; its turn comes as soon as a task can open, which may be at any time"
     return (
@@ -22,7 +22,7 @@ def describe_turn(index: int, ahead: int, expected: int) -> str:
 
 
 def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, can_forfeit: bool) -> str:
-    """Say by when a contributor must be back, and what it costs to miss the reveal deadline."""
+    """Explain when a contributor must resume a stopped submission, and the cost of missing the reveal deadline."""
     cost = f"the fee of {fee}" if has_gate else f"your whole bond of {bond}"
     if can_forfeit and not has_gate:
         cost += f" (only the fee of {fee} if the champion has changed since your commit)"
@@ -33,7 +33,7 @@ def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, c
 
 
 def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
-    """Say what the client does with a model that it has scored against a new champion."""
+    """Explain whether the client will reveal or give up a model that it has rescored against a new champion."""
     if plan is Plan.REVEAL:
         return f"your model has a chance of about {chance:.0%} against it, and is revealed"
     how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"

@@ -1,28 +1,28 @@
-"""Names that a later release added to a document or an environment are left alone, and kept. Misspelt ones are not."""
+"""Tells misspelt configuration keys from keys that a newer release added, and preserves the latter."""
 
 from collections.abc import Iterable, Mapping
 from difflib import get_close_matches
 from typing import Any, Final
 
-# As difflib measures it. What is less alike may be a later release's.
+# Similarity thresholds, as difflib measures them. A less similar key may belong to a newer release.
 ALIKE: Final = 0.8  # `license` for `licence`
-NEARLY_THE_SAME: Final = 0.9  # LOGLEVEL for LOG_LEVEL, among names that are long or others': no setting is nearer
+NEARLY_THE_SAME: Final = 0.9  # LOGLEVEL for LOG_LEVEL; for long or unprefixed names. No two settings are closer
 
 
 def find_meant(name: str, known: Iterable[str], *, alike: float = ALIKE) -> str | None:
-    """Return which of the `known` names an unknown one misspells; None if a later release may have added it."""
+    """Return the known key that `name` is probably a misspelling of, or None if it may be from a newer release."""
     return next(iter(get_close_matches(name, list(known), n=1, cutoff=alike)), None)
 
 
 def find_added(found: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
-    """Return what a document has under names that this release would not have written, at any depth."""
+    """Return the entries of `found`, at any depth, whose keys are missing from what this release writes."""
     shared = [name for name in found if isinstance(found[name], dict) and isinstance(written.get(name), dict)]
     inner = {name: find_added(found[name], written[name]) for name in shared}
     return {name: inner.get(name, value) for name, value in found.items() if name not in written or inner.get(name)}
 
 
 def add_back(written: Mapping[str, Any], added: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the document that this release writes, with what `find_added` found in the one before."""
+    """Merge the unknown entries from `find_added` back into the document that this release writes."""
     shared = [name for name in written if isinstance(written[name], dict) and isinstance(added.get(name), dict)]
     new = {name: value for name, value in added.items() if name not in written}
     return {**written, **{name: add_back(written[name], added[name]) for name in shared}, **new}

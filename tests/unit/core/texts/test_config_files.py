@@ -17,7 +17,7 @@ def test_decode__old_line_ends__separate_lines() -> None:
 
 
 def test_decode__old_code_page__is_refused_with_its_place() -> None:
-    with pytest.raises(ValueError, match=r"line 2, column 3: byte 0xf6 .* save the file again as UTF-8"):
+    with pytest.raises(ValueError, match=r"line 2, column 3: byte 0xf6 .* save the file as UTF-8"):
         decode_text("a\nGrö".encode("cp1252"))
 
 

@@ -1,1 +1,1 @@
-"""Send and receive records: on Apache Kafka, or in memory."""
+"""The message bus: an Apache Kafka client, and an in-memory implementation for tests."""

@@ -1,4 +1,4 @@
-"""Records that were put back or given up: the untouched record, with the reason and the origin in its headers.
+"""Builds and parses retry and dead-letter records: the original record, plus its origin and error in headers.
 
 source topic ──Retry──▶ <group>.retry.v1 ──(again, until attempts run out)──▶ <group>.dlq.v1
            ╰──Invalid──────────────────────────────────────────────────────▶ <group>.dlq.v1
@@ -12,9 +12,9 @@ from zarathustra.bus.records import Delivery, Header, Record
 from zarathustra.core.errors import Invalid, ZarathustraError
 from zarathustra.core.reasons import Reason
 
-MAX_ERROR_BYTES: Final = 1_000  # the error's text may quote the record, which a stranger wrote
-# A stranger's compressed batch can unpack to a record that is larger than any topic accepts. If it were not cut, its
-# dead letter could not be written, and the loop would never get past that record. Half of what the topics accept.
+MAX_ERROR_BYTES: Final = 1_000  # the error message may quote an untrusted record
+# An attacker's compressed batch can expand to a record larger than any topic accepts. Without truncation, its dead
+# letter could not be written and the consumer would be stuck on it. This is half of the topics' size limit.
 MAX_KEPT_BYTES: Final = 524_288
 _CUT_KEY_BYTES: Final = 256
 
@@ -37,7 +37,7 @@ _TOPIC: Final = re.compile(rb"[A-Za-z0-9._-]{1,249}")
 
 @dataclass(frozen=True)
 class PutBack:
-    """A parsed record of a retry topic: the original delivery, and when to handle it next."""
+    """A parsed retry record: the original delivery, and when to try it again."""
 
     delivery: Delivery
     attempt: int  # number of the delivery attempt that comes next: 2, 3, …
@@ -66,10 +66,10 @@ def build_dead_letter(
     attempt: int = 1,
     reason: Reason | None = None,
 ) -> Record:
-    """Build the record for the dead-letter topic: untouched key and value, the reason and the origin in headers.
+    """Build a dead letter: the original key and value, with the reason and origin in headers.
 
-    If `reason` (too_many_failures) is given, it replaces the error's own reason, which becomes the `cause`.
-    A record over MAX_KEPT_BYTES is cut, and `cut-from` holds the length that its value had.
+    If `reason` (too_many_failures) is given, the error's own reason moves to the `cause` header. A record larger than
+    MAX_KEPT_BYTES is truncated, and the `cut-from` header holds the original length of its value.
     """
     added: dict[str, bytes] = {
         Header.REASON: (reason or error.reason).code.encode(),
@@ -82,9 +82,9 @@ def build_dead_letter(
 
 
 def build_replay(letter: Delivery, *, topic: str, now_ms: int) -> Record:
-    """Build the record for the retry topic that lets a group handle a dead letter again, at once and as if it was new.
+    """Build a retry record that replays a dead letter immediately, with its attempt count reset.
 
-    Raises Invalid(OVERSIZE) if only a part of the record was kept, and as `parse_put_back` for what is no dead letter.
+    Raises Invalid(OVERSIZE) if the record was truncated, and Invalid(UNPARSABLE) if it is not a dead letter.
     """
     headers = letter.record.headers
     if Header.CUT_FROM in headers:
@@ -98,11 +98,11 @@ def build_replay(letter: Delivery, *, topic: str, now_ms: int) -> Record:
 
 
 def parse_put_back(delivery: Delivery) -> PutBack:
-    """Read a record of a retry topic. Raises Invalid(UNPARSABLE) when the loop's headers are missing or malformed."""
+    """Parse a record from a retry topic. Raises Invalid(UNPARSABLE) if its retry headers are missing or malformed."""
     headers = delivery.record.headers
     topic = headers.get(Header.SOURCE_TOPIC, b"")
     if not _TOPIC.fullmatch(topic):
-        raise Invalid(Reason.UNPARSABLE, "header is not a topic's name", header=Header.SOURCE_TOPIC.value)
+        raise Invalid(Reason.UNPARSABLE, "header is not a topic name", header=Header.SOURCE_TOPIC.value)
 
     return PutBack(
         delivery=Delivery(
@@ -124,7 +124,7 @@ def _build_letter(delivery: Delivery, topic: str, added: dict[str, bytes]) -> Re
         Header.SOURCE_OFFSET: str(delivery.offset).encode(),
     }
     if record.count_bytes() <= MAX_KEPT_BYTES:
-        # Headers of the sender with these names are dropped: readers would take them for the loop's.
+        # Drop any retry headers that the sender set, so that they cannot be mistaken for ours.
         return Record(topic, record.key, record.value, {**_drop_loop_headers(record), **added, **source})
 
     cut: dict[str, bytes] = {Header.CUT_FROM: str(len(record.value)).encode()}
@@ -137,7 +137,7 @@ def _drop_loop_headers(record: Record) -> dict[str, bytes]:
 
 
 def _cut_text(text: str) -> bytes:
-    """Return at most MAX_ERROR_BYTES of UTF-8 that end with a whole character."""
+    """Encode text as UTF-8, truncated to MAX_ERROR_BYTES at a character boundary."""
     return text.encode(errors="replace")[:MAX_ERROR_BYTES].decode(errors="ignore").encode()
 
 

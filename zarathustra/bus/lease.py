@@ -1,16 +1,16 @@
-"""A lease: of several processes that may do a work, one does it.
+"""Leader election on Kafka: a lease that lets only one of several replicas do a job.
 
-For keys that own nonces or votes, and for the only writer of a topic.
+It protects keys that send transactions or sign votes, and topics that must have a single writer.
 
     candidates ── one consumer group on a topic with one partition ──▶ its owner claims ──▶ holder
                                                                           │
     the claim's offset is the fencing number: it rises with each holder ◀─╯
 
-The group alone is not enough: an owner that was frozen, such as on a paused machine, learns late that it lost the
-partition. So a holder sends through a fenced producer: opening it shuts out that of every earlier holder, on the
-broker. What a former holder sends is refused, however late it wakes up.
+The consumer group alone is not enough, because a frozen process, such as one on a paused VM, finds out late that it
+lost the partition. The holder therefore sends through a transactional producer, which fences off the producers of all
+earlier holders at the broker. A former holder's records are rejected however late it wakes up.
 
-The topic also keeps the work's state. A new holder first reads all of it.
+The topic also stores the job's state, which a new holder reads in full before it starts.
 """
 
 import asyncio
@@ -26,31 +26,31 @@ from zarathustra.bus.records import Delivery, Partition, Record
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 
-MAX_RECORDS: Final = 500  # a fetch
-# After another candidate took the lease from the partition's owner: one of the two was frozen, and does not know yet
-# that the partition is gone. If both claimed at once, they would shut each other out again and again until it knows.
+MAX_RECORDS: Final = 500  # per fetch
+# Backoff after the partition's owner loses the lease to another candidate. One of the two was frozen and does not know
+# yet that it lost the partition. Without the backoff, they would keep fencing each other off until it does.
 RECLAIM_S: Final = 5.0
 
 OpenFenced = Callable[[], Producer]
-"""Builds a producer that, once opened, shuts out all earlier ones of the same lease."""
+"""Builds a producer that, once opened, fences off all earlier producers of the same lease."""
 
 ChooseState = Callable[[Sequence[Record]], Awaitable[Sequence[Record]]]
-"""Returns those of the records that a holder wrote, and that the next one has to know."""
+"""Filters the lease topic's records down to the authentic state that the next holder needs."""
 
 
 @dataclass(frozen=True)
 class Term:
-    """One holder's time. `state`: the newest value of each key that was on the topic when it began."""
+    """One period of holding a lease. `state` is the latest value of each key on the topic when the period began."""
 
     number: int
     state: Mapping[bytes, bytes]
 
 
 class Lease:
-    """One candidate's side of a lease. Use it as an async context manager, inside that of its consumer.
+    """One replica's handle on a lease. Use it as an async context manager, nested inside that of its consumer.
 
-    `name` is the key of the claims: no key of the state may equal it. Call `renew` again and again, at least once a
-    minute: a candidate that does not read loses its place in the group.
+    `name` is the record key of claims, and must differ from every state key. Call `renew` in a loop, at least once a
+    minute, or the replica is evicted from the consumer group.
     """
 
     def __init__(self, name: str, topic: str, consumer: Consumer, open_fenced: OpenFenced) -> None:
@@ -78,20 +78,26 @@ class Lease:
 
     @property
     def topic(self) -> str:
-        """Where the holder keeps the work's state."""
+        """The topic on which the lease holder stores its state."""
         return self._partition.topic
 
     @property
     def term(self) -> Term | None:
-        """This candidate's term as holder; None while it stands by. Only `send` proves that it has not ended."""
+        """This replica's current term as holder, or None on standby.
+
+        Only a successful `send` proves that it is valid.
+        """
         return self._term
 
     def keep_only(self, choose_state: ChooseState) -> None:
-        """Keep no other state. Without rules on the brokers anyone can write to the topic. Call it before `renew`."""
+        """Set a filter for state records, since anyone can write to a topic without ACLs. Call it before `renew`."""
         self._choose_state = choose_state
 
     async def renew(self, *, wait_s: float) -> Term | None:
-        """Read what is new on the topic, for up to `wait_s`, and return the term. Raises Retry when the bus fails."""
+        """Poll the lease topic for up to `wait_s`, claim the lease if possible, and return the current term.
+
+        Raises Retry if Kafka fails.
+        """
         deliveries = await self._consumer.fetch(max_records=MAX_RECORDS, timeout_s=wait_s)
         async with self._working:
             if self._consumer.is_fetch_current():
@@ -102,10 +108,12 @@ class Lease:
             return self._term
 
     async def send(self, records: Sequence[Record]) -> None:
-        """Send as the holder. Raises as `port.Producer.send`, and Retry(LEASE_LOST) when the term is over.
+        """Send records as the lease holder.
 
-        After any failure the term is over: `renew` claims again, at the latest after RECLAIM_S, and the new term begins
-        with what really arrived.
+        Raises as `port.Producer.send`, and Retry(LEASE_LOST) if the term is over.
+
+        Any failure ends the term. `renew` then claims the lease again within RECLAIM_S, and the new term starts from
+        the records that actually arrived.
         """
         producer = self._producer
         if producer is None or self._term is None:
@@ -115,12 +123,12 @@ class Lease:
         except BaseException as error:
             if isinstance(error, Retry) and error.reason is Reason.LEASE_LOST:
                 self._claims_from = _now() + RECLAIM_S
-            if self._producer is producer:  # else the next term has begun already
+            if self._producer is producer:  # otherwise the next term has already begun
                 await self._resign()
             raise
 
     async def confirm(self) -> None:
-        """Prove that the term has not ended. Call it right before an effect outside the bus, such as a transaction.
+        """Verify that we still hold the lease. Call it right before an external effect, such as a transaction.
 
         Raises as `send`.
         """
@@ -129,7 +137,7 @@ class Lease:
     async def _claim(self) -> None:
         async with AsyncExitStack() as opened:
             producer = await opened.enter_async_context(self._open_fenced())
-            marker = uuid.uuid4().bytes  # no other candidate makes the same
+            marker = uuid.uuid4().bytes  # unique across candidates
             await producer.send([Record(self._partition.topic, self._key, marker)])
             self._producer, self._marker, self._connection = producer, marker, opened.pop_all()
 
@@ -141,24 +149,27 @@ class Lease:
                 self._term = Term(delivery.offset, {key: value for key, value in self._state.items() if value})
 
     def _is_claim(self, record: Record) -> bool:
-        """Return whether it begins our term: everything before it has been read.
+        """Return whether this record is our own pending claim, which means that all earlier state has been read.
 
-        Without a producer there is no claim: the marker is that of an earlier term, read again after a rebalance, and
-        newer state may follow it.
+        Without a producer there is no pending claim. The marker is then from an earlier term, reread after a rebalance,
+        and newer state may follow it.
         """
         return self._producer is not None and self._term is None and record.value == self._marker
 
     async def _on_revoke(self, _partitions: frozenset[Partition]) -> None:
-        """Stand by. The group commits no offsets, so whoever gets the partition next reads it from its start."""
+        """Give up the lease on a rebalance.
+
+        No offsets are committed, so the next owner reads the topic from the start.
+        """
         async with self._working:
             await self._resign()
             self._state = {}
-            self._claims_from = 0.0  # what is assigned from now on is assigned to a member
+            self._claims_from = 0.0  # any later assignment is current, so no backoff is needed
 
     async def _resign(self) -> None:
         connection, self._connection = self._connection, AsyncExitStack()
         self._producer = self._term = None
-        with suppress(Retry):  # what it still had to send is lost, and its sender was told so
+        with suppress(Retry):  # unsent records are lost, and their sender already got an error
             await connection.aclose()
 
 

@@ -1,7 +1,7 @@
-"""The bus in memory, for tests and for networks whose services all run in one process.
+"""An in-memory message bus, for tests and for networks that run in a single process.
 
-Deterministic: it has no clock and no randomness, and its timeouts use the running event loop. It keeps what a
-Kafka broker keeps (logs and committed offsets) and passes the same conformance suite.
+It is deterministic: it uses no clock or randomness, and its timeouts use the running event loop. Like a Kafka broker it
+stores logs and committed offsets, and it passes the same conformance suite.
 """
 
 import asyncio
@@ -28,7 +28,7 @@ class _Group:
 
 
 class MemoryBroker:
-    """Topics, groups and their offsets. All of it survives a crash of the clients."""
+    """In-memory stand-in for a Kafka broker. Its topics, groups and offsets survive simulated client crashes."""
 
     def __init__(self, *, now_ms: Callable[[], int] = lambda: 0) -> None:
         # False simulates an outage: connect, send and commit raise Retry(BUS_UNREACHABLE), fetch returns nothing.
@@ -53,13 +53,13 @@ class MemoryBroker:
         self.create_topics([TopicPlan(name, partitions, replication=1, configs={})])
 
     def producer(self, *, fence: str | None = None) -> "MemoryProducer":
-        """Build a producer. Opening one with a `fence` shuts out every earlier one with the same fence."""
+        """Build a producer. Opening one with a `fence` id fences off all earlier producers with that id."""
         return MemoryProducer(self, fence)
 
     def consumer(
         self, *, group: str | None, topics: Iterable[str], starts: Mapping[Partition, int] | None = None
     ) -> "MemoryConsumer":
-        """Build a member of a group; without a group, a reader of all partitions, from `starts` on."""
+        """Build a consumer in `group`, or without a group one that reads all partitions from `starts`."""
         if group is None:
             group = f"reader {len(self._groups)}"
             self._get_group(group).committed.update(starts or {})
@@ -86,20 +86,20 @@ class MemoryBroker:
         self.announce()
 
     def find_partition(self, topic: str, key: bytes) -> Partition:
-        """Return where the records of `key` are."""
+        """Return the partition that holds the records with this key."""
         return Partition(topic, choose_partition(key, len(self._logs[topic])))
 
     def enclose(self, fence: str, producer: "MemoryProducer") -> None:
-        """Accept records of that fence from this producer alone."""
+        """Make this producer the only one that may send with the fence id."""
         self._fenced[fence] = producer
 
     def check_fence(self, fence: str, producer: "MemoryProducer") -> None:
-        """Raise Retry(LEASE_LOST) when a later producer of the fence was opened."""
+        """Raise Retry(LEASE_LOST) if a newer producer with the same fence id has been opened."""
         if self._fenced.get(fence) is not producer:
             raise Retry(Reason.LEASE_LOST, "send records")
 
     def check_topics(self, names: frozenset[str]) -> None:
-        """Raise Invalid(BAD_SETTING) unless all of them exist."""
+        """Raise Invalid(BAD_SETTING) unless all these topics exist."""
         if missing := names - self._logs.keys():
             raise unknown_topics(missing)
 
@@ -124,7 +124,7 @@ class MemoryBroker:
             await self._rebalance(group)
 
     async def leave(self, member: "MemoryConsumer") -> None:
-        """Remove the member. Does nothing when it has already left (it crashed)."""
+        """Remove a consumer from its group and rebalance. Does nothing if it has already left."""
         group = self._get_group(member.group)
         async with group.lock:
             if member in group.members:
@@ -168,7 +168,7 @@ class MemoryBroker:
 
 
 class MemoryProducer:
-    """See `port.Producer`."""
+    """In-memory implementation of `port.Producer`."""
 
     def __init__(self, broker: MemoryBroker, fence: str | None = None) -> None:
         self._broker = broker
@@ -193,7 +193,7 @@ class MemoryProducer:
 
 
 class MemoryConsumer:
-    """See `port.Consumer`. `crash` loses what was not committed."""
+    """In-memory implementation of `port.Consumer`, with `crash` to simulate a killed process."""
 
     def __init__(self, broker: MemoryBroker, *, group: str, topics: frozenset[str]) -> None:
         self.group = group
@@ -220,8 +220,8 @@ class MemoryConsumer:
         await self._broker.leave(self)
 
     async def crash(self) -> None:
-        """End as after kill -9: no callback, no commit. The other members get its partitions."""
-        await self.__aexit__(None, None, None)  # which does neither
+        """Simulate kill -9: leave the group without a callback or commit. Other consumers take over the partitions."""
+        await self.__aexit__(None, None, None)  # neither calls back nor commits
 
     def on_revoke(self, callback: RevokeCallback) -> None:
         self._callback = callback
@@ -270,7 +270,7 @@ class MemoryConsumer:
         return self._broker.get_end(partition) - self._positions[partition]
 
     async def revoke(self) -> None:
-        """Lose all partitions, for the broker's rebalance. The callback may still commit them."""
+        """Give up all partitions for a rebalance. The revoke callback may still commit their offsets."""
         self._epoch += 1
         self._is_revoking = True
         if self._positions and self._callback is not None:
@@ -285,7 +285,7 @@ class MemoryConsumer:
         self._is_revoking = False
 
     def _take(self, max_records: int) -> list[Delivery]:
-        """Return the next records. Each call begins with another partition, so that none starves."""
+        """Return the next records, starting at a different partition each time so that none starves."""
         if self._is_revoking or not self._broker.is_reachable:
             return []  # Kafka's client keeps trying in the background
 

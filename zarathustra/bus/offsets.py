@@ -1,14 +1,14 @@
-"""Find the offset that may be committed while the records of one partition finish in any order."""
+"""Tracks which offset is safe to commit when the records of a partition finish out of order."""
 
 from dataclasses import dataclass, field
 
 
 @dataclass
 class OffsetTracker:
-    """The contiguous finished prefix of one partition.
+    """Tracks one partition's in-flight records, to find the highest offset that is safe to commit.
 
-    The bus delivers offsets in rising order. So every offset below the lowest one in flight is finished or missing
-    (compaction, transaction markers), and the lowest one in flight is the next one to read.
+    Offsets are delivered in increasing order. Every offset below the lowest in-flight one is therefore finished or
+    absent (compaction, transaction markers), and reading can resume at the lowest in-flight one.
 
         delivered   5  6  8  9     in flight {8}     next to read: 8
         finished    ✔  ✔  ·  ✔
@@ -20,7 +20,7 @@ class OffsetTracker:
     _committed: int | None = None
 
     def start(self, offset: int) -> None:
-        """Note that a record was delivered. Raises ValueError unless offsets rise: the prefix would be wrong."""
+        """Mark a delivered record as in flight. Raises ValueError unless its offset is above all earlier ones."""
         if self.has_passed(offset):
             raise ValueError(f"offset {offset} was delivered after {self._highest}")
 
@@ -34,7 +34,7 @@ class OffsetTracker:
         return self._highest is not None and offset <= self._highest
 
     def finish(self, offset: int) -> None:
-        """Note that all effects of the record are done. Raises KeyError if it is not in flight."""
+        """Mark a record as finished. Raises KeyError if it is not in flight."""
         del self._open[offset]
 
     def count_in_flight(self) -> int:

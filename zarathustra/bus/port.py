@@ -1,4 +1,4 @@
-"""What the loop needs from a bus. Two adapters: `kafka` in production, `memory` in tests and the simnet."""
+"""The producer and consumer interfaces of the message bus, implemented by `kafka` and, for tests, by `memory`."""
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from types import TracebackType
@@ -10,7 +10,7 @@ RevokeCallback = Callable[[frozenset[Partition]], Awaitable[None]]
 
 
 class Producer(Protocol):
-    """Sends records. Safe for concurrent use."""
+    """Interface of a message bus producer. Safe for concurrent use."""
 
     async def __aenter__(self) -> Self: ...
 
@@ -19,20 +19,20 @@ class Producer(Protocol):
     ) -> None: ...
 
     async def send(self, records: Sequence[Record]) -> None:
-        """Send `records` in order; return once every in-sync replica has all of them. No other flush is needed.
+        """Send `records` in order, and return once all in-sync replicas have them. No flush is needed.
 
-        Raises Retry(BUS_UNREACHABLE) when that is not known: some records may have arrived, and sending again may
-        repeat them. Raises Invalid(OVERSIZE) when a record is larger than its topic accepts. A fenced producer raises
-        Retry(LEASE_LOST) once a later one with its fence was opened.
+        An empty value deletes its key from a compacted topic.
 
-        An empty value removes its key from a compacted topic.
+        Raises Retry(BUS_UNREACHABLE) if delivery is uncertain, in which case sending again may create duplicates.
+        Raises Invalid(OVERSIZE) if a record is too large for its topic, and Retry(LEASE_LOST) if a newer producer
+        fenced this one.
         """
 
 
 class Consumer(Protocol):
-    """One member of a consumer group. It commits nothing by itself. Use it from one asyncio task.
+    """Interface of a consumer group member. It never auto-commits. Use it from one asyncio task.
 
-    It joins the group when it is opened, and may be opened again after it was closed.
+    It joins the group when opened, and can be reopened after it is closed.
     """
 
     async def __aenter__(self) -> Self: ...
@@ -54,10 +54,10 @@ class Consumer(Protocol):
         """
 
     def is_fetch_current(self) -> bool:
-        """Return whether the partitions are still those for which the last fetch took its records.
+        """Return whether the partition assignment is unchanged since the last fetch.
 
-        If not, the records must not be used: whoever owns their partition now reads them again, also if it is this
-        member. Ask in the same turn of the event loop in which the records are taken into work.
+        If it changed, discard the fetched records: the partition's owner reads them again, even if that is still this
+        consumer. Do not await between this check and starting work on the records.
         """
 
     def pause(self, partitions: Iterable[Partition]) -> None:
@@ -66,25 +66,25 @@ class Consumer(Protocol):
     def resume(self, partitions: Iterable[Partition]) -> None: ...
 
     async def commit(self, offsets: Mapping[Partition, int]) -> None:
-        """Store, per partition, the *next* offset to read.
+        """Commit the *next* offset to read for each partition.
 
-        Raises Retry(BUS_UNREACHABLE) when the broker does not store them, also when this member no longer owns a
-        partition: the new owner then repeats the work.
+        Raises Retry(BUS_UNREACHABLE) if the commit fails, including when this consumer has lost a partition. The new
+        owner then repeats the work.
         """
 
     async def fetch_committed(self, partition: Partition) -> int | None:
-        """Ask the brokers for the group's committed offset; None when it never committed in this partition.
+        """Fetch the group's committed offset for a partition, or None if there is none.
 
-        Without a group, it is the offset at which this consumer began.
+        For a consumer without a group, this is the offset at which it started.
         """
 
     def get_assignment(self) -> frozenset[Partition]: ...
 
     def is_owner_of(self, topic: str, key: bytes) -> bool:
-        """Return whether the records of `key` on `topic`, to which the member is subscribed, come to it now."""
+        """Return whether this consumer currently owns the partition of `key` on a subscribed topic."""
 
     async def fetch_lag(self, partition: Partition) -> int | None:
-        """Return how many records wait, as `get_lag`; known also before the first record of the partition came."""
+        """Return the consumer lag like `get_lag`, but also before the partition has delivered its first record."""
 
     def get_lag(self, partition: Partition) -> int | None:
-        """Return how many records wait after this member's position; None while that is not known."""
+        """Return the consumer lag: the number of unread records in a partition, or None if unknown."""

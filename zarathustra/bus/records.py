@@ -1,4 +1,4 @@
-"""Records of the bus: one to send, and one as it was delivered."""
+"""Value types of the message bus: records, deliveries, partitions and header names."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass, field
@@ -7,7 +7,7 @@ from typing import NamedTuple
 
 
 class Header(StrEnum):
-    """Header names. Append-only: topics and dead letters store them."""
+    """The names of Kafka record headers. Append-only, because stored records contain them."""
 
     ID = "id"  # uuid5 of the fact's natural key
     TYPE = "type"  # name of the message in the topic's proto
@@ -24,11 +24,11 @@ class Header(StrEnum):
     SOURCE_TOPIC = "source-topic"
     SOURCE_PARTITION = "source-partition"
     SOURCE_OFFSET = "source-offset"
-    CUT_FROM = "cut-from"  # the length that the value had, when it was too large to keep whole
+    CUT_FROM = "cut-from"  # the original length of a truncated value
 
 
 class Partition(NamedTuple):
-    """One ordered log of a topic."""
+    """One partition of a Kafka topic."""
 
     topic: str
     number: int
@@ -51,7 +51,7 @@ class Record:
 
 @dataclass(frozen=True)
 class Delivery:
-    """A record as the bus delivered it. (topic, partition, offset) identifies it permanently."""
+    """A received record with its partition, offset and timestamp. Topic, partition and offset identify it."""
 
     record: Record
     partition: int

@@ -1,4 +1,4 @@
-"""The topics of `proto/topics.yaml`: the meaning and the producer of each, and how it is created."""
+"""Loads the catalogue of Kafka topics from `proto/topics.yaml`, and plans their creation."""
 
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -14,12 +14,12 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import OperatorId, validate_length
 
 DAY_MS: Final = 86_400_000
-NO_LIMIT: Final = -1  # Kafka's value, of time and of size
+NO_LIMIT: Final = -1  # Kafka's value for unlimited retention
 Positive = Annotated[int, Meta(ge=1)]
 Text = Annotated[str, Meta(min_length=1)]
 
 # A wheel has the file next to this module; a checkout has it in `proto/`.
-_PLACES: Final = (
+_CATALOGUE_PATHS: Final = (
     Path(__file__).with_name("topics.yaml"),
     Path(__file__).resolve().parents[2] / "proto" / "topics.yaml",
 )
@@ -42,7 +42,7 @@ class ProfileSpec(Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class StorageSpec(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True):
-    """What all topics of the table say. `partitions` overrides the profile's number."""
+    """The storage settings of a topic in the catalogue. `partitions` overrides the profile's partition count."""
 
     meaning: Text
     cleanup: Cleanup
@@ -56,7 +56,7 @@ class StorageSpec(Struct, frozen=True, kw_only=True, forbid_unknown_fields=True)
 
 
 class TopicSpec(StorageSpec, frozen=True, kw_only=True):
-    """One topic of the table."""
+    """A network-wide topic in the catalogue, with its key, producer and consumers."""
 
     name: Text
     key: Text
@@ -100,17 +100,17 @@ def group_name(service: str, operator: OperatorId) -> str:
 
 
 def group_topics(group: str) -> GroupTopics:
-    """Return the names of a group's own topics."""
+    """Return the names of a consumer group's retry, dead-letter and lease topics."""
     return GroupTopics(retry=f"{group}.retry.v1", dead_letters=f"{group}.dlq.v1", lease=f"{group}.lease.v1")
 
 
 def lease_name(group: str) -> str:
-    """Return the name of the lease that a group's replicas share: also of its candidates' group, and of its fence."""
+    """Return the name of a consumer group's lease, which also names the lease's own group and transactional id."""
     return f"{group}.lease"
 
 
 def plan_topics(catalogue: TopicCatalogue, *, profile: Profile, groups: Iterable[str] = ()) -> list[TopicPlan]:
-    """Plan every topic of the catalogue, and the group topics of `groups`, with the profile's numbers."""
+    """Plan all shared topics and the per-group topics of `groups`, with the profile's partitions and replication."""
     numbers = catalogue.profiles[profile]
     shared = [_plan(topic.name, topic, numbers) for topic in catalogue.topics]
     own = [_plan(f"{group}.{topic.suffix}", topic, numbers) for group in groups for topic in catalogue.group_topics]
@@ -128,19 +128,19 @@ def find_missing_topics(plans: Sequence[TopicPlan], existing: Mapping[str, int])
         if existing.get(plan.name, plan.partitions) != plan.partitions
     ]
     if drift:
-        cause = "topics differ from their table: were they made with another --profile?"
+        cause = "topics differ from topics.yaml: were they created with another --profile?"
         raise Invalid(Reason.BAD_SETTING, cause, drift="; ".join(drift))
     return [plan for plan in plans if plan.name not in existing]
 
 
 def load_catalogue() -> TopicCatalogue:
-    """Load the installed table. Raises Invalid(BAD_SETTING)."""
-    source = next(path for path in _PLACES if path.exists())
+    """Load the installed topic catalogue. Raises Invalid(BAD_SETTING)."""
+    source = next(path for path in _CATALOGUE_PATHS if path.exists())
     return parse_catalogue(source.read_text(encoding="utf-8"))
 
 
 def parse_catalogue(text: str) -> TopicCatalogue:
-    """Parse the table strictly: a missing, unknown or wrong value raises Invalid(BAD_SETTING) with its place."""
+    """Parse a topic catalogue. Raises Invalid(BAD_SETTING) with the location of a missing, unknown or bad value."""
     try:
         catalogue = msgspec.yaml.decode(text, type=TopicCatalogue)
     except msgspec.ValidationError as error:
@@ -155,14 +155,14 @@ def parse_catalogue(text: str) -> TopicCatalogue:
 def _plan(name: str, spec: StorageSpec, numbers: ProfileSpec) -> TopicPlan:
     configs = {
         "cleanup.policy": spec.cleanup.value,
-        # Apache Kafka then unpacks what a stranger packed, and the limit below holds for what is in it. Other brokers
-        # ignore this: see `kafka_batches`.
+        # Apache Kafka then decompresses incoming batches, so the size limit below applies to their content. Other
+        # brokers ignore this: see `kafka.batches`.
         "compression.type": "uncompressed",
         "retention.ms": str(spec.retention_ms),
-        # A limit of its own: many clusters have a default, which deletes records before their time.
+        # Set explicitly, because many clusters have a default size limit that deletes records early.
         "retention.bytes": str(NO_LIMIT),
         "max.message.bytes": str(spec.max_record_bytes),
-        # The brokers' clock: a stranger's dates could begin a file of the log with each record, and keep it for ever.
+        # Use the brokers' clock. Forged timestamps could roll a new log segment per record and keep it forever.
         "message.timestamp.type": "LogAppendTime",
         "min.insync.replicas": str(numbers.min_insync_replicas),
     }
@@ -175,5 +175,5 @@ def _validate_unique(names: Sequence[str]) -> None:
 
 
 def unknown_topics(names: Iterable[str]) -> Invalid:
-    """Build the error of a consumer whose topics do not exist: it would wait for ever, and seem well."""
+    """Build the error for missing topics, on which a consumer would otherwise wait forever and look healthy."""
     return Invalid(Reason.BAD_SETTING, "topics do not exist: create them first", topics=sorted(names))

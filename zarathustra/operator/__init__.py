@@ -1,1 +1,1 @@
-"""An operator's view of its own chain, and its evaluation of tasks."""
+"""Code shared by an operator's services: reading chain state, evaluating tasks and voting."""

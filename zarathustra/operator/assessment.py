@@ -1,7 +1,7 @@
-"""Fetches a task's artefacts, asks the evaluator service, and concludes. Performer and attester use the same code.
+"""Evaluates a task for a performer or attester: fetches its artefacts, calls the evaluator service, builds a report.
 
-The project owner is responsible for architecture, evaluator and champion, the contributor for the challenger. An
-invalid artefact leads to a code (EVALUATOR_FAILED or INVALID). An artefact that no node serves now raises Retry.
+An invalid architecture, evaluator or champion is the project owner's fault and gives the code EVALUATOR_FAILED. An
+invalid challenger is the contributor's fault and gives INVALID. An artefact that no node serves raises Retry.
 """
 
 import asyncio
@@ -35,10 +35,10 @@ from zarathustra.store.cid import choose_data
 from zarathustra.store.port import ArtefactSource
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
 
-# One task with the largest files at one time; of smaller ones, the next are fetched while one is scored.
+# Enough for one task with the largest files. With smaller files, later tasks are prefetched during scoring.
 MAX_HELD_BYTES: Final = 2 * MAX_PARAMETERS_BYTES + 2 * MAX_DATA_BYTES
 BUSY_SECONDS: Final = 1.0
-MAX_UNFINISHED: Final = 1024  # tasks of strangers; past this, the oldest are tried again
+MAX_UNFINISHED: Final = 1024  # failed tasks to remember; evicted ones are tried again
 
 T = TypeVar("T")
 
@@ -47,12 +47,12 @@ Evaluate = Callable[[EvaluateRequest], Awaitable[EvaluateResult]]
 
 @dataclass(frozen=True)
 class Assessment:
-    """The scores, the reason unless the code is VALID, and the report that states both.
+    """An operator's result for a task: the scores, the reason if the code is not VALID, and the encoded report.
 
-    `named_cids` are the base and the data set that were evaluated: the task does not name them itself. `is_exact`
-    says that every honest machine finds this result: the evaluator is JSON, and the engine is bit-exact.
-    `losses_digest` is the secret behind evaluation proofs; it is empty unless the result is exact and VALID.
-    `is_opt_in` says that the task has a format or engine that releases before 0.3.0 cannot evaluate.
+    - `named_cids` are the base model and data set that the artefacts refer to.
+    - `is_exact` means that every honest machine gets this result: the evaluator is JSON and the engine is bit-exact.
+    - `losses_digest` is the secret behind evaluation proofs. It is empty unless the result is exact and VALID.
+    - `is_opt_in` means that the task uses a format or engine that releases before 0.3.0 cannot evaluate.
     """
 
     scores: Scores
@@ -64,16 +64,16 @@ class Assessment:
     is_opt_in: bool = False
 
 
-# `Assessor.assess`, or a function that falsifies its result in the development network
+# `Assessor.assess`, or a dishonest variant of it in the development network.
 Assess = Callable[..., Coroutine[Any, Any, Assessment]]
 
 
 class ChallengerAbsent(Retry):
-    """Nobody serves the challenger's parameters now."""
+    """No IPFS node currently serves the challenger's weights."""
 
 
 def give_up(task: Task, seed: Seed, reason: Reason) -> Assessment:
-    """Return what an operator says of a task that its machine cannot finish, or whose challenger is absent."""
+    """Build the UNFINISHED or UNAVAILABLE assessment of a task that this operator could not evaluate."""
     is_unfinished = reason in MACHINE_REASONS
     result = EvaluateResult(Code.UNFINISHED, reason, (), ()) if is_unfinished else unavailable_result()
     conclusion = conclude(result, task_id=task.task_id, input_hash=input_hash(task.input_root, seed))
@@ -81,7 +81,7 @@ def give_up(task: Task, seed: Seed, reason: Reason) -> Assessment:
 
 
 class Assessor:
-    """Assesses tasks. Bounds what all calls hold together, and remembers what this machine could not finish."""
+    """Evaluates tasks within a shared memory limit, and remembers the tasks that this machine could not finish."""
 
     def __init__(
         self,
@@ -92,30 +92,32 @@ class Assessor:
         busy_seconds: float = BUSY_SECONDS,
         draw: Callable[[], float] = random.random,
     ) -> None:
-        """`count_workers` says how many models the evaluator scores at one time. It is asked for no more evaluations
-        of one priority, and for only one of the lowest.
+        """Create an assessor.
 
-        `busy_seconds` is the pause before a busy evaluator is asked again, if it does not say how long.
-
-        `draw` gives a number from 0 to 1, which makes each pause shorter or longer.
+        `count_workers` returns how many models the evaluator service scores at once. It limits the concurrent requests
+        per priority, and the lowest priority gets only one. `busy_seconds` is the retry delay for a busy evaluator that
+        sends no Retry-After. `draw` returns a random number between 0 and 1, for jitter.
         """
         self._artefacts = artefacts
         self._named_files = FileCache(artefacts)
         self._evaluate = evaluate
         self._busy_seconds = busy_seconds
         self._draw = draw
-        self._room = FairSemaphore(MAX_HELD_BYTES)
+        self._memory = FairSemaphore(MAX_HELD_BYTES)
         self._count_workers = count_workers
-        self._turns = {priority: FairSemaphore(1) for priority in Priority}  # none waits for a slot of a lower one
+        # separate, so that urgent work never waits for less urgent work.
+        self._turns = {priority: FairSemaphore(1) for priority in Priority}
         self._unfinished = BoundedDict[bytes, Reason](MAX_UNFINISHED)
 
     async def assess(self, task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
-        """Assess `task` on the data that `seed` draws. Waits for room, and while the evaluator service is busy.
+        """Evaluate `task` on the data sampled with `seed`, waiting for memory and for the evaluator service.
 
-        Raises Retry if an artefact or the evaluator service cannot be reached, and Invalid if the service refuses the
-        request. Raises Retry with one of `MACHINE_REASONS` if the evaluation is too much for this machine, and then at
-        once for the same input, so that it costs nothing again. Raises ChallengerAbsent if no node has the challenger's
-        parameters; with `gives_up_on_challenger`, the code is UNAVAILABLE then.
+        Raises:
+            Retry: An artefact or the evaluator service is unreachable, or the evaluation exceeds this machine's limits
+                (one of `MACHINE_REASONS`). The latter is cached, so the same input fails again immediately.
+            Invalid: The evaluator service rejects the request.
+            ChallengerAbsent: No node has the challenger's weights. With `gives_up_on_challenger`, the result has
+                the code UNAVAILABLE instead.
         """
         key = input_hash(task.input_root, seed)
         if key in self._unfinished:
@@ -134,16 +136,19 @@ class Assessor:
                 self._unfinished[key] = error.reason
             raise
         conclusion = conclude(result, task_id=task.task_id, input_hash=key)
-        is_exact = is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed answer is CRASH
+        is_exact = is_exact and result.reason not in MACHINE_REASONS  # a worker's malformed response is CRASH
         digest = result.losses_digest if is_exact else b""
         return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact, digest, is_opt_in)
 
     async def _measure(self, task: Task) -> "_Files":
-        """Return what the task's files are, once our node has all of them. Keeps none: many tasks may wait for room."""
+        """Have our IPFS node download the task's files, and return their sizes.
+
+        The contents are not kept, because many tasks may be waiting for memory.
+        """
         architecture, evaluator = await self._fetch_small(task)
         base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
         max_bytes, max_base_bytes, has_exact_engine = _inspect(architecture)
-        parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # a baseline's are one file
+        parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # the same file for a baseline
         sizes = {cid: await self._prepare(cid, max_bytes) for cid in parameters}
         for cid, most in ((base_cid, max_base_bytes), (data_cid, MAX_DATA_BYTES)):
             if cid is not None:
@@ -164,7 +169,7 @@ class Assessor:
 
     async def _evaluate_task(self, task: Task, seed: Seed, files: "_Files", gives_up: bool) -> EvaluateResult:
         async def fetch(cid: Cid) -> bytes:
-            """Fetch parameters that were here before. Some that come only now would have no room."""
+            """Fetch weights that `_measure` found. Weights that appeared since then have no memory reserved."""
             if isinstance(absence := files.sizes[cid], Retry):
                 raise absence
             return await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
@@ -172,7 +177,7 @@ class Assessor:
         given = task.input
         cids = given.architecture_cid, given.evaluator_cid, given.champion_cid, given.challenger_cid
         named = filter(None, (files.base_cid, files.data_cid))
-        sizes = [files.sizes[cid] for cid in (*cids, *named)]  # one file may come in several places, each time anew
+        sizes = [files.sizes[cid] for cid in (*cids, *named)]  # a file that is used twice is held twice
         held_bytes = sum(size for size in sizes if isinstance(size, int))
         async with self._reserve(held_bytes, task.project_id) as turn:
             architecture, evaluator = await self._fetch_small(task)
@@ -195,14 +200,15 @@ class Assessor:
 
     @asynccontextmanager
     async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
-        """Hold memory for a request, and yield what waits for its turn at the evaluator.
+        """Reserve memory for a request, and yield a context manager that waits for an evaluator slot.
 
-        Urgent work fetches its files while it waits. Other work waits first, or its files would fill the memory.
+        Urgent work fetches its files while it waits for the slot. Other work takes the slot first, so that its files do
+        not fill the memory.
         """
         priority = get_priority()
         turns = self._turns[priority]
         turns.size = 1 if priority is Priority.LOW else self._count_workers()
-        turn, memory = turns.take(1, project_id), self._room.take(size, project_id)
+        turn, memory = turns.take(1, project_id), self._memory.take(size, project_id)
         if priority < Priority.EARLY:
             async with memory:
                 yield turn
@@ -211,10 +217,10 @@ class Assessor:
                 yield nullcontext()
 
     async def _prepare(self, cid: Cid, max_bytes: int) -> int | Retry:
-        """Return the size of a file once our node has all of it: one that comes slowly, or never, must hold no room.
+        """Have our IPFS node download a file, and return its size. No memory is reserved during a slow download.
 
-        Returns 0 when `fetch` will refuse the file, and the error when no node has it: who is to blame is found in its
-        order.
+        Returns 0 if `fetch` will reject the file, and the error if no node has it. Both are raised later, in the order
+        that decides whether the owner or the contributor is at fault.
         """
         try:
             return await self._artefacts.prepare(cid, max_bytes=max_bytes)
@@ -226,7 +232,7 @@ class Assessor:
             raise
 
     async def _ask(self, request: EvaluateRequest) -> EvaluateResult:
-        """Ask the evaluator service. While it is busy the artefacts stay here, so that they are fetched once."""
+        """Call the evaluator service, retrying while it is busy. The artefacts stay in memory between retries."""
         while True:
             try:
                 return await self._evaluate(request)
@@ -234,42 +240,42 @@ class Assessor:
                 if error.reason is not Reason.EVALUATOR_BUSY:
                     raise
                 seconds = error.details.get("retry_after_seconds", self._busy_seconds)
-            # Many tasks are refused in one moment. If all came back in one moment too, few of them would find a place,
-            # and the evaluator would have nothing to do until the next one.
+            # Jitter. If all rejected tasks retried at once, few would get a slot and the evaluator would idle in
+            # between.
             await asyncio.sleep(float(str(seconds)) * (0.5 + self._draw()))
 
 
 @dataclass(frozen=True)
 class _Files:
-    """What a task's files are: the two that its artefacts name, the sizes of all, or why one has none, and limits."""
+    """Metadata of a task's files: the base and data CIDs, each file's size or download error, and size limits."""
 
     base_cid: Cid | None
     data_cid: Cid | None
     sizes: Mapping[Cid, int | Retry]
-    max_bytes: int  # of parameters
+    max_bytes: int  # for the weights
     max_base_bytes: int
     is_exact: bool
     is_opt_in: bool
 
 
 def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
-    """Return the CID of a task's data set, given the digest that its gate named, if any."""
+    """Return the CID of a task's data set, using the digest from the project's gate contract if there is one."""
     if digest and find_holdout(evaluator):
         return find_test_set_cid(evaluator, digest)
     return choose_data(find_named_cid(evaluator), digest)
 
 
 def _inspect(architecture: bytes) -> tuple[int, int, bool]:
-    """Return the largest sizes of parameters and base that can fit the architecture, and whether it is bit-exact."""
+    """Return an architecture's size limits for weights and base model, and whether its engine is bit-exact."""
     try:
         parsed = parse_any_architecture(architecture)
-    except Invalid:  # the evaluator finds out why
+    except Invalid:  # the evaluator service reports the reason
         return MAX_PARAMETERS_BYTES, MAX_DATA_BYTES, False
     return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_exact
 
 
 class _Concluded(Exception):  # noqa: N818  (an early result, no error)
-    """The evaluation ends before the evaluator service is asked."""
+    """Carries a result that is known without calling the evaluator service."""
 
     def __init__(self, result: EvaluateResult) -> None:
         self.result = result
@@ -288,7 +294,7 @@ async def _blame_contributor(work: Awaitable[T], gives_up: bool) -> T:
     except Invalid as error:
         raise _Concluded(EvaluateResult(Code.INVALID, error.reason, (), ())) from error
     except Retry as error:
-        # Only if every endpoint *answered* that it lacks the file: our own outage is not the contributor's fault.
+        # The file is absent only if every endpoint said so. Our own outage is not the contributor's fault.
         if error.details.get("is_absent") is not True:
             raise
         if gives_up:

@@ -1,4 +1,4 @@
-"""Cancels the work on a task once the task is settled or expired: nobody needs it, and it delays the next one."""
+"""Cancels an evaluation once its task is settled or expired, so that it does not delay the next one."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine
@@ -20,7 +20,7 @@ WaitForChange = Callable[[BlockNumber], Awaitable[BlockNumber]]
 async def run_while_open(
     work: Coroutine[Any, Any, T], task_id: TaskId, *, view: ChainView, head: BlockNumber, wait: WaitForChange
 ) -> T:
-    """Return what `work` returns. Cancels it and raises Invalid(TASK_CLOSED) if the task becomes final after `head`."""
+    """Await `work`, but cancel it and raise Invalid(TASK_CLOSED) if the task becomes final after block `head`."""
     working = asyncio.create_task(work)
     closing = asyncio.create_task(_wait_until_final(task_id, view, head, wait))
     try:

@@ -1,4 +1,4 @@
-"""A client of the evaluator service. It imports no torch: performer and validator never run a stranger's model."""
+"""HTTP client of the evaluator service. Performers and validators use it and never run untrusted models themselves."""
 
 import asyncio
 import re
@@ -24,10 +24,10 @@ from zarathustra.wire.evaluator import (
 )
 
 CHUNK_BYTES = 1 << 18
-MAX_WAIT_SECONDS = 60  # the service says when there is room; more would lose the attempt
+MAX_WAIT_SECONDS = 60  # cap on Retry-After; waiting longer would miss the attempt
 _NUMBER = re.compile("[0-9]{1,6}")
 DEFAULT_TIMEOUT_SECONDS = 1800.0  # a full queue in which every evaluation takes its whole time limit
-# A request is silent while it is evaluated. These TCP options notice within 25 s that the evaluator's machine is gone.
+# The connection is idle during an evaluation. TCP keepalive detects a dead evaluator host within 25 s.
 KEEPALIVE = {"TCP_KEEPIDLE": 10, "TCP_KEEPINTVL": 5, "TCP_KEEPCNT": 3}
 
 
@@ -40,7 +40,7 @@ class Reply:
     body: bytes
 
     def require_body(self) -> bytes:
-        """Return the body of a successful response. Raises the Retry or Invalid that any other one names."""
+        """Return the body of a successful response, or raise the Retry or Invalid that an error response describes."""
         if self.status != 200:
             raise _to_error(self)
         return self.body
@@ -53,7 +53,7 @@ class EvaluatorClient:
         self._base, self._socket_path = _parse_address(address)
         self._timeout = aiohttp.ClientTimeout(total=timeout_seconds, connect=5)
         self._session: aiohttp.ClientSession | None = None
-        self.workers = 2  # open requests of one priority; until the service says, a long and a short one
+        self.workers = 2  # concurrent requests per priority, until the service reports its capacity
 
     async def __aenter__(self) -> "EvaluatorClient":
         connector = (
@@ -69,15 +69,16 @@ class EvaluatorClient:
             await self._session.close()
 
     async def evaluate(self, request: EvaluateRequest) -> EvaluateResult:
-        """Ask the evaluator service for one evaluation.
+        """Request one evaluation from the evaluator service.
 
-        Raises Retry(EVALUATOR_BUSY) if its queue is full, Retry(EVALUATOR_UNREACHABLE) if it does not answer, Retry
-        with the service's own reason if it cannot evaluate now, Invalid if it refuses the request. Cancelling the call
-        closes the connection, which stops the evaluation unless another client waits for it.
+        Raises Retry(EVALUATOR_BUSY) if its queue is full, Retry(EVALUATOR_UNREACHABLE) if it does not respond, Retry
+        with the service's reason if it cannot evaluate now, and Invalid if it rejects the request. Cancelling the call
+        closes the connection, which stops the evaluation unless another client is waiting for it.
         """
         if self._session is None:
             raise RuntimeError("use the client as an async context manager")
-        request = replace(request, formats=request.formats or OPT_IN_FORMATS)  # only earlier releases name none
+        # An empty list would mean an earlier release.
+        request = replace(request, formats=request.formats or OPT_IN_FORMATS)
         url, body = self._base + "/evaluate", encode_request_pieces(request)
         headers = {PRIORITY_HEADER: str(get_priority().value)}
         try:
@@ -86,16 +87,16 @@ class EvaluatorClient:
             if not _is_dropped(error.__cause__):
                 raise
             reply = await post(self._session, url, body, headers=headers)  # another replica may answer
-        workers = _parse_number(reply, WORKERS_HEADER, default=self.workers)  # earlier releases name no slots
+        workers = _parse_number(reply, WORKERS_HEADER, default=self.workers)  # earlier releases do not report slots
         self.workers = max(1, _parse_number(reply, SLOTS_HEADER, default=workers))
         return decode_result(reply.require_body())
 
     async def probe(self) -> None:
-        """Ask whether the service is there and can evaluate. Raises Retry(EVALUATOR_UNREACHABLE)."""
+        """Check that the evaluator service is ready. Raises Retry(EVALUATOR_UNREACHABLE)."""
         await self._get("/readyz")
 
     async def fetch_engines(self) -> frozenset[str]:
-        """Return the engines whose projects it evaluates. Raises Retry(EVALUATOR_UNREACHABLE)."""
+        """Return the engines that the evaluator service supports. Raises Retry(EVALUATOR_UNREACHABLE)."""
         return frozenset((await self._get("/engines")).decode().split())
 
     async def _get(self, path: str) -> bytes:
@@ -143,14 +144,14 @@ def _open_socket(address: aiohttp.AddrInfoType) -> socket.socket:
 
 
 async def _send_pieces(pieces: Sequence[bytes]) -> AsyncIterator[bytes]:
-    """Yield a body in chunks; a transport would copy what does not fit into the socket at once."""
+    """Yield a request body in small chunks, because the transport copies whatever the socket cannot take at once."""
     for piece in pieces:
         for start in range(0, len(piece), CHUNK_BYTES):
             yield piece[start : start + CHUNK_BYTES]
 
 
 def _parse_address(address: str) -> tuple[str, str]:
-    """Return the URL without a path, and the socket path; "" for TCP."""
+    """Parse an evaluator address into a base URL and a Unix socket path, which is empty for TCP."""
     scheme, _, rest = address.partition(":")
     if scheme == "unix" and rest.startswith("/"):
         return "http://evaluator", rest
@@ -164,7 +165,7 @@ async def _read_capped(response: aiohttp.ClientResponse, max_bytes: int) -> byte
     while chunk := await response.content.readany():
         body += chunk
         if len(body) > max_bytes:
-            raise Retry(Reason.EVALUATOR_UNREACHABLE, "evaluator's answer is too long")
+            raise Retry(Reason.EVALUATOR_UNREACHABLE, "evaluator's response is too long")
     return bytes(body)
 
 
@@ -173,14 +174,14 @@ def _to_error(response: Reply) -> Retry | Invalid:
     try:
         reason = Reason.from_code(code)
     except KeyError:
-        return Retry(Reason.EVALUATOR_UNREACHABLE, "evaluator gives an unexpected answer", status=response.status)
+        return Retry(Reason.EVALUATOR_UNREACHABLE, "unexpected response from the evaluator", status=response.status)
     if response.status in (408, 503):
         return Retry(reason, "evaluator cannot evaluate now", **_parse_retry_after(response))
-    return Invalid(reason, "evaluator refuses the request", status=response.status)
+    return Invalid(reason, "evaluator rejected the request", status=response.status)
 
 
 def _parse_retry_after(response: Reply) -> dict[str, int]:
-    """Return how long to wait, if the service says it in whole seconds, but never more than MAX_WAIT_SECONDS."""
+    """Return the Retry-After header as error details, capped at MAX_WAIT_SECONDS. Empty unless it is an integer."""
     seconds = _parse_number(response, "Retry-After", default=-1)
     return {} if seconds < 0 else {"retry_after_seconds": min(seconds, MAX_WAIT_SECONDS)}
 

@@ -1,4 +1,4 @@
-"""Fetches the bases and data sets of projects and keeps the latest: every task of a project needs the same ones."""
+"""In-memory cache of base models and data sets, which every task of a project needs again."""
 
 from collections import OrderedDict
 
@@ -8,18 +8,21 @@ from zarathustra.store.port import ArtefactReader
 
 
 class FileCache:
-    """Holds at most MAX_DATA_BYTES between tasks: one large file, or many small ones."""
+    """LRU cache of fetched files, limited to MAX_DATA_BYTES in total."""
 
     def __init__(self, artefacts: ArtefactReader) -> None:
         self._artefacts = artefacts
         self._kept: OrderedDict[Cid, bytes] = OrderedDict()
 
     def get_size(self, cid: Cid) -> int:
-        """Return the size of a file that is kept; 0 if it is not."""
+        """Return the size of a cached file, or 0 if it is not cached."""
         return len(self._kept.get(cid, b""))
 
     async def fetch(self, cid: Cid | None, *, max_bytes: int = MAX_DATA_BYTES) -> bytes:
-        """Return the file that an artefact names; nothing if it names none. Raises as `ArtefactReader.fetch`."""
+        """Return a file from the cache or from IPFS, or empty bytes if `cid` is None.
+
+        Raises as `ArtefactReader.fetch`.
+        """
         if cid is None:
             return b""
         if cid not in self._kept:

@@ -1,6 +1,6 @@
-"""The priority of the evaluations that the running asyncio task asks for, and which projects get the lowest.
+"""Evaluation priorities: the priority of the current asyncio task, and the list of deprioritized projects.
 
-A context variable carries it, as with tracing: it passes through everything that wraps an assessment.
+The priority is a context variable, so it passes through any code that wraps an assessment.
 """
 
 from collections.abc import Iterator
@@ -33,9 +33,9 @@ def use_priority(priority: Priority) -> Iterator[None]:
 
 
 class Deprioritized:
-    """Projects on whose results operators could not agree. Nobody is paid for such work, so it gets idle time only.
+    """Projects on whose results operators could not agree. That work is unpaid, so it gets the lowest priority.
 
-    They are not refused: one lying or silent operator can get an honest project on this list.
+    They are not blocked, because a single lying or silent operator can get an honest project on this list.
     """
 
     def __init__(self, metrics: Metrics) -> None:

@@ -1,4 +1,4 @@
-"""How performer and validator are joined: the same parts, another signer and other handlers.
+"""Startup code shared by the performer and validator services, which differ only in signer and handlers.
 
 nodes ─▶ chain ─┐
 own IPFS node ──┼─▶ Parts ─▶ role.build_jobs ─▶ serve until stopped
@@ -35,15 +35,15 @@ from zarathustra.store.port import ArtefactSource
 
 @dataclass(frozen=True, kw_only=True)
 class TaskServiceSettings(OperatorSettings):
-    """Settings of the services that evaluate."""
+    """Settings shared by the performer and validator services."""
 
-    confirmations: int = setting("how deep the seed block must be before its hash is used; at least 1", default=2)
+    confirmations: int = setting("confirmations that the seed block needs before it is used; at least 1", default=2)
     ipfs_api_url: str = setting("the operator's own IPFS node or content store, `http://host:port`")
-    ipfs_gateway_urls: tuple[str, ...] = setting("trustless gateways to try after it", default=())
-    evaluator_url: str = setting("the evaluator: `tcp:host:port` or `unix:/path`", default="tcp:127.0.0.1:9500")
+    ipfs_gateway_urls: tuple[str, ...] = setting("trustless IPFS gateways to use as fallbacks", default=())
+    evaluator_url: str = setting("evaluator service: `tcp:host:port` or `unix:/path`", default="tcp:127.0.0.1:9500")
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`")
     node_api_listen: str = setting("address of EigenLayer's AVS Node API")
-    web_api_listen: str | None = setting("address of the AVS WebAPI, whose answers cost evaluations", default=None)
+    web_api_listen: str | None = setting("address of the AVS WebAPI, whose requests run evaluations", default=None)
 
 
 class HasOperatorId(Protocol):
@@ -57,19 +57,19 @@ K = TypeVar("K", bound=HasOperatorId)
 
 @dataclass(frozen=True)
 class Parts:
-    """What both services act through, open."""
+    """The open clients that a performer or validator uses: chain, Kafka, evaluator and IPFS."""
 
     chain: OperatorChain
     seeds: SeedDeriver
     bus: Bus
     assess: Assess
     artefacts: ArtefactSource
-    probes: Mapping[str, Probe] = field(default_factory=dict)  # of what the service depends on, beside the chain
+    probes: Mapping[str, Probe] = field(default_factory=dict)  # health checks of dependencies other than the chain
 
 
 @dataclass(frozen=True)
 class Role(Generic[S, K]):
-    """What makes one service of the common parts."""
+    """The service-specific part of a performer or validator: its name, topics, signer and jobs."""
 
     name: str
     topics: tuple[Topic, ...]
@@ -78,14 +78,14 @@ class Role(Generic[S, K]):
 
 
 def be_honest(assess: Assess) -> Assess:
-    """The assessment as it is."""
+    """Return `assess` unchanged. This is the default `distort` of `run_role`."""
     return assess
 
 
 async def run_role(
     role: Role[S, K], settings: S, runtime: Runtime, *, distort: Callable[[Assess], Assess] = be_honest
 ) -> None:
-    """Run until stopped. The development network's liars pass another `distort`."""
+    """Run a performer or validator until it is stopped. The devnet passes `distort` to simulate a lying operator."""
     async with AsyncExitStack() as stack:
         endpoints = list_endpoints(settings.ipfs_api_url, settings.ipfs_gateway_urls)
         fetcher = await stack.enter_async_context(Fetcher(endpoints))
@@ -115,7 +115,7 @@ async def run_role(
 def assemble(
     settings: TaskServiceSettings, chain: OperatorChain, bus: Bus, *, assess: Assess, artefacts: ArtefactSource
 ) -> Parts:
-    """The parts over adapters that are open, whatever they are."""
+    """Build a service's `Parts` from clients that are already open, whether real or simulated."""
     seeds = SeedDeriver(
         reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=settings.confirmations
     )
@@ -125,7 +125,7 @@ def assemble(
 def build_task_loop(
     settings: TaskServiceSettings, runtime: Runtime, parts: Parts, routes: Routes, *, drain_seconds: float
 ) -> RunLoop:
-    """The loop that handles the records of both services."""
+    """Build the Kafka consumer loop of a performer or validator."""
     bounds = ConsumerLoopSettings(
         parts.bus.group,
         first_delay_ms=settings.retry_delay_ms,
@@ -136,7 +136,7 @@ def build_task_loop(
 
 
 def build_task_jobs(runtime: Runtime, parts: Parts) -> dict[str, Job]:
-    """The jobs of both services beside their loop: follow the chain, and ask what they depend on."""
+    """Build the background jobs of a performer or validator: following the chain head and probing dependencies."""
     return {
         "clock": lambda: follow_chain(parts.chain, runtime),
         "probes": lambda: keep_probing(parts.probes, runtime),

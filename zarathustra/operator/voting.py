@@ -1,19 +1,18 @@
-"""One voting key, several processes: the one that holds the lease votes, and knows all votes of those before it.
+"""Slashing protection for replicas that share a voting key: only the lease holder votes, and it knows all prior votes.
 
-    vote ─▶ the vote log has another one? ─▶ on the lease's topic ─▶ in the vote log ─▶ signed
-              └─ refused                       └─ the term is over: refused
+    vote ─▶ conflicts with the database? ─▶ send to the lease topic ─▶ write to the database ─▶ sign
+              └─ refused                      └─ lease lost: refused
 
-The processes are an operator's signers, or its validators where it has none. Each may have another disk, and with it
-another vote log. So each vote is first sent to the lease's topic, which only the holder can write. A new holder copies
-all votes on it into its own log before it signs anything. That also fills a log that is new, or was restored from an
-old copy. What its log has already costs it one look each, however much the operator ever voted.
+The replicas are an operator's signers, or its validators if it has no signer. Each has its own slashing-protection
+database (the vote log), so every vote is first sent to the lease topic, which only the holder can write. A new holder
+copies all votes from the topic into its database before it signs anything. That also repairs a database that is new or
+was restored from an old backup. A vote that the database already has costs only one lookup.
 
-    key and choice: `zarathustra/wire/votes.py`
-    value: choice ‖ the operator's signature of topic, key and choice (65 bytes)
+    key and choice: see `zarathustra/wire/votes.py`
+    value: choice ‖ the operator's signature over topic, key and choice (65 bytes)
 
-A later release may append to a choice. Its votes count here all the same: who left one out could contradict it.
-
-Whatever else is on the topic is no vote of ours, and is left out.
+A newer release may append fields to a choice. Such votes still count, because ignoring one could lead to a conflicting
+vote. All other records on the topic are ignored.
 """
 
 import asyncio
@@ -43,7 +42,7 @@ SIGNATURE_BYTES: Final = 65
 
 @dataclass(frozen=True)
 class VotingKey:
-    """Where an operator's voting key is, and the log of its votes."""
+    """The location of an operator's BLS voting key and of its slashing-protection database."""
 
     key_file: Path  # EIP-2335
     password: str = field(repr=False)
@@ -53,7 +52,7 @@ class VotingKey:
 
 @contextmanager
 def open_voting_key(voting: VotingKey, signing_key: EcdsaSecretKey, domain: Domain) -> Iterator[LocalSigner]:
-    """Open the operator's signer: its keys and its vote log, which no other process may use meanwhile."""
+    """Load the operator's voting key and open its slashing-protection database for exclusive use."""
     backend = load_backend(voting.backend)
     bls_key = load_bls_keystore(voting.key_file, voting.password, backend)
     with VoteLog(voting.vote_log_file, backend.public_key(bls_key)) as vote_log:
@@ -61,14 +60,14 @@ def open_voting_key(voting: VotingKey, signing_key: EcdsaSecretKey, domain: Doma
 
 
 class SharedSigner:
-    """`Signer` whose voting key other processes have too. Votes only while `lease` is held, and after `take_over`."""
+    """A `Signer` whose voting key is shared with other replicas. It votes only as lease holder, after `take_over`."""
 
     def __init__(self, signer: LocalSigner, lease: Lease) -> None:
         self._signer = signer
         self._lease = lease
         self._taken_over: Term | None = None
-        self._one_at_a_time = asyncio.Lock()  # contradictory votes must not both be found new
-        lease.keep_only(self._choose_news)
+        self._one_at_a_time = asyncio.Lock()  # two conflicting votes must not both pass the check
+        lease.keep_only(self._select_new_votes)
 
     @property
     def operator_id(self) -> OperatorId:
@@ -79,7 +78,7 @@ class SharedSigner:
         return self._signer.public_key
 
     async def take_over(self, term: Term) -> None:
-        """Copy the votes of earlier holders into this process's vote log. Call it first in each term."""
+        """Copy earlier lease holders' votes into the local slashing-protection database. Call it first in each term."""
         async with self._one_at_a_time:
             await self._signer.learn_votes([_parse_vote(key, value) for key, value in term.state.items()])
             self._taken_over = term
@@ -91,10 +90,13 @@ class SharedSigner:
             raise Retry(Reason.LEASE_LOST, "this process does not vote now")
 
     async def sign_vote(self, vote: Vote, input_hash: bytes) -> BlsSignature:
-        """See `Signer`. Raises Retry(LEASE_LOST) when another process votes now."""
+        """Publish a vote to the lease topic, then sign it.
+
+        Raises Retry(LEASE_LOST) if another replica holds the lease.
+        """
         async with self._one_at_a_time:
             if await self.find_vote(vote.task_id, vote.attempt, input_hash) is None:
-                self.check_term()  # with no wait before `send`: a next term may know of another vote
+                self.check_term()  # no await between this and `send`: the next term may know another vote
                 await self._lease.send([self._build_record(vote, input_hash)])
             return await self._signer.sign_vote(vote, input_hash)
 
@@ -108,15 +110,15 @@ class SharedSigner:
         return self._signer.sign_envelope(topic, value)
 
     def _build_record(self, vote: Vote, input_hash: bytes) -> Record:
-        """Build the record that tells later holders of a vote."""
+        """Build the signed record that tells later lease holders about a vote."""
         key, choice = encode_key(vote.task_id, vote.attempt, input_hash), encode_choice(vote)
         return Record(self._lease.topic, key, choice + self.sign_envelope(self._lease.topic, key + choice))
 
-    async def _choose_news(self, records: Sequence[Record]) -> Sequence[Record]:
-        """Return the votes of ours that are not in this process's vote log yet."""
-        return await asyncio.to_thread(lambda: [record for record in records if self._is_news(record)])
+    async def _select_new_votes(self, records: Sequence[Record]) -> Sequence[Record]:
+        """Return the records of our own votes that the local slashing-protection database lacks."""
+        return await asyncio.to_thread(lambda: [record for record in records if self._is_new_vote(record)])
 
-    def _is_news(self, record: Record) -> bool:
+    def _is_new_vote(self, record: Record) -> bool:
         key, choice, signature = record.key, record.value[:-SIGNATURE_BYTES], record.value[-SIGNATURE_BYTES:]
         has_vote = len(key) == KEY_BYTES and len(choice) >= CHOICE_BYTES
         if not has_vote or self._signer.has_voted(*decode_key(key)):
@@ -127,9 +129,9 @@ class SharedSigner:
 async def run_in_terms(
     signer: SharedSigner, candidate: Candidate, role: str, run: Callable[[asyncio.Event], Awaitable[object]]
 ) -> None:
-    """Run in each term of this process, until its event is set. `candidate` has the signer's lease.
+    """Call `run` each time this replica becomes the lease holder, after catching up on earlier votes.
 
-    `role` and raises: as `Candidate.run`.
+    `candidate` must own the signer's lease. See `Candidate.run` for `role` and the errors raised.
     """
 
     async def work(term: Term, over: asyncio.Event) -> None:
@@ -140,5 +142,5 @@ async def run_in_terms(
 
 
 def _parse_vote(key: bytes, value: bytes) -> tuple[Vote, bytes]:
-    """Return the vote in a record of ours, and its input hash."""
+    """Decode the vote and its input hash from a record on the lease topic."""
     return decode_vote(key, value[:CHOICE_BYTES])

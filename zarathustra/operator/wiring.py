@@ -1,4 +1,4 @@
-"""What an operator's services have in common: settings, and the adapters those settings name."""
+"""Settings and chain clients shared by all services of an operator."""
 
 from collections import deque
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -29,7 +29,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.keystore import load_ecdsa_keystore
 
 CHAIN: Final = "chain"  # the name in /readyz
-REMEMBERED_HEADS: Final = 16  # nodes that stand at different heights answer in turn: that is no new block
+REMEMBERED_HEADS: Final = 16  # nodes at different heights may alternate, which must not count as a new block
 
 
 @dataclass(frozen=True, kw_only=True)
@@ -37,20 +37,20 @@ class OperatorSettings(BusSettings):
     """Settings of every service that acts for an operator."""
 
     # Providers put API keys into URLs, and settings are logged.
-    eth_rpc_urls: Secret = setting("the operator's own nodes, comma-separated; the next one is asked when one fails")
+    eth_rpc_urls: Secret = setting("the operator's own RPC nodes, comma-separated, in failover order")
     deployment_file: Path = setting("chain id, contract addresses and first block, JSON")
     operator_key_file: Path = setting("web3 v3 keystore of the operator's signing (ECDSA) key")
     operator_key_password: Secret = setting("password of that keystore")
-    poll_seconds: float = setting("pause between two requests for the head; shorter when a block is due", default=2.0)
-    max_head_seconds: float = setting("after how long without a new block the service is not ready", default=300.0)
-    retry_delay_ms: int = setting("first delay of a record that is put back", default=1_000)
-    log_level: str = setting("lowest level that is logged", default="INFO")
+    poll_seconds: float = setting("interval between polls for the chain head; shorter when a block is due", default=2.0)
+    max_head_seconds: float = setting("time without a new block after which the service is not ready", default=300.0)
+    retry_delay_ms: int = setting("delay before the first retry of a failed record", default=1_000)
+    log_level: str = setting("minimum log level", default="INFO")
     trace_url: str | None = setting("collector for traces (OTLP), `http://host:4318/v1/traces`", default=None)
 
 
 @dataclass(frozen=True)
 class OperatorChain:
-    """The operator's own view of the chain. Run `clock.run` as a job."""
+    """An operator's connection to the chain: RPC client, task reader and block clock. Run `clock.run` as a job."""
 
     rpc: Rpc
     reader: ChainTaskReader
@@ -61,19 +61,21 @@ class OperatorChain:
 
 @asynccontextmanager
 async def open_chain(settings: OperatorSettings, runtime: Runtime) -> AsyncIterator[OperatorChain]:
-    """The operator's own nodes and what is derived from them. Raises as `open_nodes`."""
+    """Connect to the operator's RPC nodes and yield an `OperatorChain`. Raises as `open_nodes`."""
     record = load_record(settings.deployment_file)
     async with open_nodes(settings.eth_rpc_urls, record, runtime.metrics) as rpc:
         yield build_chain(settings, runtime, rpc, record.deployment)
 
 
 def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployment: Deployment) -> OperatorChain:
-    """What is derived from nodes that are open."""
+    """Build an `OperatorChain` on an open RPC client."""
     rpc = GatheringRpc(rpc)
     reader = ChainTaskReader(rpc, deployment)
     watch = HeadWatch(reader.fetch_block_number, runtime, max_seconds=settings.max_head_seconds)
     clock = BlockClock(watch.fetch, poll_seconds=settings.poll_seconds)
-    runtime.metrics.gauge("head_block", "The head of the operator's chain").set_function(lambda: clock.head)
+    runtime.metrics.gauge("head_block", "Latest block number on the operator's RPC node").set_function(
+        lambda: clock.head
+    )
     return OperatorChain(
         rpc=rpc,
         reader=reader,
@@ -84,13 +86,13 @@ def build_chain(settings: OperatorSettings, runtime: Runtime, rpc: Rpc, deployme
 
 
 async def follow_chain(chain: OperatorChain, runtime: Runtime) -> None:
-    """The job that polls the head. The service is ready while the nodes answer and the head moves."""
+    """Poll the chain head until the service stops. The service is ready only while new blocks keep arriving."""
     runtime.health.wait_for(CHAIN, Reason.RPC_UNREACHABLE.code)
     await chain.clock.run(runtime.stop)
 
 
 class HeadWatch:
-    """Asks for the head, and tells the service's health how that went."""
+    """Fetches the block number, and marks the service as not ready if that fails or the head is stale."""
 
     def __init__(
         self, fetch_block_number: Callable[[], Awaitable[BlockNumber]], runtime: Runtime, *, max_seconds: float
@@ -102,7 +104,7 @@ class HeadWatch:
         self._moved_at_ms = runtime.now_ms()
 
     async def fetch(self) -> BlockNumber:
-        """Return the head's number. Raises as the function that it asks."""
+        """Fetch the block number and update the service's health. Errors are re-raised."""
         self._runtime.note_turn("clock")
         try:
             head = await self._fetch()
@@ -125,7 +127,7 @@ class HeadWatch:
 def build_task_sender(
     chain: OperatorChain, key: EcdsaSecretKey, lease: Lease, runtime: Runtime, *, poll_seconds: float
 ) -> ChainTaskSender:
-    """Build the sender of a key that replicas share. It broadcasts only while this replica holds the lease."""
+    """Build a transaction sender for a key that replicas share. It broadcasts only while holding the lease."""
 
     async def confirm(intent: Intent) -> None:
         await lease.confirm()
@@ -136,5 +138,5 @@ def build_task_sender(
 
 
 def load_operator_key(settings: OperatorSettings) -> EcdsaSecretKey:
-    """The operator's signing key."""
+    """Load and decrypt the operator's ECDSA signing key."""
     return load_ecdsa_keystore(settings.operator_key_file, settings.operator_key_password.reveal())

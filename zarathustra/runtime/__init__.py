@@ -1,1 +1,1 @@
-"""What every service runs on: settings, lifecycle, health, HTTP, signed records and the map loop."""
+"""The service framework: settings, lifecycle, health checks, HTTP, signed records and the Kafka consumer loop."""

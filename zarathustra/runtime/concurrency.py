@@ -1,4 +1,4 @@
-"""The same work for many things, some of them at a time."""
+"""Runs an async function over many items with bounded concurrency."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Iterable
@@ -8,11 +8,11 @@ T = TypeVar("T")
 
 
 async def run_concurrently(do: Callable[[T], Awaitable[object]], things: Iterable[T], *, at_once: int) -> None:
-    """Do it for each thing, for up to `at_once` of them at the same time. Raises the first error."""
-    places = asyncio.Semaphore(at_once)
+    """Await `do` for each item, at most `at_once` at a time. Raises the first error."""
+    slots = asyncio.Semaphore(at_once)
 
     async def do_one(thing: T) -> None:
-        async with places:
+        async with slots:
             await do(thing)
 
     await asyncio.gather(*(do_one(thing) for thing in things))

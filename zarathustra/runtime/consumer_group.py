@@ -1,4 +1,4 @@
-"""Opens a running service's consumer, however long the brokers are unavailable."""
+"""Joins a Kafka consumer group, retrying for as long as the brokers are unavailable."""
 
 import asyncio
 from contextlib import AsyncExitStack
@@ -23,5 +23,5 @@ async def join_group(
         else:
             runtime.health.fulfil(name)
             return True
-    runtime.health.fulfil(name)  # only a term may have ended, and a standby is ready
+    runtime.health.fulfil(name)  # `stop` may only mark the end of a lease term, and a standby is ready
     return False

@@ -1,11 +1,11 @@
-"""Whether a service is ready and alive: which conditions it waits for, and which of its loops still turn."""
+"""Readiness and liveness of a service, based on named conditions and on heartbeats from its loops."""
 
 import time
 from collections.abc import Callable
 from dataclasses import dataclass
 from typing import Final
 
-DRAINING: Final = "draining"  # the reason of a service that stops
+DRAINING: Final = "draining"  # the readiness reason during shutdown
 
 
 @dataclass(frozen=True)
@@ -15,10 +15,10 @@ class _Turn:
 
 
 class Health:
-    """Named conditions that must hold before the service takes work, and loops that must go on turning.
+    """Tracks a service's readiness conditions and the heartbeats of its loops.
 
-    Live: every loop turned lately; a service that is not live has to be restarted. Ready: it is live, and every
-    condition holds. A service that drains is not ready.
+    A service is live if every loop has sent a heartbeat in time; otherwise it must be restarted. It is ready if it is
+    live and every condition holds. It is not ready during shutdown.
     """
 
     def __init__(self, get_seconds: Callable[[], float] = time.monotonic) -> None:
@@ -28,25 +28,25 @@ class Health:
         self._roles: dict[str, str] = {}
 
     def wait_for(self, condition: str, reason: str) -> bool:
-        """Note why `condition` does not hold: a reason code or a short word. Return whether that is new."""
+        """Mark a readiness condition as unmet, with a reason code or short word. Return whether the reason changed."""
         is_new = self._conditions.get(condition) != reason
         self._conditions[condition] = reason
         return is_new
 
     def fulfil(self, condition: str) -> None:
-        """Note that `condition` holds. Idempotent."""
+        """Mark a readiness condition as met. Idempotent."""
         self._conditions[condition] = None
 
     def note_turn(self, loop: str, *, within_s: float) -> None:
-        """Note that `loop` turned. If its next turn takes longer than `within_s`, the loop stands."""
+        """Record a heartbeat of `loop`. The loop counts as stalled if the next one takes longer than `within_s`."""
         self._turns[loop] = _Turn(self._get_seconds(), within_s)
 
     def forget_loop(self, loop: str) -> None:
-        """Expect no more turns of `loop`: it ended, and the service goes on."""
+        """Stop expecting heartbeats from a loop that has ended."""
         self._turns.pop(loop, None)
 
     def forget_loops(self) -> None:
-        """Expect no more turns: the service drains, and its loops end."""
+        """Stop expecting heartbeats from any loop, because the service is shutting down."""
         self._turns.clear()
 
     @property
@@ -58,22 +58,22 @@ class Health:
         return self.is_live and not self.get_waiting()
 
     def get_standing(self) -> dict[str, float]:
-        """Return the loops that stand, each with the seconds since its last turn."""
+        """Return the stalled loops, each with the seconds since its last heartbeat."""
         now = self._get_seconds()
         return {
             loop: round(now - turn.at_s, 1) for loop, turn in self._turns.items() if now - turn.at_s > turn.within_s
         }
 
     def get_waiting(self) -> dict[str, str]:
-        """Return the conditions that do not hold, each with its reason."""
+        """Return the unmet readiness conditions, each with its reason."""
         return {condition: reason for condition, reason in self._conditions.items() if reason is not None}
 
     def get_conditions(self) -> dict[str, str | None]:
-        """Return all conditions, each with the reason why it does not hold; None if it does."""
+        """Return all readiness conditions, each with the reason why it is unmet, or None if it is met."""
         return dict(self._conditions)
 
     def take_role(self, lease: str, role: str) -> None:
-        """Note what this replica does about a lease: `active` or `standby`. A standby is ready: it can take over."""
+        """Record whether this replica is `active` or `standby` for a lease. A standby still counts as ready."""
         self._roles[lease] = role
 
     def get_roles(self) -> dict[str, str]:

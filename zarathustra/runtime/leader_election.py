@@ -1,8 +1,9 @@
-"""Work that one replica at a time may do, because it uses a key of the operator. `/readyz` says which one does it.
+"""Leader election, for work that uses an operator's key and must run on one replica at a time.
 
-    stand by ─▶ term begins ─▶ work ─▶ term ends: the work is told to stop ─▶ stand by …
+    standby ─▶ term begins ─▶ work ─▶ term ends: the work is told to stop ─▶ standby …
 
-The end of a term may be noticed late. So the work also asks `lease` before each effect that only the holder may have.
+`/readyz` shows which replica is active. A replica may notice late that its term has ended, so the work must also
+confirm the lease before each effect that only the leader may cause.
 """
 
 import asyncio
@@ -20,16 +21,16 @@ from zarathustra.runtime.consumer_group import join_group
 from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.stopping import pause
 
-RENEW_S: Final = 0.5  # how long one look at the lease takes when nothing happens
-DRAIN_S: Final = 5.0  # for the work when its term is over; shorter than the service's drain
+RENEW_S: Final = 0.5  # poll timeout on the lease topic
+DRAIN_S: Final = 5.0  # grace period for the work after its term ends; shorter than the service's
 ACTIVE, STANDBY = "active", "standby"
 
 Work = Callable[[Term, asyncio.Event], Awaitable[None]]
-"""Does the work in one term, until the event is set. It is called again in this replica's next term."""
+"""The leader's work for one term, which runs until the event is set. It is called again in the next term."""
 
 
 class Candidate:
-    """One replica's side of the lease of its group. `consumer` is not open yet, and is no one else's."""
+    """One replica's participation in its group's leader election. It opens `consumer` and uses it exclusively."""
 
     def __init__(self, group: str, consumer: Consumer, open_fenced: OpenFenced, runtime: Runtime) -> None:
         self.lease = Lease(lease_name(group), group_topics(group).lease, consumer, open_fenced)
@@ -37,9 +38,9 @@ class Candidate:
         self._runtime = runtime
 
     async def run(self, role: str, work: Work) -> None:
-        """Work in each term of this replica, until the service stops. `role` is the work's name in `/readyz`.
+        """Run `work` whenever this replica is the leader, until the service stops. `role` names it in `/readyz`.
 
-        Returns early when the work does, and raises what it raises.
+        Returns early if the work returns, and propagates its errors.
         """
         runtime = self._runtime
         runtime.health.take_role(role, STANDBY)
@@ -61,7 +62,7 @@ class Candidate:
                 runtime.log.info("Lease ended", role=role, term=term.number)
 
     async def _work_in(self, term: Term, role: str, work: Work) -> bool:
-        """Work until the term is over or the service stops. Return whether the work ended before."""
+        """Run the work until the term ends or the service stops. Return whether the work finished by itself."""
         over = asyncio.Event()
         working = asyncio.ensure_future(work(term, over))
         try:
@@ -88,7 +89,7 @@ class Candidate:
 
 
 def build_candidate(access: BusAccess, group: str, runtime: Runtime, *, instance_id: str | None) -> Candidate:
-    """Build a candidate on Kafka. It connects when it runs."""
+    """Build a leader election candidate on Kafka. It connects when it is run."""
     name = lease_name(group)
     consumer = KafkaConsumer(access, group=name, topics=[group_topics(group).lease], instance_id=instance_id)
     return Candidate(group, consumer, lambda: KafkaProducer(access, client_id=name, fence=name), runtime)

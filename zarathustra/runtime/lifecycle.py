@@ -1,10 +1,10 @@
-"""How every service starts, runs, drains and stops.
+"""The lifecycle of every service: startup, running its jobs, graceful shutdown and exit codes.
 
 load settings → logs → HTTP server → jobs, which wait for their conditions → ready → SIGTERM, SIGINT or a job ends
 → not ready → stop event set → jobs drain → exit 0, or 1 if the service failed, 2 if a setting is wrong
 
-A service that starts while its node or the bus is away waits for it: alive, but not ready. A service that hangs,
-while it runs or while it exits, is ended by its `Watchdog`.
+If an RPC node or Kafka is down at startup, the service waits for it and is live but not ready. If the service hangs,
+while running or exiting, its `Watchdog` kills it.
 """
 
 import asyncio
@@ -38,8 +38,8 @@ Job = Callable[[], Awaitable[None]]
 EXIT_FAILED = 1
 EXIT_BAD_SETTING = 2  # a restart does not help: a person must change something
 SETTING_REASONS = frozenset({Reason.BAD_SETTING, Reason.WRONG_DEPLOYMENT, Reason.UNFIT_CHAIN})
-TURN_SECONDS = 180.0  # a loop without a turn for so long stands; a rebalance or dead nodes take up to a minute
-START_AGAIN_SECONDS = 3.0  # an exit instead would cost all services a new process each, just when the bus comes back
+TURN_SECONDS = 180.0  # heartbeat timeout of a loop; a rebalance or an RPC failover can take a minute
+START_AGAIN_SECONDS = 3.0  # retry in-process, to avoid a storm of restarts when Kafka comes back
 DRAIN_SECONDS = 8.0  # below the 30 s of Kubernetes and the 10 s of the devnet, after which they kill
 
 
@@ -50,7 +50,7 @@ def now_ms() -> int:
 
 @dataclass
 class Runtime:
-    """What a running service gets: its name, stop event, health, clock, tracer, randomness, metrics and log."""
+    """The context of a running service: name, stop event, health, clock, tracer, randomness, metrics and log."""
 
     service: str
     health: Health = field(default_factory=Health)
@@ -58,25 +58,25 @@ class Runtime:
     now_ms: Callable[[], int] = now_ms  # must advance with the event loop's clock, which all waits use
     tracer: Tracer = SILENT
     random: Random = field(default_factory=SystemRandom)  # for delays, not for secrets
-    stand_in: AsyncExitStack = field(default_factory=AsyncExitStack)  # the HTTP server until `serve` has one
+    stand_in: AsyncExitStack = field(default_factory=AsyncExitStack)  # temporary HTTP server until `serve` runs
 
     def __post_init__(self) -> None:
         self.metrics = Metrics(self.service)
         self._last_turns = self.metrics.gauge(
-            "last_turn_timestamp_seconds", "When each loop turned last, in seconds since the epoch", ["loop"]
+            "last_turn_timestamp_seconds", "Unix time of each loop's last heartbeat", ["loop"]
         )
         self.log: Logger = get_logger(component=self.service)
-        self.has_begun = False  # its jobs
+        self.has_begun = False  # whether its jobs have started
 
     def note_turn(self, loop: str) -> None:
-        """Note that a loop turned: call it in each turn. A service whose loop stands is not live."""
+        """Record a loop's heartbeat. Call it in every iteration: a service with a stalled loop is not live."""
         self.health.note_turn(loop, within_s=TURN_SECONDS)
         self._last_turns.labels(loop=loop).set(self.now_ms() / 1000)
 
     def end_turns(self, loop: str) -> None:
-        """Note that a loop ended, and that the service goes on without it. Idempotent."""
+        """Stop expecting heartbeats from a loop that has ended while the service keeps running. Idempotent."""
         self.health.forget_loop(loop)
-        with suppress(KeyError):  # it never turned
+        with suppress(KeyError):  # it never sent a heartbeat
             self._last_turns.remove(loop)
 
     async def run_jobs(self, jobs: Mapping[str, Job]) -> None:
@@ -119,7 +119,7 @@ def run_service(
     environ: Mapping[str, str] = os.environ,
     watchdog: Watchdog | None = None,
 ) -> None:
-    """Run a service from its `__main__`; `log_level` and `trace_url` of the settings apply if they are there.
+    """Run a service from its `__main__`, applying the `log_level` and `trace_url` settings if it has them.
 
     Returns after a normal stop. Raises SystemExit with EXIT_BAD_SETTING or EXIT_FAILED after a failure.
     """
@@ -172,10 +172,10 @@ async def serve(
 
 
 async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]]) -> None:
-    """Call `start`, and again after a while as long as what it needs is away. SIGTERM and SIGINT set its stop event.
+    """Call `start`, retrying while a dependency is unavailable, until SIGTERM or SIGINT sets the stop event.
 
-    Until the service's own HTTP server runs, another one says what the start waits for. Raises what `start` raises,
-    also Retry once its jobs have begun.
+    A temporary HTTP server reports what startup is waiting for, until the service's own server runs. Errors from
+    `start` propagate, including Retry once the jobs have started.
     """
     stop, tracer = asyncio.Event(), open_tracer(service, getattr(settings, "trace_url", None))
     loop = asyncio.get_running_loop()
@@ -186,7 +186,7 @@ async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runti
     health.wait_for("start", "starting")
     async with AsyncExitStack() as stand_in:
         listen = getattr(settings, "http_listen", "127.0.0.1:0")
-        with suppress(OSError):  # a command may run beside its service; `serve` itself says that a port is taken
+        with suppress(OSError):  # a command may run next to its service; `serve` reports a port in use
             await stand_in.enter_async_context(serve_http(build_app(health, Metrics(service)), listen))
         while not stop.is_set():
             runtime = Runtime(service, stop=stop, tracer=tracer, stand_in=stand_in)
@@ -196,7 +196,7 @@ async def run_until_stopped(service: str, settings: S, start: Callable[[S, Runti
             except Retry as error:
                 if runtime.has_begun:
                     raise
-                is_new = health.wait_for("start", error.reason.code)  # an outage may be long
+                is_new = health.wait_for("start", error.reason.code)  # warn only once, as an outage may be long
                 (log.warning if is_new else log.debug)("Start waits", reason=error.reason.code, error=str(error))
                 await pause(stop, START_AGAIN_SECONDS)
 

@@ -1,4 +1,4 @@
-"""Asks what a service depends on whether it answers, also while there is no work that would show it."""
+"""Periodic health checks of a service's dependencies, which reveal an outage even while the service is idle."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Mapping
@@ -17,14 +17,14 @@ PROBE_TIMEOUT_S: Final = 5.0
 
 @dataclass(frozen=True)
 class Probe:
-    """How to ask one dependency: `ask` raises Retry if it does not answer. `reason`: of a late answer."""
+    """A health check of one dependency. `ask` raises Retry on failure, and `reason` is reported on a timeout."""
 
     ask: Callable[[], Awaitable[object]]
     reason: Reason
 
 
 def probe_bus(consumer: Consumer) -> Probe:
-    """Ask the brokers for an offset of the group. A member without partitions asks nothing."""
+    """Build a Kafka health check that fetches a committed offset. It always passes if no partition is assigned."""
 
     async def ask() -> None:
         partitions = sorted(consumer.get_assignment())
@@ -35,9 +35,9 @@ def probe_bus(consumer: Consumer) -> Probe:
 
 
 async def keep_probing(probes: Mapping[str, Probe], runtime: Runtime, *, pause_s: float = PROBE_PAUSE_S) -> None:
-    """Ask each dependency again and again until the service stops: a job of the service.
+    """Check each dependency periodically until the service stops.
 
-    The service is not ready while one does not answer. The log has one warning when that begins, not one a question.
+    The service is not ready while a check fails. Each outage is logged once, when it begins.
     """
     for name in probes:
         runtime.health.wait_for(name, "starting")

@@ -1,6 +1,6 @@
-"""Facts ↔ bus records: headers, envelope and codec in one place, so that all services send and read the same way.
+"""Converts between messages and Kafka records, including their headers and signed envelopes.
 
-An operator's record is read in this order: envelope, type, bytes. The sender is verified before anything is decoded.
+An operator's record is checked in the order envelope, type, payload, so the sender is verified before any decoding.
 """
 
 from collections.abc import Callable
@@ -34,7 +34,7 @@ class EnvelopeSigner(Protocol):
 
 
 def build_record(topic: Topic, message: Message, *, signer: EnvelopeSigner, time_ms: int) -> Record:
-    """Build the record of a message, in its sender's envelope. Equal messages get equal record ids."""
+    """Encode a message as a Kafka record with a signed envelope. Equal messages get equal record ids."""
     value = encode(message)
     headers = {
         Header.ID: str(message_record_id(message, value)).encode(),

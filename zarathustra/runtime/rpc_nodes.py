@@ -1,4 +1,4 @@
-"""The operator's own chain nodes, opened once per service, with metrics and a check of deployment and chain."""
+"""Connects a service to its RPC nodes, exports their metrics, and verifies the chain and the deployed contracts."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -26,21 +26,21 @@ MAX_VERSION_LENGTH: Final = 64
 async def open_nodes(
     urls: Secret, record: DeploymentRecord, metrics: Metrics, *, timeout_s: float = DEFAULT_TIMEOUT_S
 ) -> AsyncIterator[HttpRpc]:
-    """Open the nodes at the comma-separated `urls`; the next one is asked when one fails.
+    """Connect to the RPC nodes at the comma-separated `urls`, with failover in that order.
 
-    Raises Invalid: BAD_SETTING if the node that answers serves another chain, WRONG_DEPLOYMENT if the contracts there
-    are not those of `record`, UNFIT_CHAIN if the chain cannot supply seeds. Raises Retry: RPC_UNREACHABLE if no node
-    answers, RPC_ERROR if the node is behind.
+    Raises Invalid with BAD_SETTING if a node serves another chain, WRONG_DEPLOYMENT if the contracts do not match
+    `record`, or UNFIT_CHAIN if the chain cannot supply seeds. Raises Retry with RPC_UNREACHABLE if no node responds, or
+    RPC_ERROR if the node is behind.
     """
-    seconds = metrics.histogram("rpc_request_seconds", "Time a node takes to answer", ["method", "host"])
-    failures = metrics.counter("rpc_failures", "Requests that a node did not answer or refused", ["method", "host"])
+    seconds = metrics.histogram("rpc_request_seconds", "Latency of RPC requests", ["method", "host"])
+    failures = metrics.counter("rpc_failures", "RPC requests that failed or got no response", ["method", "host"])
     eigen_seconds = metrics.histogram(
         "eigen_rpc_request_duration_seconds",
-        "Time a node takes to answer, for AVS dashboards",
+        "Latency of RPC requests, for AVS dashboards",
         ["avs_name", "method", "client_version"],
     )
     eigen_requests = metrics.counter(
-        "eigen_rpc_request", "Requests to nodes, for AVS dashboards", ["avs_name", "method", "client_version"]
+        "eigen_rpc_request", "RPC requests, for AVS dashboards", ["avs_name", "method", "client_version"]
     )
     versions: dict[str, str] = {}
 
@@ -65,30 +65,30 @@ async def open_nodes(
 
 
 async def _watch_versions(urls: Sequence[str], chain_id: int, versions: dict[str, str]) -> None:
-    """Learn the nodes' versions again and again, until cancelled. The service does not wait for this label."""
+    """Refresh the nodes' client versions periodically, for a metric label, until cancelled."""
     while True:
         await _learn_versions(urls, chain_id, versions)
         await asyncio.sleep(VERSIONS_EVERY_S)
 
 
 async def _learn_versions(urls: Sequence[str], chain_id: int, versions: dict[str, str]) -> None:
-    """Put each host's version into `versions`. One that does not tell it keeps the last one."""
+    """Store each host's client version in `versions`. A host that does not respond keeps its previous entry."""
     found = await asyncio.gather(*(_fetch_version(url, chain_id) for url in urls))
     versions.update({str(urlsplit(url).hostname): version for url, version in zip(urls, found, strict=True) if version})
 
 
 async def _fetch_version(url: str, chain_id: int) -> str | None:
-    """Return what a node calls itself, such as `Geth/v1.16.7-stable`; None when it does not answer."""
+    """Return a node's client version, such as `Geth/v1.16.7-stable`, or None if it does not respond."""
     try:
         async with HttpRpc([url], chain_id=chain_id, timeout_s=VERSION_TIMEOUT_S) as rpc:
             version: str = await rpc.call("web3_clientVersion", parse=parse_client_version)
             return version
-    except (Retry, Invalid):  # a label must not keep a service from its work
+    except (Retry, Invalid):  # a metric label must not stop the service
         return None
 
 
 def parse_client_version(answer: Any) -> str:
-    """Return name and version, without machine and compiler. Raises Retry(RPC_ERROR)."""
+    """Extract the name and version from a `web3_clientVersion` result. Raises Retry(RPC_ERROR) if it is malformed."""
     if not isinstance(answer, str) or not answer:
         raise Retry(Reason.RPC_ERROR, "parse client version", answer=repr(answer)[:80])
     return "/".join(answer.split("/")[:2])[:MAX_VERSION_LENGTH]

@@ -1,16 +1,15 @@
-"""Settings: the environment, read once into a frozen dataclass.
+"""Loads a service's settings from environment variables into a frozen dataclass.
 
-A field `data_dir: Path` is the variable DATA_DIR or ZARATHUSTRA_DATA_DIR; a field with a default may be missing.
-`Secret` fields are read from the file that NAME_FILE names, or from NAME; their repr is `***`. All problems are
-reported at once.
+The field `data_dir` is read from DATA_DIR or ZARATHUSTRA_DATA_DIR, and is optional if it has a default. A `Secret`
+field is read from the file at NAME_FILE, or from NAME, and its repr is `***`. All problems are reported at once.
 
-Whitespace and one pair of quotes around a value are dropped: Windows line ends and `docker run --env-file` leave them
-there, and a path with them would name another file. A password only loses its line end.
+Whitespace and one pair of quotes around a value are stripped, because Windows line endings and `docker run --env-file`
+leave them in. Passwords lose only their line ending.
 
-Every field is declared with `setting`, which keeps its meaning beside it; `make generate` writes both into documents.
+Every field is declared with `setting`, whose description `make generate` copies into the reference pages.
 
-A variable that is nearly the name of a setting is refused. Other names belong to the system, other services, or a later
-release: after a rollback its settings are still there.
+A variable whose name nearly matches a setting is rejected as a typo. Other variables are ignored: they may belong to
+the system, to another service, or to a newer release that was rolled back.
 """
 
 import dataclasses
@@ -34,7 +33,7 @@ PREFIX = "ZARATHUSTRA_"
 
 @dataclasses.dataclass(frozen=True, repr=False)
 class Secret:
-    """A text that does not show itself. `reveal` gives it away."""
+    """A string that prints as `***`, so that it cannot leak into logs. `reveal` returns the real value."""
 
     _value: str
 
@@ -42,7 +41,7 @@ class Secret:
         return self._value
 
     def reveal_list(self) -> tuple[str, ...]:
-        """The items of a comma-separated secret: URLs with a provider's key in them."""
+        """Return the items of a comma-separated secret, such as URLs that contain API keys."""
         return _parse_list(self._value)
 
     def __repr__(self) -> str:
@@ -54,15 +53,15 @@ def setting(meaning: str) -> Any: ...
 @overload
 def setting(meaning: str, *, default: T) -> T: ...
 def setting(meaning: str, *, default: Any = dataclasses.MISSING) -> Any:
-    """A field of a settings class. `meaning` is one phrase for operators, without a full stop."""
+    """Declare a field of a settings class. `meaning` is its description for operators, without a full stop."""
     return dataclasses.field(default=default, metadata={MEANING: meaning})
 
 
 def load_settings(settings_class: type[T], environ: Mapping[str, str]) -> T:
-    """The settings in `environ`.
+    """Load an instance of `settings_class` from the environment variables in `environ`.
 
-    Raises Invalid(BAD_SETTING) that names every missing, malformed and misspelt variable, and what
-    `list_contradictions` of the class and of its bases says about the others.
+    Raises Invalid(BAD_SETTING) listing every missing, malformed or misspelt variable, and the problems returned by the
+    `list_contradictions` methods of the class and its bases.
     """
     hints = get_type_hints(settings_class)
     variables, problems = _take_variables(list_variables(settings_class), environ)
@@ -86,7 +85,7 @@ def load_settings(settings_class: type[T], environ: Mapping[str, str]) -> T:
 
 
 def list_refusals(build: Callable[[], object]) -> list[str]:
-    """Return why `build` refuses the settings, for `list_contradictions`; nothing if it does not."""
+    """Call `build`, and return a list with its error message if it raises Invalid, or an empty list."""
     try:
         build()
     except Invalid as error:
@@ -95,20 +94,20 @@ def list_refusals(build: Callable[[], object]) -> list[str]:
 
 
 def list_variables(settings_class: type[object]) -> frozenset[str]:
-    """Every variable that the settings may be read from, without the prefix."""
+    """Return the names of all environment variables that a settings class reads, without the prefix."""
     hints = get_type_hints(settings_class)
     names = {field.name.upper(): hints[field.name] for field in _fields_of(settings_class)}
     return frozenset(names) | {f"{name}_FILE" for name, kind in names.items() if kind in _SECRETS}
 
 
 def list_unknown(settings_class: type[object], environ: Mapping[str, str]) -> list[str]:
-    """The variables with our prefix that this release of the service does not read."""
+    """Return the ZARATHUSTRA_ variables that are not settings of this service."""
     known = list_variables(settings_class)
     return sorted(name for name in environ if name.startswith(PREFIX) and name.removeprefix(PREFIX) not in known)
 
 
 def public_fields(settings: object) -> dict[str, str]:
-    """What may be logged at start: every field, secrets as `***`."""
+    """Return all settings as strings for the startup log, with secrets masked as `***`."""
     return {field.name: str(getattr(settings, field.name)) for field in _fields_of(type(settings))}
 
 
@@ -117,7 +116,7 @@ def _fields_of(settings_class: type[object]) -> "tuple[dataclasses.Field[Any], .
 
 
 def _take_variables(known: frozenset[str], environ: Mapping[str, str]) -> tuple[dict[str, str], list[str]]:
-    """The known variables, without the prefix, and what is wrong with the names of others."""
+    """Return the known variables without their prefix, and error messages for duplicate or misspelt names."""
     taken: dict[str, str] = {}
     problems: list[str] = []
     for name, text in sorted(environ.items()):
@@ -126,7 +125,7 @@ def _take_variables(known: frozenset[str], environ: Mapping[str, str]) -> tuple[
             if taken.setdefault(variable, text) != text:
                 problems.append(f"{variable} is given twice, with and without {PREFIX}")
         elif meant := find_meant(variable, known, alike=NEARLY_THE_SAME):
-            problems.append(f"{name} is no setting of this service, {meant} is")
+            problems.append(f"{name} is not a setting of this service (did you mean {meant}?)")
     return taken, problems
 
 
@@ -161,7 +160,7 @@ def _is_required(field: "dataclasses.Field[Any]") -> bool:
 
 
 def _parse_text(text: str) -> str:
-    """Refuse what nobody sees, such as a zero-width space that was copied along: it would name something else."""
+    """Reject invisible characters, such as a zero-width space that was pasted along with the value."""
     if not text.isprintable():
         raise ValueError(f"has an invisible character: {text!a}")
     return text
@@ -179,7 +178,7 @@ def _parse_bool(text: str) -> bool:
 
 
 def _parse_float(text: str) -> float:
-    """No infinity and no NaN: a wait that never ends or compares false with everything."""
+    """Parse a finite float. Infinity and NaN are rejected, because they would break timeouts."""
     number = float(text)
     if not math.isfinite(number):
         raise ValueError("expected a finite number")

@@ -1,4 +1,4 @@
-"""Waiting and working until the stop event is set."""
+"""Helpers for sleeps and tasks that end early when a service's stop event is set."""
 
 import asyncio
 from collections.abc import AsyncIterator, Coroutine
@@ -25,7 +25,7 @@ async def watch(stop: asyncio.Event) -> AsyncIterator["asyncio.Task[bool]"]:
 
 
 async def finishes_before(stopping: "asyncio.Task[bool]", work: Coroutine[Any, Any, Any]) -> bool:
-    """Run `work` and return whether it finished. Cancel it if `stopping` ends first. Raises what `work` raises."""
+    """Run `work`, cancelling it if `stopping` ends first, and return whether it finished. Its errors propagate."""
     working = asyncio.create_task(work)
     try:
         await asyncio.wait({working, stopping}, return_when=asyncio.FIRST_COMPLETED)

@@ -1,4 +1,4 @@
-"""Records that name the span that sent them, so that the spans of those who handle them come below it."""
+"""Propagates trace context through Kafka, so that a consumer's span becomes a child of the sender's."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -13,7 +13,7 @@ TASK_ID_LENGTH = 32  # bytes of the key, in every topic that is keyed by task
 
 
 class TracedProducer:
-    """See `port.Producer`. A record that names a span already, because it was put back, stays as it is."""
+    """A `port.Producer` that adds a `traceparent` header to task records. Requeued records keep their original one."""
 
     def __init__(self, producer: Producer, tracer: Tracer) -> None:
         self._producer = producer
@@ -40,5 +40,5 @@ class TracedProducer:
 
 
 def trace_records(producer: Producer, tracer: Tracer) -> Producer:
-    """Return the producer whose records are traced; the same one if nothing is traced."""
+    """Wrap a producer so that its records carry trace context. Returns it unchanged if tracing is off."""
     return producer if tracer is SILENT else TracedProducer(producer, tracer)

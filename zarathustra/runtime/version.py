@@ -1,4 +1,4 @@
-"""The project's version, as services tell it. Images have no package metadata to read it from."""
+"""The version that services report. It is a constant because container images have no package metadata."""
 
 from typing import Final
 

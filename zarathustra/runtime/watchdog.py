@@ -1,7 +1,7 @@
-"""Ends a service that hangs, so that its supervisor restarts it. Docker restarts only a process that has exited.
+"""Kills a service that hangs, so that its supervisor restarts it. Docker restarts only a process that has exited.
 
-The timer is `faulthandler`'s: a native thread that needs neither the event loop nor the GIL, and also works in a
-container's process 1. When it fires, it writes every thread's stack to standard error and exits with status 1.
+It uses `faulthandler`'s timer, a native thread that needs neither the event loop nor the GIL and also works as PID 1 in
+a container. When the timer fires, it writes every thread's stack to stderr and exits with status 1.
 """
 
 import asyncio
@@ -17,19 +17,19 @@ from zarathustra.runtime.health import Health
 from zarathustra.runtime.stopping import pause
 from zarathustra.telemetry.log import get_logger
 
-EXIT_SECONDS: Final = 20.0  # from the start of a stop; Kubernetes and compose kill after 30 s, but only if they asked
+EXIT_SECONDS: Final = 20.0  # shutdown timeout; Kubernetes and Compose kill after 30 s, but only stops they began
 SILENT_SECONDS: Final = 120.0  # as long as the chart's liveness probe waits
 FEED_SECONDS: Final = 5.0
 STDERR: Final = 2
 
 
 def kill_after(seconds: float) -> None:
-    """Start the process's only timer, or restart it."""
+    """Start or restart the process-wide timer that kills the process after `seconds`."""
     faulthandler.dump_traceback_later(seconds, exit=True, file=STDERR)
 
 
 class Watchdog:
-    """Fires `exit_s` after the service begins to stop, or `silent_s` after its event loop last found it live."""
+    """Kills the process `exit_s` after shutdown begins, or `silent_s` after the service was last seen live."""
 
     def __init__(
         self,
@@ -46,19 +46,19 @@ class Watchdog:
 
     @contextmanager
     def guarding(self) -> Iterator[None]:
-        """Guard the block. The time that is left then applies to Python's exit, which waits for all threads."""
+        """Enforce the shutdown deadline on the block, and then on Python's exit, which waits for all threads."""
         try:
             yield
         finally:
             self.begin_exit()
-            faulthandler.cancel_dump_traceback_later()  # the caller may have more to do than to exit
+            faulthandler.cancel_dump_traceback_later()  # the caller may not exit right away
             left_s = max(1.0, (self._deadline or 0.0) - time.monotonic())
             cast(Any, threading)._register_atexit(self._set_timer, left_s)  # `atexit` runs only after the threads end
 
     def watch(self, health: Health, stop: asyncio.Event) -> None:
-        """Watch one attempt to run the service. Call it after the event loop got its signal handlers."""
+        """Start watching one run of the service. Call it after the event loop's signal handlers are installed."""
         for name in (signal.SIGTERM, signal.SIGINT):
-            # The loop still learns of the signal through its wakeup socket. This handler also runs if it is blocked.
+            # The loop still gets the signal through its wakeup socket. This handler runs even if the loop is blocked.
             signal.signal(name, lambda *_: self.begin_exit())
         if self._feeding is not None:
             self._feeding.cancel()

@@ -1,7 +1,7 @@
-"""What the metrics call this network that EigenLayer defines for all AVSs: its dashboards tell them apart by it."""
+"""Label values that identify this network in EigenLayer's standard AVS metrics and dashboards."""
 
 from typing import Final
 
 AVS_NAME: Final = "zarathustra"
-QUORUM_NUMBER: Final = "0"  # there is one: the stake of AvsGovernance
+QUORUM_NUMBER: Final = "0"  # the only quorum: the stake in AvsGovernance
 QUORUM_NAME: Final = "stake"

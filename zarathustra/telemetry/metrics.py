@@ -15,13 +15,13 @@ SECONDS_BUCKETS = (0.005, 0.02, 0.05, 0.1, 0.25, 0.5, 1, 2.5, 5, 10, 30, 60, 120
 
 
 class Metrics:
-    """The registry of one service instance."""
+    """The Prometheus registry of one service instance, with helpers that prefix metric names."""
 
     def __init__(self, service: str) -> None:
         self.service = service
         self.registry = CollectorRegistry()
         ProcessCollector(registry=self.registry)
-        self.ready = self.gauge("ready", "Whether the service takes work: 1, or 0 while it waits")
+        self.ready = self.gauge("ready", "1 if the service is ready, otherwise 0")
 
     def counter(self, name: str, help_text: str, labels: Sequence[str] = ()) -> Counter:
         return Counter(self._full(name), help_text, labels, registry=self.registry)
@@ -41,5 +41,5 @@ class Metrics:
 
 
 def build_full_name(service: str, name: str) -> str:
-    """Return the name under which Prometheus knows a service's metric."""
+    """Return a metric's full Prometheus name, which has the service's prefix unless it is an `eigen_` metric."""
     return name if name.startswith(ECOSYSTEM_PREFIX) else f"zarathustra_{service}_{name}"

@@ -1,4 +1,4 @@
-"""`Tracer` on OpenTelemetry. Spans go to a collector in batches, from a thread of their own; it may be down."""
+"""OpenTelemetry implementation of `Tracer`. A background thread exports spans in batches, and tolerates outages."""
 
 import logging
 from collections.abc import Iterator, Sequence
@@ -19,12 +19,12 @@ from requests import Session
 from zarathustra.telemetry.log import get_logger
 
 TRACE_ID_BYTES: Final = 16
-SEND_SECONDS: Final = 2.0  # a service that stops waits so long for a collector that is down
+SEND_SECONDS: Final = 2.0  # the longest that an unreachable collector delays shutdown
 HEADER: Final = "traceparent"
 
 
 class OtlpTracer:
-    """See `tracing.Tracer`. What a sender says about sampling does not count: it may be a stranger."""
+    """A `tracing.Tracer` that samples every span, ignoring the sampling flags of untrusted senders."""
 
     def __init__(self, service: str, processor: SpanProcessor) -> None:
         self._ids = _TraceIds()
@@ -49,7 +49,7 @@ class OtlpTracer:
         return carrier.get(HEADER, "").encode()  # empty with OTEL_SDK_DISABLED
 
     def _start(self, name: str, task_id: bytes, parent: SpanContext) -> Span:
-        """Start a span in the task's trace. A parent in another trace is none."""
+        """Start a span in the task's trace. A parent from a different trace is ignored."""
         self._ids.trace_id = int.from_bytes(task_id[:TRACE_ID_BYTES], "big")
         is_parent = parent.trace_id == self._ids.trace_id
         context = set_span_in_context(NonRecordingSpan(parent), Context()) if is_parent else Context()
@@ -61,7 +61,7 @@ class OtlpTracer:
 
 
 class _TraceIds(RandomIdGenerator):
-    """Gives a span without a parent the trace id that was set just before."""
+    """Id generator that gives a root span the preset `trace_id` instead of a random one."""
 
     trace_id = 0
 
@@ -70,7 +70,7 @@ class _TraceIds(RandomIdGenerator):
 
 
 class CalmExporter(OTLPSpanExporter):
-    """Sends spans. The log has one line when the collector fails, with the cause, and one when it is back."""
+    """OTLP span exporter that logs once when the collector fails, and once when it recovers."""
 
     def __init__(self, url: str, session: Session | None = None) -> None:
         super().__init__(url, timeout=SEND_SECONDS, session=session)
@@ -78,7 +78,7 @@ class CalmExporter(OTLPSpanExporter):
         logging.getLogger(OTLPSpanExporter.__module__).addFilter(self._is_first_failure)
 
     def _is_first_failure(self, _line: logging.LogRecord) -> bool:
-        """Let the library say what failed, but not at each attempt."""
+        """Log filter that lets through only the first export error of an outage."""
         was_failing, self._is_failing = self._is_failing, True
         return not was_failing
 
@@ -91,5 +91,5 @@ class CalmExporter(OTLPSpanExporter):
 
 
 def build_tracer(service: str, url: str) -> OtlpTracer:
-    """Build the tracer of a service. What is not sent yet is sent when the process ends."""
+    """Build a service's OTLP tracer. Pending spans are flushed when the process exits."""
     return OtlpTracer(service, BatchSpanProcessor(CalmExporter(url)))

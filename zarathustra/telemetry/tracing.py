@@ -1,8 +1,7 @@
-"""Traces: each task has one, to which the services of all operators add their spans.
+"""Distributed tracing, with one trace per task to which the services of all operators add spans.
 
-A trace's id is the first half of its task's id. So a person who knows the task finds its trace, a service needs nobody
-to tell it the trace, and no record can put a span into another task's trace. Only a span's parent comes with the record
-that caused it, in the header `traceparent` of W3C Trace Context.
+The trace id is the first half of the task id. A trace is therefore easy to look up, and a record cannot put a span into
+another task's trace. Only the parent span travels with a record, in the W3C `traceparent` header.
 """
 
 from contextlib import AbstractContextManager, nullcontext
@@ -13,17 +12,17 @@ from zarathustra.core.reasons import Reason
 
 
 class Tracer(Protocol):
-    """Adds spans to the traces of tasks. Its methods never wait, and never raise."""
+    """Adds spans to the trace of a task. Its methods never block or raise."""
 
     def open_span(self, name: str, task_id: bytes, sender: bytes | None = None) -> AbstractContextManager[None]:
-        """Return a context that is a span. `sender`: the header of the record that caused it, if a record did."""
+        """Return a context manager for a span. `sender` is the `traceparent` of the record that caused it, if any."""
 
     def note_sending(self, name: str, task_id: bytes) -> bytes:
-        """Add a span without a length, below the task's open one. Return the header that names it."""
+        """Add a zero-length span under the task's current span, and return its `traceparent` header."""
 
 
 class SilentTracer:
-    """Traces nothing."""
+    """A `Tracer` that does nothing."""
 
     def open_span(self, name: str, task_id: bytes, sender: bytes | None = None) -> AbstractContextManager[None]:
         """See `Tracer`."""

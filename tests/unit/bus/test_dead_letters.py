@@ -124,5 +124,5 @@ def test_replay__record_that_was_cut__is_refused() -> None:
 
 
 def test_replay__what_is_no_dead_letter__is_refused() -> None:
-    with pytest.raises(Invalid, match="not a topic's name"):
+    with pytest.raises(Invalid, match="not a topic name"):
         build_replay(DELIVERY, topic="g.retry.v1", now_ms=1)

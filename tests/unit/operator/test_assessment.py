@@ -277,7 +277,7 @@ async def test_assess__champion_and_challenger_are_one_file__room_is_taken_for_b
 
     async def evaluate(request: EvaluateRequest) -> EvaluateResult:
         files = request.architecture, request.evaluator, request.champion, request.challenger
-        rooms.append((assessor._room.held, sum(map(len, files))))
+        rooms.append((assessor._memory.held, sum(map(len, files))))
         return await scene.evaluator.evaluate(request)
 
     assessor = Assessor(scene.artefacts, evaluate)

@@ -287,7 +287,7 @@ def test_load__setting_of_a_later_release__is_left_out_and_named() -> None:
 @pytest.mark.parametrize("name", ["RETRIE", "ZARATHUSTRA_RETRIESS", "SECOND", "SECCONDS"])
 def test_load__misspelt_name_of_a_setting__is_refused_with_a_hint(name: str) -> None:
     message = refuse(Numbers, {"RETRIES": "3", name: "4"})
-    assert message.startswith(f"{name} is no setting of this service, ")
+    assert message.startswith(f"{name} is not a setting of this service (did you mean ")
 
 
 def test_load__names_of_the_system_and_the_command_line__are_ignored() -> None:

@@ -1,4 +1,4 @@
-"""The bus on Apache Kafka, and the topics and rights that its brokers keep."""
+"""The Kafka implementation of the message bus, and administration of its topics and ACLs."""
 
 from zarathustra.moved import look_into
 

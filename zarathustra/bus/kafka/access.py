@@ -1,4 +1,4 @@
-"""Where Kafka's brokers are, and how a client proves to them who it is."""
+"""Kafka connection settings: broker addresses, TLS and SASL credentials."""
 
 from dataclasses import dataclass, field
 from enum import StrEnum
@@ -10,7 +10,7 @@ from zarathustra.core.reasons import Reason
 
 
 class Protocol(StrEnum):
-    """Kafka's names: is the connection encrypted, and does the client log in with SASL."""
+    """Kafka's security protocols, which select TLS encryption and SASL authentication."""
 
     PLAINTEXT = "PLAINTEXT"
     SSL = "SSL"
@@ -19,7 +19,7 @@ class Protocol(StrEnum):
 
 
 class Mechanism(StrEnum):
-    """How a client logs in: with a password, or with a token that another program renews."""
+    """The supported SASL mechanisms: password-based, or a token that another program renews."""
 
     PLAIN = "PLAIN"
     SCRAM_SHA_256 = "SCRAM-SHA-256"
@@ -33,10 +33,10 @@ WITH_LOGIN: Final = frozenset({Protocol.SASL_PLAINTEXT, Protocol.SASL_SSL})
 
 @dataclass(frozen=True)
 class BusAccess:
-    """The brokers and this client's credentials. The addresses alone mean a plain connection without a login.
+    """Kafka broker addresses and this client's credentials. The default is plaintext without authentication.
 
-    The certificate of a client (`cert_file`, `key_file`) proves who it is where the brokers ask for one. Raises
-    Invalid(BAD_SETTING) with everything that is missing or has no effect.
+    `cert_file` and `key_file` are the client certificate for mutual TLS. Raises Invalid(BAD_SETTING), listing every
+    setting that is missing or has no effect.
     """
 
     bootstrap_servers: str  # comma-separated, each host:port
@@ -45,7 +45,7 @@ class BusAccess:
     username: str | None = None
     password: str | None = field(default=None, repr=False)
     token_file: Path | None = None  # read again for each connection
-    ca_file: Path | None = None  # PEM; without it, the certificates that the system trusts
+    ca_file: Path | None = None  # PEM; defaults to the system's trusted certificates
     cert_file: Path | None = None
     key_file: Path | None = None
 
@@ -65,7 +65,7 @@ class BusAccess:
             ("the SASL mechanism", self.mechanism, has_login),
             ("the user name", self.username, has_login and not is_by_token),
             ("the password", self.password, has_login and not is_by_token),
-            ("the file of the token", self.token_file, has_login and is_by_token),
+            ("the token file", self.token_file, has_login and is_by_token),
             ("the client's certificate", self.cert_file, self.key_file is not None),
             ("the key of the client's certificate", self.key_file, self.cert_file is not None),
         )
@@ -73,7 +73,7 @@ class BusAccess:
         problems += [f"{name} has no effect" for name, value, is_needed in rules[:4] if value and not is_needed]
         if not self.is_encrypted and (self.ca_file or self.cert_file):
             problems.append("certificates have no effect")
-        # Confluent Cloud writes them so, and we would look for such a host for ever. A setting that is missing is None.
+        # Confluent Cloud shows addresses with a scheme, which would never resolve. A missing setting is None here.
         if "://" in (self.bootstrap_servers or ""):
-            problems.append("brokers are host:port, with nothing like SASL_SSL:// before it")
+            problems.append("brokers are host:port, without a scheme such as SASL_SSL://")
         return problems

@@ -1,4 +1,4 @@
-"""The topics of a cluster, and who may use them: create them, and see what is there."""
+"""Kafka administration: creates and checks topics, and grants ACLs."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Sequence, Set
@@ -28,8 +28,8 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
 ANY_HOST: Final = "*"
-ALLOW: Final = 3  # Kafka's number
-KNOWN_SECONDS: Final = 30.0  # for new topics to be known everywhere; a busy cluster takes a second or two
+ALLOW: Final = 3  # Kafka's ACL permission type
+KNOWN_SECONDS: Final = 30.0  # timeout for new topics to reach all brokers; a busy cluster takes 1-2 s
 LOOK_SECONDS: Final = 0.05
 
 
@@ -40,14 +40,13 @@ async def create_topics(
     groups: Iterable[str] = (),
     catalogue: TopicCatalogue | None = None,
 ) -> list[str]:
-    """Create the topics of `proto/topics.yaml`, and those that each of `groups` has for itself.
+    """Create the topics of `proto/topics.yaml` and the per-group topics of `groups`, and return the new names.
 
-    Idempotent; several processes may run it at the same time. Returns the names that it created. Raises
-    Invalid(BAD_SETTING) with the name of every topic that exists with another number of partitions (keys would move
-    to other partitions), and Retry(BUS_UNREACHABLE).
+    This is idempotent and safe to run concurrently. Raises Retry(BUS_UNREACHABLE), and Invalid(BAD_SETTING) listing
+    every existing topic with a different partition count, since keys would map to other partitions.
 
-    Then raises Invalid(BAD_SETTING) too if topics that existed have other settings than the table, and says what mends
-    them. Not so for a `catalogue` of the caller's own: a service that creates its topic must also start on an old one.
+    After creating the topics, it also raises Invalid(BAD_SETTING), with the command to fix it, if an existing topic is
+    misconfigured. That check is skipped for a custom `catalogue`, so that a service can start on an older topic.
     """
     plans = plan_topics(catalogue or load_catalogue(), profile=profile, groups=groups)
     async with _administer(access) as admin:
@@ -59,25 +58,25 @@ async def create_topics(
 
 
 async def fetch_missing_topics(access: BusAccess, names: Iterable[str]) -> list[str]:
-    """Return which topics do not exist, or may not be seen by this user. Raises Retry(BUS_UNREACHABLE)."""
+    """Return the topics that do not exist or are not visible to this user. Raises Retry(BUS_UNREACHABLE)."""
     async with _administer(access) as admin:
         existing = await _fetch_partitions(admin)
     return [name for name in names if name not in existing]
 
 
 async def allow(access: BusAccess, user: str, grants: Iterable[Grant]) -> None:
-    """Allow `user` what `grants` say. Idempotent. The client that `access` names must be allowed to alter the cluster.
+    """Create the ACLs in `grants` for `user`. Idempotent. `access` needs permission to alter the cluster.
 
-    Raises Invalid(BAD_SETTING) when the brokers refuse, Retry(BUS_UNREACHABLE).
+    Raises Invalid(BAD_SETTING) if the brokers reject the request, and Retry(BUS_UNREACHABLE).
     """
     async with _administer(access) as admin:
         for grant in grants:
             request = CreateAclsRequest(
                 grant.resource, grant.name, grant.pattern, f"User:{user}", ANY_HOST, grant.operation, ALLOW
             )
-            response = await admin._send_to_controller(request)  # aiokafka 0.14 has the request, but no call for it
+            response = await admin._send_to_controller(request)  # aiokafka 0.14 has no public method for this
             for code, message in response.creation_responses:
-                _validate_answer(code, message, "allow a user", user=user)
+                _check_response(code, message, "allow a user", user=user)
 
 
 async def fetch_broker_count(access: BusAccess) -> int:
@@ -87,9 +86,9 @@ async def fetch_broker_count(access: BusAccess) -> int:
 
 
 async def check_topics(access: BusAccess, names: Sequence[str]) -> None:
-    """Raise Invalid(BAD_SETTING) unless a consumer can read all of them, and Retry(BUS_UNREACHABLE).
+    """Check that the topics exist and that the brokers do not compress them (see `batches`).
 
-    They must exist, and their brokers must not pack what honest producers send: see `kafka_batches`.
+    Raises Invalid(BAD_SETTING) otherwise, and Retry(BUS_UNREACHABLE).
     """
     async with _administer(access) as admin:
         existing = await _fetch_partitions(admin)
@@ -97,17 +96,17 @@ async def check_topics(access: BusAccess, names: Sequence[str]) -> None:
             raise unknown_topics(missing)
         settings = await _fetch_settings(admin, names)
     if packed := [name for name in names if is_packed_by_brokers(settings[name])]:
-        mending = [format_mending(name, {PACKING: "producer"}) for name in packed]
+        commands = [format_mending(name, {PACKING: "producer"}) for name in packed]
         raise Invalid(
-            Reason.BAD_SETTING, "brokers pack these topics, and no service reads packed records", mend=mending
+            Reason.BAD_SETTING, "brokers compress these topics, and services skip compressed records", fix=commands
         )
 
 
 async def fetch_layout(access: BusAccess, topic: str) -> ProfileSpec:
-    """Return the partitions and the replication of an existing topic, so that another topic can get the same.
+    """Return the partition count and replication of an existing topic, for creating another topic like it.
 
-    `min_insync_replicas` is not read: it is the replication minus one, at least 1.
-    Raises Invalid(BAD_SETTING) when the topic does not exist, Retry(BUS_UNREACHABLE).
+    `min_insync_replicas` is not read, but set to the replication minus one, and at least 1. Raises Invalid(BAD_SETTING)
+    if the topic does not exist, and Retry(BUS_UNREACHABLE).
     """
     async with _administer(access) as admin:
         partitions = [part for found in await admin.describe_topics([topic]) for part in found["partitions"]]
@@ -126,21 +125,21 @@ async def _create(admin: Any, missing: Sequence[TopicPlan]) -> list[str]:
 
 
 async def _check_settings(admin: Any, plans: Sequence[TopicPlan]) -> None:
-    """Raise Invalid(BAD_SETTING) with all that differs from the plans, and what mends it."""
+    """Raise Invalid(BAD_SETTING) listing each topic setting that differs from its plan, and how to fix it."""
     settings = await _fetch_settings(admin, [plan.name for plan in plans])
     wrong = [text for plan in plans if (text := describe_wrong_settings(plan, settings[plan.name]))]
     if wrong:
-        raise Invalid(Reason.BAD_SETTING, "topics are set otherwise than their table", drift="; ".join(wrong))
+        raise Invalid(Reason.BAD_SETTING, "topic settings differ from topics.yaml", drift="; ".join(wrong))
 
 
 async def _fetch_settings(admin: Any, names: Sequence[str]) -> dict[str, dict[str, str]]:
-    """Return the settings of each topic that can be changed; none where this user may not see them."""
+    """Return each topic's writable settings. They are empty if this user may not read them."""
     found: dict[str, dict[str, str]] = {name: {} for name in names}
     if not names:
         return found
     try:
         answers = await admin.describe_configs([ConfigResource(ConfigResourceType.TOPIC, name) for name in names])
-    except IncompatibleBrokerVersion:  # not every platform that speaks Kafka's protocol has this request
+    except IncompatibleBrokerVersion:  # some Kafka-compatible platforms lack this request
         return found
     for answer in answers:
         for _code, _message, _kind, topic, entries in answer.resources:  # no entries where there is an error
@@ -149,7 +148,7 @@ async def _fetch_settings(admin: Any, names: Sequence[str]) -> dict[str, dict[st
 
 
 async def _wait_until_known(admin: Any, names: Set[str]) -> None:
-    """Wait until the broker that answers us knows the topics: it learns of them a moment after the controller."""
+    """Wait until our broker lists the new topics, which happens shortly after the controller creates them."""
     try:
         async with asyncio.timeout(KNOWN_SECONDS):
             while not names <= (await _fetch_partitions(admin)).keys():
@@ -168,17 +167,18 @@ def _build_new_topic(plan: TopicPlan) -> NewTopic:
 
 
 def _list_created(answers: Iterable[tuple[str, int, str | None]]) -> list[str]:
-    """Return the topics that no other process created first. Raises Invalid when the broker refuses one."""
+    """Return the topics that this request created, ignoring those that already existed. Raises on other errors."""
     new = [answer for answer in answers if for_code(answer[1]) is not TopicAlreadyExistsError]
     for name, code, message in new:
-        _validate_answer(code, message, "create topic", topic=name)
+        _check_response(code, message, "create topic", topic=name)
     return [name for name, _code, _message in new]
 
 
-def _validate_answer(code: int, message: str | None, action: str, **details: str) -> None:
-    """Raise Invalid(BAD_SETTING) when a broker refused the action, and Retry if that is temporary."""
+def _check_response(code: int, message: str | None, action: str, **details: str) -> None:
+    """Raise for a broker's error code: Retry if the error is temporary, otherwise Invalid(BAD_SETTING)."""
     if code != 0:
-        if for_code(code).retriable or "currently fenced" in (message or ""):  # has the code of too many replicas
+        # A fenced broker is reported as an invalid replication factor.
+        if for_code(code).retriable or "currently fenced" in (message or ""):
             raise Retry(Reason.BUS_UNREACHABLE, action, **details, error=for_code(code).__name__)
         raise Invalid(Reason.BAD_SETTING, action, **details, error=for_code(code).__name__, detail=message)
 

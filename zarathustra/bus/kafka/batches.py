@@ -1,14 +1,13 @@
-"""Lets aiokafka's consumers pass batches that no honest producer sends: one could stop them all for good.
+"""Patches aiokafka to skip malicious record batches, any of which could block every consumer permanently.
 
-- Brokers take headers whose names are no text. aiokafka raises an error there, and again each time that it comes to the
-  same batch.
-- A packed batch of 256 KiB can hold 250 MB. Apache Kafka unpacks it if the topic asks for that, and then refuses it;
-  Redpanda and Confluent Cloud store it as it is. So it is passed without a look inside. Our producers pack nothing, and
-  `kafka_admin.check_topics` refuses a topic whose brokers pack by themselves.
-- An empty record has 9 bytes, and costs a service as much as a vote of 400. One user's quota of them would keep all
-  services busy for ever, so they pass what is too short for an envelope on topics where every record has one.
+- Brokers accept header names that are not valid UTF-8. aiokafka raises an error every time it reaches such a batch.
+- A compressed batch of 256 KiB can expand to 250 MB. Apache Kafka decompresses and rejects it if the topic is
+  configured that way, but Redpanda and Confluent Cloud store it unchanged. Compressed batches are therefore skipped
+  unread. Our producers never compress, and `admin.check_topics` rejects topics that the brokers compress.
+- An empty record takes 9 bytes, but costs a service as much as a 400-byte vote, so one user's quota of them would keep
+  all services busy. On topics that require a signed envelope, batches too short to hold one per record are skipped.
 
-All records of a batch have one producer, so only its own are left out.
+All records in a batch come from one producer, so no other producer's records are lost.
 """
 
 from collections import Counter
@@ -22,18 +21,18 @@ from aiokafka.record.memory_records import MemoryRecords
 from zarathustra.core.types import Topic
 from zarathustra.telemetry.log import get_logger
 
-NOT_PACKED: Final = 0  # Kafka's number
+NOT_PACKED: Final = 0  # Kafka's code for no compression
 SIGNED: Final = frozenset({Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES})
 SIGNED_BYTES: Final = 200  # no record with an envelope is shorter
 
-# Topics. Both are of the whole process, as is what this module does to aiokafka.
+# Both hold topic names. They are process-wide, like the patches to aiokafka.
 _enveloped = set[str]()
 _packed_batches: Counter[str] = Counter()
 
 
 @dataclass(frozen=True)
-class _PassedBatch:
-    """A batch without records, in place of one that is not read. aiokafka passes control batches unseen."""
+class _SkippedBatch:
+    """Empty replacement for a skipped batch. It poses as a control batch, which aiokafka ignores."""
 
     next_offset: int
     is_control_batch: bool = True
@@ -44,7 +43,7 @@ class _PassedBatch:
 
 
 class Answer(MemoryRecords):  # type: ignore[misc]  # aiokafka has no types
-    """The batches of one answer, and how long each is."""
+    """The record batches of one fetch response, with the length of each."""
 
     def __init__(self, data: bytes) -> None:
         super().__init__(data)
@@ -52,7 +51,7 @@ class Answer(MemoryRecords):  # type: ignore[misc]  # aiokafka has no types
 
 
 class _Batches:
-    """The batches of one answer, and which one was read last."""
+    """Iterator over a fetch response's batches that skips unwanted ones and remembers the last one read."""
 
     def __init__(self, topic: str, batches: Answer) -> None:
         self._lengths = batches.lengths
@@ -63,14 +62,14 @@ class _Batches:
 
     def next_batch(self) -> Any:
         self.last, length = self._next_batch(), next(self._lengths)
-        if _is_packed(self.last) or (self._topic in _enveloped and _has_short_records(self.last, length)):
-            _note_passed(self._topic)
-            self.last = _PassedBatch(self.last.next_offset)
+        if _is_compressed(self.last) or (self._topic in _enveloped and _has_short_records(self.last, length)):
+            _count_skipped(self._topic)
+            self.last = _SkippedBatch(self.last.next_offset)
         return self.last
 
 
 class ReadableRecords(fetcher.PartitionRecords):  # type: ignore[misc]  # aiokafka has no types
-    """The records of one partition in one answer, without those that cannot be read."""
+    """The records of one partition in a fetch response, skipping unreadable batches."""
 
     _records: Any
     _tp: Any
@@ -85,22 +84,22 @@ class ReadableRecords(fetcher.PartitionRecords):  # type: ignore[misc]  # aiokaf
 
 
 def pass_unreadable_batches() -> None:
-    """Let every consumer of this process do so. Idempotent; call it before one is opened."""
+    """Make all consumers in this process skip unreadable batches. Idempotent. Call it before opening a consumer."""
     fetcher.PartitionRecords, fetcher.MemoryRecords = ReadableRecords, Answer
 
 
 def pass_short_records() -> None:
-    """Let them also pass, on operators' topics, batches whose records are too short for an envelope. Idempotent."""
+    """Make consumers also skip batches on signed topics whose records are too short for an envelope. Idempotent."""
     _enveloped.update(SIGNED)
 
 
 def count_packed_batches() -> Mapping[str, int]:
-    """Return how many packed batches of each topic this process has passed."""
+    """Return the number of compressed or too-short batches that this process has skipped, per topic."""
     return dict(_packed_batches)
 
 
-def _is_packed(batch: Any) -> bool:
-    """Batches of the formats before headers do not say it, and our records need headers."""
+def _is_compressed(batch: Any) -> bool:
+    """Return whether a batch is compressed. Legacy batches count as compressed, as they lack the headers we need."""
     return bool(getattr(batch, "compression_type", None) != NOT_PACKED)
 
 
@@ -109,7 +108,7 @@ def _has_short_records(batch: Any, length: int) -> bool:
 
 
 def _read_lengths(data: bytes) -> Iterator[int]:
-    """Yield the length of each batch: eight bytes are its offset, and four say how many follow."""
+    """Yield the length of each batch in a fetch response, from its 8-byte offset and 4-byte length prefix."""
     place = 0
     while True:
         length = 12 + int.from_bytes(data[place + 8 : place + 12], "big")
@@ -117,8 +116,8 @@ def _read_lengths(data: bytes) -> Iterator[int]:
         place += length
 
 
-def _note_passed(topic: str) -> None:
-    """Count it. Only a topic's first one is logged: whoever sends them could fill the log."""
+def _count_skipped(topic: str) -> None:
+    """Count a skipped batch. Only the first per topic is logged, so that an attacker cannot flood the log."""
     _packed_batches[topic] += 1
     if _packed_batches[topic] == 1:
         get_logger(component="bus").warning("Packed or useless records are not read", topic=topic)

@@ -1,8 +1,8 @@
-"""What all clients of Kafka have in common: their login, and the translation of errors.
+"""Connection setup shared by all Kafka clients: TLS, SASL, aiokafka workarounds and error translation.
 
-Only the modules `kafka*` import aiokafka. A temporary error becomes Retry(BUS_UNREACHABLE), a record that is too large
-Invalid(OVERSIZE), and what a later producer with the same fence causes Retry(LEASE_LOST). Every other error (no
-permission) propagates, because a retry does not help.
+Only this package imports aiokafka. A temporary error becomes Retry(BUS_UNREACHABLE), an oversized record
+Invalid(OVERSIZE), and a fenced producer Retry(LEASE_LOST). Other errors, such as a missing permission, propagate
+because retrying would not help.
 """
 
 import asyncio
@@ -36,15 +36,15 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
 REQUEST_TIMEOUT_MS: Final = 10_000
-IDLE_MS: Final = 180_000  # Azure forgets connections after 240 s, and the next vote would wait 20 s
+IDLE_MS: Final = 180_000  # Azure drops idle connections after 240 s, which would delay the next vote by 20 s
 _ask_known_brokers = client.AIOKafkaClient._metadata_update
 _ask_for_coordinator = client.AIOKafkaClient.coordinator_lookup
 
 
 class TokenFile(AbstractTokenProvider):  # type: ignore[misc]  # aiokafka has no types
-    """Gives the token that stands in a file now. Another program renews it: a sidecar, or Kubernetes.
+    """OAuth token provider that rereads a file, which a sidecar or Kubernetes keeps up to date.
 
-    Lines after the first are extensions of the login, `name=value`: Confluent Cloud asks for `logicalCluster`.
+    Lines after the first are SASL extensions as `name=value`, such as Confluent Cloud's `logicalCluster`.
     """
 
     def __init__(self, path: Path) -> None:
@@ -58,12 +58,12 @@ class TokenFile(AbstractTokenProvider):  # type: ignore[misc]  # aiokafka has no
         return token
 
     def extensions(self) -> dict[str, str]:
-        """Return those that came with the last token; aiokafka asks after it."""
+        """Return the SASL extensions that were read with the last token."""
         return self._extensions
 
 
 class _TokenLogin(conn.OAuthAuthenticator):  # type: ignore[misc]
-    """Lets the broker refuse a token. aiokafka takes its answer for a yes, so that later requests fail as bugs do."""
+    """OAUTHBEARER authenticator that notices a rejected token, which aiokafka would mistake for a success."""
 
     async def step(self, answer: bytes | None) -> tuple[bytes, bool] | None:
         step: tuple[bytes, bool] | None = (b"\x01", True) if answer else await super().step(answer)
@@ -71,7 +71,7 @@ class _TokenLogin(conn.OAuthAuthenticator):  # type: ignore[misc]
 
 
 class _RenewedContext(ssl.SSLContext):
-    """Gives each connection the certificates as they are then. While they do not fit each other, it gives the last."""
+    """SSL context that reloads its certificates for each connection, or keeps the last good ones if that fails."""
 
     read: Callable[[], ssl.SSLContext]
     last: ssl.SSLContext
@@ -83,9 +83,9 @@ class _RenewedContext(ssl.SSLContext):
 
 
 def build_ssl_context(access: BusAccess) -> ssl.SSLContext | None:
-    """Return the client's side of TLS, which follows renewed files; None for a plain connection.
+    """Return a client TLS context that picks up renewed certificate files, or None for a plaintext connection.
 
-    The broker's certificate is always checked, with its name. Raises Invalid(BAD_SETTING) for a file that is no
+    The broker's certificate and host name are always verified. Raises Invalid(BAD_SETTING) if a file is not a valid
     certificate or key.
     """
     if not access.is_encrypted:
@@ -96,7 +96,8 @@ def build_ssl_context(access: BusAccess) -> ssl.SSLContext | None:
         context.last = context.read()
     except OSError as error:  # also ssl.SSLError
         raise Invalid(Reason.BAD_SETTING, "read the certificates for Kafka", cause=error) from error
-    return context if access.ca_file or access.cert_file else context.last  # the system's take 40 ms to read
+    # Loading the system's certificates takes 40 ms, so they are not reloaded.
+    return context if access.ca_file or access.cert_file else context.last
 
 
 def _read_certificates(access: BusAccess) -> ssl.SSLContext:
@@ -107,18 +108,18 @@ def _read_certificates(access: BusAccess) -> ssl.SSLContext:
 
 
 def create_no_topics() -> None:
-    """Let no client of this process create a topic by asking after it. Idempotent; call it before one is opened.
+    """Disable topic auto-creation for all clients in this process. Idempotent. Call it before opening a client.
 
-    Brokers with Kafka's defaults do that, with settings and partitions of their own: nothing could mend such a topic.
+    Brokers with default settings would create the topic with their own partition count, which could not be fixed later.
     """
     client.MetadataRequest = admin_client.MetadataRequest = partial(MetadataRequest, allow_auto_topic_creation=False)
 
 
 def wait_for_fenced_brokers() -> None:
-    """Let every client of this process retry while the cluster lists no broker. Idempotent.
+    """Make all clients in this process retry while the cluster lists no broker. Idempotent.
 
-    The controller fences a broker that misses its heartbeats. That broker still answers, but leaves itself out of the
-    list. If it is the only one, aiokafka fails an assertion.
+    The controller fences a broker that misses its heartbeats. That broker still responds, but omits itself from the
+    list. If it is the only broker, aiokafka fails an assertion.
     """
     client.AIOKafkaClient.coordinator_lookup = _find_coordinator
 
@@ -130,7 +131,7 @@ async def _find_coordinator(self: Any, *key: Any) -> Any:
 
 
 def build_options(access: BusAccess) -> dict[str, Any]:
-    """Return the options of every aiokafka client that say where the brokers are and who the client is."""
+    """Patch aiokafka, and return the connection and authentication options that all its clients share."""
     create_no_topics()
     wait_for_fenced_brokers()
     client.create_conn = _connect
@@ -153,7 +154,7 @@ def build_options(access: BusAccess) -> dict[str, Any]:
 
 
 async def _connect(*address: Any, **options: Any) -> Any:
-    """Connect as aiokafka does, but say at a client's start why a broker refused it. Later the client tries again."""
+    """Connect to a broker, and report why it rejected the login during startup. Later failures are just retried."""
     try:
         return await conn.create_conn(*address, **options)
     except BrokerResponseError as error:
@@ -163,9 +164,9 @@ async def _connect(*address: Any, **options: Any) -> Any:
 
 
 async def _find_brokers(self: Any, cluster: Any, topics: Any) -> bool:
-    """Ask those that are known, then the addresses of the settings, as Java's client does: all may have moved."""
+    """Refresh the metadata from the known brokers, or from the bootstrap servers if all brokers have moved."""
     if not (is_known := await _ask_known_brokers(self, cluster, topics)):
-        search = copy(self)  # a client forgets its partitions when it asks them, and a producer its numbers
+        search = copy(self)  # bootstrapping resets a client's partitions and a producer's sequence numbers
         search.cluster, search._conns = type(self.cluster)(), {}
         with suppress(KafkaError, Retry):
             await search.bootstrap()
@@ -187,14 +188,14 @@ async def start_client(client: Any) -> None:
 
 
 async def stop_client(client: Any, timeout_s: float) -> None:
-    """Stop within `timeout_s`, even when no broker answers: what still waits for a broker is abandoned."""
+    """Stop a client within `timeout_s`, abandoning pending requests if no broker responds."""
     try:
         async with asyncio.timeout(timeout_s):
             await client.stop()
     except TimeoutError as error:
         raise Retry(Reason.BUS_UNREACHABLE, "close connection") from error
     except asyncio.CancelledError:
-        # Without a broker, aiokafka's consumer passes on the cancellation of its own requests.
+        # With no broker, aiokafka's consumer leaks the cancellation of its own requests.
         task = asyncio.current_task()
         if task is None or task.cancelling():
             raise
@@ -202,7 +203,7 @@ async def stop_client(client: Any, timeout_s: float) -> None:
 
 @contextmanager
 def kafka_errors(action: str) -> Iterator[None]:
-    """Translate aiokafka's errors, as the module docstring says."""
+    """Context manager that translates aiokafka's errors into Retry and Invalid."""
     try:
         yield
     except (MessageSizeTooLargeError, RecordTooLargeError) as error:
@@ -218,9 +219,13 @@ def kafka_errors(action: str) -> Iterator[None]:
 
 
 def _is_temporary(error: BaseException | None) -> bool:
-    """Look at the causes too: a fenced producer that loses its broker raises a plain KafkaError."""
+    """Return whether a Kafka error or any of its causes is retriable.
+
+    The causes matter because a transactional producer that loses its broker raises a plain KafkaError.
+    """
     while isinstance(error, KafkaError):
-        # After 7 idle days (`transactional.id.expiration.ms`) brokers forget a fence. A new producer gets it again.
+        # Brokers forget a transactional id after 7 idle days (`transactional.id.expiration.ms`). A new producer
+        # registers it again.
         if error.retriable or isinstance(error, InvalidProducerIdMapping):
             return True
         error = error.__cause__

@@ -1,7 +1,7 @@
-"""What each member of the network may do on the bus, from the table of topics. The brokers enforce it.
+"""Derives the Kafka ACLs and quotas of each service and operator from the topic catalogue.
 
-Without such rules everyone who reaches the brokers can write other members' topics and move their offsets. Services
-check every record again, so that costs the others time, not money.
+Without ACLs, anyone who can reach the brokers can write to other members' topics and move their offsets. Services
+verify every record themselves, so such an attack costs time but not money.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,14 +19,14 @@ OPERATOR_SERVICES: Final = {
     "aggregator": ("aggregator", "poster"),
 }
 
-# What a user may send. All services of a busy operator need a fifth of it, and readers get through twice as much.
+# Producer quota per user. A busy operator's services need a fifth of it, and consumers can process twice as much.
 SENT_BYTES_A_SECOND: Final = 524_288
-READ_BYTES_A_SECOND: Final = 16_777_216  # the brokers' network is everybody's
-PARTITIONS_A_SECOND: Final = 1  # an operator creates one topic, once; partitions without end would stop the brokers
+READ_BYTES_A_SECOND: Final = 16_777_216  # the brokers' bandwidth is shared
+PARTITIONS_A_SECOND: Final = 1  # operators rarely create topics, and unlimited partitions would overload the brokers
 
 
 class Resource(IntEnum):
-    """Kafka's numbers."""
+    """Kafka's ACL resource types."""
 
     TOPIC = 2
     GROUP = 3
@@ -34,14 +34,14 @@ class Resource(IntEnum):
 
 
 class Pattern(IntEnum):
-    """Kafka's numbers: one name, or all names that begin with it."""
+    """Kafka's ACL pattern types: an exact name or a prefix."""
 
     LITERAL = 3
     PREFIXED = 4
 
 
 class Operation(IntEnum):
-    """Kafka's numbers. Read and Write include Describe."""
+    """Kafka's ACL operations. Read and Write imply Describe."""
 
     READ = 3
     WRITE = 4
@@ -50,7 +50,7 @@ class Operation(IntEnum):
 
 @dataclass(frozen=True, order=True)
 class Grant:
-    """One thing that a user of the brokers may do."""
+    """One Kafka ACL entry: an operation that is allowed on a resource."""
 
     resource: Resource
     name: str
@@ -64,7 +64,7 @@ def list_operator_groups(operator: OperatorId) -> list[str]:
 
 
 def list_operator_topics(catalogue: TopicCatalogue, operator: OperatorId) -> list[str]:
-    """Return the topics that the services of one operator find when they start: the network's, and their groups'."""
+    """Return the topics that must exist before an operator's services start: the shared and the per-group ones."""
     grants = plan_operator_grants(catalogue, operator)
     shared = {one.name for one in grants if (one.resource, one.pattern) == (Resource.TOPIC, Pattern.LITERAL)}
     own = {topic for group in list_operator_groups(operator) for topic in group_topics(group)}
@@ -72,7 +72,7 @@ def list_operator_topics(catalogue: TopicCatalogue, operator: OperatorId) -> lis
 
 
 def plan_operator_grants(catalogue: TopicCatalogue, operator: OperatorId) -> list[Grant]:
-    """Return what the services of one operator need, in a fixed order."""
+    """Return the ACLs that all services of one operator need, in a fixed order."""
     grants: set[Grant] = set()
     for service, groups in OPERATOR_SERVICES.items():
         grants |= set(plan_service_grants(catalogue, service, [group_name(group, operator) for group in groups]))
@@ -80,20 +80,21 @@ def plan_operator_grants(catalogue: TopicCatalogue, operator: OperatorId) -> lis
 
 
 def plan_service_grants(catalogue: TopicCatalogue, service: str, groups: Iterable[str]) -> Sequence[Grant]:
-    """Return what one service needs: its topics in the table, and what belongs to its consumer `groups`."""
+    """Return the ACLs that a service needs for its topics in the catalogue and for its consumer `groups`."""
     grants = {_allow(topic.name, Operation.READ) for topic in catalogue.topics if service in topic.consumers}
     grants |= {_allow(topic.name, Operation.WRITE) for topic in catalogue.topics if service == topic.producer}
     for group in groups:
         for name in (group, lease_name(group)):
             grants.add(Grant(Resource.GROUP, name, Pattern.LITERAL, Operation.READ))
-            grants.add(Grant(Resource.TRANSACTIONAL_ID, name, Pattern.LITERAL, Operation.WRITE))  # a lease's fence
-        # Retries, dead letters and, for the aggregator, the changelog of its table, which it creates itself.
+            # For the lease's fenced producer.
+            grants.add(Grant(Resource.TRANSACTIONAL_ID, name, Pattern.LITERAL, Operation.WRITE))
+        # Covers the retry and dead-letter topics, and the changelog topic that the aggregator creates itself.
         grants |= {Grant(Resource.TOPIC, group, Pattern.PREFIXED, operation) for operation in Operation}
     return sorted(grants)
 
 
 def format_grant(grant: Grant, user: str) -> str:
-    """Return the grant as arguments of Kafka's own tool `kafka-acls`."""
+    """Format a grant as arguments for Kafka's `kafka-acls` tool."""
     resource = grant.resource.name.lower().replace("_", "-")
     return (
         f"--add --allow-principal User:{user} --operation {grant.operation.name.capitalize()}"
@@ -102,7 +103,7 @@ def format_grant(grant: Grant, user: str) -> str:
 
 
 def format_quota(user: str) -> str:
-    """Return what keeps a user from flooding the brokers, as arguments of Kafka's own tool `kafka-configs`."""
+    """Format a user's rate quotas as arguments for Kafka's `kafka-configs` tool."""
     limits = (
         f"producer_byte_rate={SENT_BYTES_A_SECOND}",
         f"consumer_byte_rate={READ_BYTES_A_SECOND}",

@@ -1,4 +1,4 @@
-"""The bus on Apache Kafka: a producer, and a member of a consumer group. Errors are those of `kafka_connection`."""
+"""The Kafka producer and consumer. `connection` describes the errors that they raise."""
 
 import asyncio
 from collections.abc import AsyncIterator, Iterable, Mapping, Sequence
@@ -22,26 +22,25 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 from zarathustra.telemetry.log import get_logger
 
-COMMIT_TIMEOUT_S: Final = 10.0  # aiokafka would retry without end, and the loop could not stop
+COMMIT_TIMEOUT_S: Final = 10.0  # aiokafka would retry forever and block shutdown
 MAX_REQUEST_BYTES: Final = 1_048_576  # Kafka's default; dead-letter topics accept as much
-# A topic's `max.message.bytes` limits batches too. A request has one of each partition, and Event Hubs ends the
-# connection at 1,046,528 bytes: what is sent again would never arrive.
+# A topic's `max.message.bytes` also limits batches. A request holds one batch per partition, and Azure Event Hubs
+# closes the connection at 1,046,528 bytes, so a larger request would be retried forever.
 MAX_BATCH_BYTES: Final = 65_536
-# A request ends at once when there is a record. Only a resumed partition waits until the running one ends.
+# A fetch returns as soon as there is a record. Only a resumed partition has to wait for the running fetch to end.
 FETCH_WAIT_MS: Final = 500
-HEARTBEAT_MS: Final = 1_000  # sessions last three times as long, or longer
+HEARTBEAT_MS: Final = 1_000  # at most a third of the session timeout
 REBALANCE_TIMEOUT_MS: Final = 60_000  # longer than the loop needs to finish or cancel its work
 MAX_POLL_INTERVAL_MS: Final = 300_000  # the loop fetches at least once a second, even when it is full
 
 
 class KafkaProducer:
-    """An idempotent producer with acks=all; see `port.Producer`.
+    """An idempotent Kafka producer with acks=all. See `port.Producer`.
 
-    aiokafka keeps the order within a partition across its own retries.
+    aiokafka preserves the order within a partition across its retries.
 
-    With `fence`, opening it shuts out every earlier producer with the same fence: there, `send` raises
-    Retry(LEASE_LOST). The broker does that for Kafka's transactions, which serve nothing else here: all consumers read
-    uncommitted records.
+    `fence` is a transactional id. Opening the producer fences off every earlier producer with the same id, whose `send`
+    then raises Retry(LEASE_LOST). Transactions are used only for fencing: all consumers read uncommitted records.
     """
 
     def __init__(
@@ -87,7 +86,7 @@ class KafkaProducer:
             yield
 
     async def _enqueue(self, records: Sequence[Record]) -> list[asyncio.Future[Any]]:
-        """Hand over the records, and return what acknowledges them."""
+        """Queue the records for sending, and return the futures of their acknowledgements."""
         counts = {topic: len(await self._producer.partitions_for(topic)) for topic in {item.topic for item in records}}
         return [
             await self._producer.send_batch(batch, partition.topic, partition=partition.number)
@@ -96,14 +95,14 @@ class KafkaProducer:
 
 
 class KafkaConsumer:
-    """A member of `group` that reads `topics`, from the first record that the group has not committed.
+    """A Kafka consumer in `group` that reads `topics` from the group's committed offsets. See `port.Consumer`.
 
-    See `port.Consumer`. Without a group it reads every partition, from `starts` or the first record on, and does not
-    commit: whoever keeps what it read also keeps how far it came.
+    Without a group, it reads all partitions from `starts` or from the beginning, and commits nothing. The caller then
+    stores the offsets together with its data.
 
-    `instance_id` makes the membership static: a restart within `session_timeout_ms` keeps the partitions and
-    causes no rebalance. It must be unique in the group and stay the same across restarts (for example a pod's name).
-    A member that finds another one with its id goes on without.
+    `instance_id` enables static membership: a restart within `session_timeout_ms` keeps the partitions without a
+    rebalance. The id must be unique in the group and stable across restarts, like a pod's name. A consumer that detects
+    a duplicate id falls back to dynamic membership.
     """
 
     def __init__(
@@ -135,9 +134,10 @@ class KafkaConsumer:
             client_id=self._group or "reader",
             enable_auto_commit=False,
             auto_offset_reset="earliest",
-            # By range, a task's proposals and votes reach one replica. Earlier releases offer round-robin only.
+            # Range assignment sends a task's proposals and votes to the same replica. Earlier releases support only
+            # round-robin.
             partition_assignment_strategy=(RangePartitionAssignor, RoundRobinPartitionAssignor),
-            # Not read_committed: a stranger's transaction that never ends would block this consumer permanently.
+            # With read_committed, an attacker's unfinished transaction would block this consumer forever.
             isolation_level="read_uncommitted",
             session_timeout_ms=self._session_timeout_ms,
             heartbeat_interval_ms=HEARTBEAT_MS,
@@ -149,13 +149,13 @@ class KafkaConsumer:
         await start_client(consumer)
         self._consumer = consumer
         if self._group is None:
-            await self._take_all()
+            await self._assign_all()
         return self
 
-    async def _take_all(self) -> None:
-        """Read every partition. Where the log does not reach back to a start, its first record is the next."""
+    async def _assign_all(self) -> None:
+        """Assign all partitions and seek to `starts`. An offset that has expired falls back to the earliest record."""
         assigned = self._consumer.assignment()
-        if {partition.topic for partition in assigned} != {*self._topics}:  # it would never read the others
+        if {partition.topic for partition in assigned} != {*self._topics}:  # the missing topics would never be read
             await stop_client(self._consumer, COMMIT_TIMEOUT_S)
             raise Retry(Reason.BUS_UNREACHABLE, "find the topics' partitions")
         for partition, offset in self._starts.items():
@@ -180,17 +180,17 @@ class KafkaConsumer:
             self._instance_id = None
             give_up_instance_id(self._consumer, self._group)
         with kafka_errors("fetch records"):
-            await self._pass_markers()
+            await self._skip_markers()
             batches = await self._consumer.getmany(timeout_ms=int(timeout_s * 1000), max_records=max_records)
-        # From here on nothing may fail: the client would not give these records again.
+        # Nothing may fail after this point, because the client would not deliver these records again.
         return self._membership.take(batches)
 
-    async def _pass_markers(self) -> None:
-        """Move the positions past the markers that transactions leave in the log: no record will come for them."""
+    async def _skip_markers(self) -> None:
+        """Advance the positions past transaction markers, which have offsets but are never delivered."""
         assigned = self._consumer.assignment()
         for partition in self._membership.positions:
             if TopicPartition(*partition) in assigned:
-                position = await self._consumer.position(TopicPartition(*partition))  # known: it asks no broker
+                position = await self._consumer.position(TopicPartition(*partition))  # cached, so no request is sent
                 self._membership.positions[partition] = position
 
     def is_fetch_current(self) -> bool:
@@ -216,7 +216,7 @@ class KafkaConsumer:
         with kafka_errors("fetch committed offset"):
             async with asyncio.timeout(COMMIT_TIMEOUT_S):
                 if self._group is None:
-                    await self._consumer.beginning_offsets([place])  # who asks also learns whether a broker answers
+                    await self._consumer.beginning_offsets([place])  # also checks that a broker responds
                     return self._starts.get(partition)
                 committed: int | None = await self._consumer.committed(place)
         return committed
@@ -225,15 +225,15 @@ class KafkaConsumer:
         return self._membership.owned
 
     def is_owner_of(self, topic: str, key: bytes) -> bool:
-        if not self._membership.owned:  # also before the member was opened
+        if not self._membership.owned:  # also covers a consumer that is not open yet
             return False
-        partitions = self._consumer.partitions_for_topic(topic) or ()  # None while no broker says how many there are
+        partitions = self._consumer.partitions_for_topic(topic) or ()  # None until a broker has sent the metadata
         return self._membership.is_owner_of(topic, key, partitions=len(partitions))
 
     async def fetch_lag(self, partition: Partition) -> int | None:
         if partition not in self._membership.owned:
             return None
-        end: int | None = self._consumer.highwater(TopicPartition(*partition))  # known after the first answer
+        end: int | None = self._consumer.highwater(TopicPartition(*partition))  # known after the first fetch response
         if end is None:
             return None
         with kafka_errors("find position"):
@@ -253,7 +253,7 @@ class KafkaConsumer:
 
 
 def give_up_instance_id(consumer: AIOKafkaConsumer, group: str | None) -> None:
-    """Be a member like any other from the next rebalance on: another has the same id. aiokafka has no call for it."""
+    """Switch a consumer to dynamic membership from the next rebalance on. aiokafka has no public method for this."""
     coordinator = consumer._coordinator
     if coordinator._group_instance_id is not None:
         get_logger(component="bus").warning(

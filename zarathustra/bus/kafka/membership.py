@@ -1,4 +1,4 @@
-"""The partitions that a member of a consumer group owns now, and how far it has read them."""
+"""Tracks the partitions that a Kafka consumer owns, and its position in each."""
 
 import asyncio
 from collections import deque
@@ -12,26 +12,26 @@ from zarathustra.bus.partitions import choose_partition
 from zarathustra.bus.port import RevokeCallback
 from zarathustra.bus.records import Delivery, Partition
 
-# Two members with one instance id take each other's place at every heartbeat, for ever. Nothing else gives a member its
-# partitions so often.
+# Two consumers with the same instance id evict each other at every heartbeat, forever. Nothing else causes assignments
+# this often.
 CONTESTED_TIMES: Final = 5
 CONTESTED_S: Final = 15.0
 
 
 class Membership(ConsumerRebalanceListener):  # type: ignore[misc]  # aiokafka has no types
-    """What aiokafka tells a member about its group, and what follows for the records that it fetches.
+    """Rebalance listener that tracks which partitions a consumer may read and commit.
 
-    Until a rebalance is over, aiokafka keeps the old assignment but sends commits with the *new* generation:
-    the broker would accept a commit for a partition that another member owns.
+    During a rebalance, aiokafka keeps the old assignment but commits with the *new* generation, so the broker would
+    accept a commit for a partition that another consumer owns.
     """
 
     def __init__(self) -> None:
         self.owned: frozenset[Partition] = frozenset()
-        self.positions: dict[Partition, int] = {}  # next offsets to fetch, where a record came
+        self.positions: dict[Partition, int] = {}  # next offset to fetch, once a record has arrived
         self.callback: RevokeCallback | None = None
-        self._readable: frozenset[Partition] = frozenset()  # `owned`, but none while a revocation goes on
+        self._readable: frozenset[Partition] = frozenset()  # same as `owned`, but empty during a revocation
         self._epoch = 0  # changes with each change of `_readable`
-        self._fetched_epoch = 0  # when records were taken last
+        self._fetched_epoch = 0  # the epoch of the last `take`
         self._assigned_at: deque[float] = deque(maxlen=CONTESTED_TIMES)  # the event loop's time
 
     async def on_partitions_revoked(self, revoked: Iterable[TopicPartition]) -> None:
@@ -50,20 +50,20 @@ class Membership(ConsumerRebalanceListener):  # type: ignore[misc]  # aiokafka h
 
     @property
     def is_contested(self) -> bool:
-        """Whether another member seems to have this one's instance id."""
+        """Whether another consumer appears to use the same instance id."""
         times = self._assigned_at
         return len(times) == CONTESTED_TIMES and times[-1] - times[0] < CONTESTED_S
 
     def end(self) -> None:
-        """Forget the partitions: the member leaves its group."""
+        """Clear the assignment when the consumer leaves its group or loses its partitions."""
         self.owned = frozenset()
         self.positions.clear()
         self._set_readable(frozenset())
 
     def take(self, fetched: Mapping[TopicPartition, Sequence[Any]]) -> list[Delivery]:
-        """Return the fetched records that this member may handle, and move its positions past them.
+        """Return the fetched records of partitions that this consumer still owns, and advance its positions.
 
-        aiokafka also gives records of the old assignment while the group rebalances; the next owner reads them again.
+        During a rebalance, aiokafka also returns records of the old assignment. Their next owner reads them again.
         """
         self._fetched_epoch = self._epoch
         deliveries = [parse_delivery(message) for batch in fetched.values() for message in batch]
@@ -72,11 +72,14 @@ class Membership(ConsumerRebalanceListener):  # type: ignore[misc]  # aiokafka h
         return taken
 
     def is_fetch_current(self) -> bool:
-        """Return whether the partitions are still those for which `take` returned records last."""
+        """Return whether the assignment is unchanged since the last `take`."""
         return self._fetched_epoch == self._epoch
 
     def is_owner_of(self, topic: str, key: bytes, *, partitions: int) -> bool:
-        """Return whether the records of `key` come to this member. `partitions`: the topic's, 0 if that is unknown."""
+        """Return whether this consumer owns the partition of `key`.
+
+        `partitions` is the topic's count, or 0 if unknown.
+        """
         return partitions > 0 and Partition(topic, choose_partition(key, partitions)) in self.owned
 
     def _set_readable(self, partitions: frozenset[Partition]) -> None:

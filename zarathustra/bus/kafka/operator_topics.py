@@ -8,7 +8,7 @@ from zarathustra.core.types import OperatorId, Topic
 
 
 async def create_operator_topics(access: BusAccess, operator: OperatorId) -> list[str]:
-    """Create the missing ones, partitioned and replicated like the network's. Raises as `create_topics`."""
+    """Create an operator's missing topics with the same layout as the shared topics. Raises as `create_topics`."""
     layout = await fetch_layout(access, Topic.ATTESTATIONS)
     own = TopicCatalogue({Profile.PRODUCTION: layout}, topics=(), group_topics=load_catalogue().group_topics)
     return await create_topics(access, profile=Profile.PRODUCTION, groups=list_operator_groups(operator), catalogue=own)

@@ -1,6 +1,6 @@
-"""Reads what a topic holds, for people who look at it: in no group, and nothing is committed.
+"""Reads a Kafka topic for inspection, without joining a group or committing offsets.
 
-All functions raise Invalid(BAD_SETTING) when there is no such topic, and Retry(BUS_UNREACHABLE).
+All functions raise Invalid(BAD_SETTING) if the topic does not exist, and Retry(BUS_UNREACHABLE).
 """
 
 import asyncio
@@ -18,12 +18,12 @@ from zarathustra.bus.kafka.connection import build_options, kafka_errors, start_
 from zarathustra.bus.kafka.records import parse_delivery
 from zarathustra.bus.records import Delivery
 
-READ_SECONDS: Final = 60.0  # until the next records come
+READ_SECONDS: Final = 60.0  # timeout for each fetch
 STOP_SECONDS: Final = 5.0
 
 
 async def iter_topic(access: BusAccess, topic: str) -> AsyncIterator[Delivery]:
-    """Yield all records that the topic holds now, by time. Only the next ones of each partition are in memory."""
+    """Yield all current records of a topic in timestamp order, buffering only one batch per partition."""
     async with _connect(access, topic) as (consumer, ends):
         batches = {place: await _fetch(consumer, place, end) for place, end in ends.items()}
         while waiting := [place for place, batch in batches.items() if batch]:
@@ -34,12 +34,12 @@ async def iter_topic(access: BusAccess, topic: str) -> AsyncIterator[Delivery]:
 
 
 async def read_topic(access: BusAccess, topic: str) -> list[Delivery]:
-    """Return all that `iter_topic` yields. Programs that were written for 0.1.0 call it."""
+    """Return all current records of a topic as a list. Kept for programs written for 0.1.0."""
     return [delivery async for delivery in iter_topic(access, topic)]
 
 
 async def fetch_records(access: BusAccess, topic: str, places: Iterable[tuple[int, int]]) -> list[Delivery]:
-    """Return the records at these partitions and offsets, without those that the topic does not hold."""
+    """Return the records at these (partition, offset) pairs, skipping any that the topic does not hold."""
     found: list[Delivery] = []
     async with _connect(access, topic) as (consumer, ends):
         for number, offset in places:
@@ -53,7 +53,7 @@ async def fetch_records(access: BusAccess, topic: str, places: Iterable[tuple[in
 
 @asynccontextmanager
 async def _connect(access: BusAccess, topic: str) -> AsyncIterator[tuple[Any, dict[TopicPartition, int]]]:
-    """Give a consumer of all partitions, and where each ends now."""
+    """Open a consumer on all partitions of a topic, and yield it with the current end offsets."""
     partitions = [TopicPartition(topic, number) for number in range((await fetch_layout(access, topic)).partitions)]
     pass_unreadable_batches()
     consumer = AIOKafkaConsumer(**build_options(access), auto_offset_reset="earliest")
@@ -67,7 +67,7 @@ async def _connect(access: BusAccess, topic: str) -> AsyncIterator[tuple[Any, di
 
 
 async def _fetch(consumer: Any, place: TopicPartition, end: int) -> deque[Any]:
-    """Return a partition's next records; none if there are no more before its end."""
+    """Fetch a partition's next batch of records, which is empty once the offset `end` is reached."""
     async with asyncio.timeout(READ_SECONDS):
         while await consumer.position(place) < end:
             if found := await consumer.getmany(place, timeout_ms=500):

@@ -1,4 +1,4 @@
-"""Records as Kafka's client takes them, in batches, and as it gives them back."""
+"""Converts between our records and aiokafka's batches and messages."""
 
 from collections.abc import Callable, Iterable, Mapping
 from typing import Any
@@ -10,10 +10,9 @@ from zarathustra.bus.records import Delivery, Partition, Record
 def pack_records(
     records: Iterable[Record], counts: Mapping[str, int], create_batch: Callable[[], Any]
 ) -> list[tuple[Partition, Any]]:
-    """Pack records into batches of one partition each. Those of a partition stay in order.
+    """Group records into batches of one partition each, preserving the order within a partition.
 
-    `counts` has the number of partitions of each topic. aiokafka also takes records one by one, but needs five times
-    the CPU for it.
+    `counts` holds the partition count of each topic. Sending records to aiokafka one by one takes five times the CPU.
     """
     packed: list[tuple[Partition, Any]] = []
     newest: dict[Partition, Any] = {}
@@ -27,16 +26,16 @@ def pack_records(
 
 
 def parse_delivery(message: Any) -> Delivery:
-    """Parse a message. Null keys, values and headers become empty, and the decoder refuses them."""
+    """Convert an aiokafka message to a `Delivery`. Null keys, values and headers become empty bytes."""
     headers = {name: value or b"" for name, value in message.headers}
     record = Record(message.topic, message.key or b"", message.value or b"", headers)
     return Delivery(record, message.partition, message.offset, message.timestamp)
 
 
 def _append(batch: Any, record: Record) -> bool:
-    """Add a record; return False when the batch is full. An empty one takes a record of any length."""
+    """Add a record to a batch, or return False if the batch is full. An empty batch accepts a record of any size."""
     # aiokafka's compiled encoder does not accept subclasses of str, and header names are members of an enum.
     headers = [(str(name), value) for name, value in record.headers.items()]
-    # Null, not empty: a compacted topic then forgets the key. Consumers read it as empty.
+    # An empty value is sent as null, a tombstone on compacted topics. Consumers read it as empty.
     value = record.value or None
     return batch.append(timestamp=None, key=record.key, value=value, headers=headers) is not None

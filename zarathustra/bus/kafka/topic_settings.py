@@ -1,6 +1,6 @@
-"""What an existing topic is set to, compared with what its plan asks for.
+"""Compares an existing Kafka topic's configuration with the planned one.
 
-Someone else may have created it, with the defaults of a cluster: they lose records, refuse ours, or pack them.
+The topic may have been created with a cluster's defaults, which can lose, reject or compress our records.
 """
 
 from collections.abc import Mapping
@@ -9,22 +9,22 @@ from typing import Final
 from zarathustra.bus.topics import NO_LIMIT, Cleanup, TopicPlan
 
 PACKING: Final = "compression.type"
-# The brokers store records as they come. Our producers pack nothing and our consumers pass what is packed, so it is as
-# good as "uncompressed"; hosted clusters know nothing else.
+# With these values, brokers add no compression. Our producers never compress and our consumers skip compressed batches,
+# so "producer" is as good as "uncompressed". Hosted clusters support nothing else.
 AS_SENT: Final = frozenset({"producer", "uncompressed"})
 
-_FOR_DELETION: Final = frozenset({"retention.ms", "retention.bytes"})  # without a meaning for a compacted topic
-_FOR_NEW: Final = "message.timestamp.type"  # topics of 0.1.0 have another, and their networks go on
-_AT_LEAST: Final = frozenset({"min.insync.replicas", *_FOR_DELETION})  # 0.1.0 kept certificates for ever
+_FOR_DELETION: Final = frozenset({"retention.ms", "retention.bytes"})  # irrelevant for a compacted topic
+_FOR_NEW: Final = "message.timestamp.type"  # differs on topics created by 0.1.0, which must keep working
+_AT_LEAST: Final = frozenset({"min.insync.replicas", *_FOR_DELETION})  # 0.1.0 kept certificates forever
 
 
 def is_packed_by_brokers(settings: Mapping[str, str]) -> bool:
-    """Return whether brokers pack what they store in a topic. Our consumers would pass every record of it."""
+    """Return whether the brokers compress a topic, which would make our consumers skip all its records."""
     return settings.get(PACKING, "producer") not in AS_SENT
 
 
 def find_wrong_settings(plan: TopicPlan, settings: Mapping[str, str]) -> dict[str, str]:
-    """Return what must be set otherwise, with the right values. A setting that the brokers do not name is right."""
+    """Return the misconfigured settings with their planned values. Settings that brokers do not report are ignored."""
     return {
         name: planned
         for name, planned in plan.configs.items()
@@ -33,16 +33,16 @@ def find_wrong_settings(plan: TopicPlan, settings: Mapping[str, str]) -> dict[st
 
 
 def describe_wrong_settings(plan: TopicPlan, settings: Mapping[str, str]) -> str:
-    """Name what differs, and the command that mends it; empty when nothing does."""
+    """Describe a topic's misconfigured settings and the command that fixes them. Empty if there are none."""
     wrong = find_wrong_settings(plan, settings)
     if not wrong:
         return ""
     facts = ", ".join(f"{name} is {settings[name]}, not {planned}" for name, planned in wrong.items())
-    return f"{plan.name}: {facts}; mend it with `{format_mending(plan.name, wrong)}`"
+    return f"{plan.name}: {facts}; fix it with `{format_mending(plan.name, wrong)}`"
 
 
 def format_mending(topic: str, settings: Mapping[str, str]) -> str:
-    """Return the command that sets them, with Kafka's own tool."""
+    """Return the `kafka-configs` command that applies these settings to a topic."""
     pairs = ",".join(f"{name}={value}" for name, value in settings.items())
     return (
         f"kafka-configs --bootstrap-server $KAFKA_BOOTSTRAP_SERVERS --alter --entity-type topics --entity-name {topic}"

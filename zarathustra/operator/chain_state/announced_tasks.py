@@ -1,4 +1,4 @@
-"""Reads a task that a record announced: our own node may be behind the node of the record's sender."""
+"""Reads a task that a Kafka record refers to, allowing for our RPC node being behind the sender's."""
 
 from zarathustra.chain.port import TaskReader
 from zarathustra.core.errors import Invalid, Retry
@@ -7,9 +7,9 @@ from zarathustra.core.types import TaskId
 
 
 async def fetch_announced_task(reader: TaskReader, task_id: TaskId) -> Task:
-    """Return the task at our node's head.
+    """Read a task at our RPC node's head.
 
-    Raises Retry if the node does not know the task (yet): the loop tries again, and finally dead-letters the record.
+    Raises Retry if the node does not know the task yet. The consumer loop then retries, and finally dead-letters.
     """
     try:
         return await reader.fetch_task(task_id)

@@ -1,4 +1,4 @@
-"""The head of the operator's own chain. A service polls it in one place; all code that waits for a block shares it."""
+"""Polls the chain head once per service, for all code that waits for a block."""
 
 import asyncio
 from collections import deque
@@ -11,35 +11,35 @@ from zarathustra.core.types import BlockNumber
 from zarathustra.runtime.stopping import pause
 from zarathustra.telemetry.log import get_logger
 
-SEEN_HEADS: Final = 8  # from which the time between two blocks is learnt
-LOWER_LOOKS: Final = 8  # in a row, until a lower head counts: behind one URL, some nodes are behind others
-LOOKS_WHEN_DUE: Final = 8  # in the time of one poll: what waits for a block should not wait for a poll too
+SEEN_HEADS: Final = 8  # recent heads from which the block time is estimated
+LOWER_LOOKS: Final = 8  # consecutive polls before a lower head is accepted: load-balanced nodes can lag
+LOOKS_WHEN_DUE: Final = 8  # polling is this much faster when a block is due
 
 T = TypeVar("T")
 
 
 class BlockClock:
-    """Keeps the head and wakes the coroutines that wait for a block. Run `run` as a job of the service.
+    """Tracks the chain head and wakes coroutines that wait for a block. Start `run` as a job of the service.
 
-    It learns how often blocks come, and looks more often than every `poll_seconds` when the next one is due.
+    It estimates the block time, and polls more often than `poll_seconds` when the next block is due.
     """
 
     def __init__(self, fetch_block_number: Callable[[], Awaitable[BlockNumber]], *, poll_seconds: float) -> None:
         self._fetch = fetch_block_number
         self._poll_seconds = poll_seconds
         self._head = BlockNumber(-1)
-        self._lower_looks = 0
-        self._moved = asyncio.Event()  # a new one for each head
-        self._seen_at = deque[float](maxlen=SEEN_HEADS)  # when the last heads were seen first
+        self._lower_polls = 0
+        self._moved = asyncio.Event()  # replaced on each new head
+        self._seen_at = deque[float](maxlen=SEEN_HEADS)  # when each recent head was first seen
         self._log = get_logger(component="block-clock")
 
     @property
     def head(self) -> BlockNumber:
-        """The head's number as of the last poll; −1 before the first answer."""
+        """The block number at the last poll, or −1 before the first response."""
         return self._head
 
     async def run(self, stop: asyncio.Event) -> None:
-        """Poll until `stop` is set. A node that does not answer is asked again at the next poll."""
+        """Poll the block number until `stop` is set. Failures are logged and retried at the next poll."""
         while not stop.is_set():
             try:
                 self._set_head(await self._fetch())
@@ -54,10 +54,10 @@ class BlockClock:
         return self._head
 
     async def wait_for_next(self, after: BlockNumber | None = None) -> BlockNumber:
-        """Wait until the head is another one than `after`, by default the present one, and return it.
+        """Wait until the head differs from `after` (default: the current head), and return it.
 
-        Who has asked a node about a head names it: another block may have come meanwhile. A reorganisation may lower
-        the head. All who wait go on in the same turn of the event loop: their requests then go out together.
+        Pass the head at which you last read the chain, in case a block has arrived since. A reorg can lower the head.
+        All waiters resume in the same event loop iteration, so their RPC requests are batched.
         """
         before = self._head if after is None else after
         while self._head == before:
@@ -65,7 +65,7 @@ class BlockClock:
         return self._head
 
     async def run_until(self, number: int, work: Coroutine[Any, Any, T]) -> T:
-        """Return what `work` returns. Cancels it and raises Retry(OUT_OF_TIME) once the head is at least `number`."""
+        """Await `work`, but cancel it and raise Retry(OUT_OF_TIME) once the chain reaches block `number`."""
         working = asyncio.ensure_future(work)
         passing = asyncio.ensure_future(self.wait_for(number))
         try:
@@ -79,9 +79,9 @@ class BlockClock:
             await asyncio.gather(working, passing, return_exceptions=True)
 
     def _set_head(self, number: BlockNumber) -> None:
-        self._lower_looks = self._lower_looks + 1 if number < self._head else 0
-        if number > self._head or self._lower_looks == LOWER_LOOKS:
-            self._head, self._lower_looks = number, 0
+        self._lower_polls = self._lower_polls + 1 if number < self._head else 0
+        if number > self._head or self._lower_polls == LOWER_LOOKS:
+            self._head, self._lower_polls = number, 0
             self._seen_at.append(asyncio.get_running_loop().time())
             moved, self._moved = self._moved, asyncio.Event()
             moved.set()

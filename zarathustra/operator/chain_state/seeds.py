@@ -1,6 +1,6 @@
-"""Derives the seed of a task from the operator's own node, once its block is there.
+"""Derives a task's seed from its seed block on the operator's RPC node.
 
-Until that block is deep, a reorganisation may change the seed. So it is never cached, but derived again for each use.
+A reorg can change the seed while the block is recent, so seeds are never cached.
 """
 
 from zarathustra.chain.port import Deployment, SeedHeader, TaskReader
@@ -10,7 +10,7 @@ from zarathustra.operator.chain_state.head import BlockClock
 
 
 class SeedDeriver:
-    """Derives seeds once their block is `confirmations` blocks, at least one, below the head."""
+    """Derives task seeds once the seed block has `confirmations` confirmations, and at least one."""
 
     def __init__(self, *, reader: TaskReader, clock: BlockClock, deployment: Deployment, confirmations: int) -> None:
         self._reader = reader
@@ -19,24 +19,23 @@ class SeedDeriver:
         self._confirmations = confirmations
 
     def is_due(self, task: Task) -> bool:
-        """Return whether `derive` would not have to wait for a block."""
+        """Return whether the task's seed block has enough confirmations."""
         return self._clock.head >= self.get_due_block(task)
 
     async def fetch_header(self, task: Task) -> SeedHeader:
-        """Wait for the seed block and its confirmations, then return its header; tasks opened together share it.
+        """Wait until the task's seed block is confirmed, and return its header. Tasks opened together share it.
 
-        Raises Retry if the node does not answer or lacks the block.
-
-        The task may change during the wait: a caller that acts on the task must read it again afterwards.
+        Raises Retry if the node does not respond or lacks the block. The task can change during the wait, so read it
+        again before acting on it.
         """
         await self._clock.wait_for(self.get_due_block(task))
         return await self._reader.fetch_seed_header(task.seed_block)
 
     def compute(self, task: Task, header: SeedHeader) -> Seed:
-        """Return the seed that the header of the task's seed block gives."""
+        """Compute a task's seed from the header of its seed block."""
         return self._deployment.derive_seed(task, header)
 
     def get_due_block(self, task: Task) -> int:
-        """Return the first head at which the task's seed is derived."""
+        """Return the first block at which the task's seed block has enough confirmations."""
         # The seed block must be below the head: the contract compares its header with `blockhash`.
         return task.seed_block + max(1, self._confirmations)

@@ -1,6 +1,6 @@
-"""Which tasks moved on in the newest blocks: a few requests a block, however many tasks a service follows.
+"""Finds the tasks that changed in recent blocks, with a constant number of RPC requests per block.
 
-Strangers decide how many tasks are open. A task that is read at every block would cost the node a request each.
+Anyone can open tasks, so polling each one at every block would let an attacker overload the node.
 """
 
 import asyncio
@@ -19,32 +19,32 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import BlockHash, BlockNumber, TaskId
 from zarathustra.operator.chain_state.head import BlockClock
 
-MOVES: Final = ("TaskRejected", "TaskSubmitted", "TaskExpired")  # all else that a task does, it does at known blocks
+MOVES: Final = ("TaskRejected", "TaskSubmitted", "TaskExpired")  # all other changes happen at known blocks
 OVERLAP_BLOCKS: Final = 2  # read again: a node may index a block's logs a moment after it has the block
-MAX_GAP_BLOCKS: Final = 64  # after a longer one, everyone looks
+MAX_GAP_BLOCKS: Final = 64  # after a longer gap, every task is reread
 
 
 class UpdatesReader(Protocol):
-    """The part of the chain that is read at each block. Both methods raise Retry when no node answers."""
+    """The chain reads that `TaskUpdates` makes at each block. Both methods raise Retry if no node responds."""
 
     async def fetch_block_hash(self, number: BlockNumber) -> BlockHash | None:
-        """Return the hash of the block that is canonical now; None when the node has none of that number."""
+        """Return the hash of the canonical block with this number, or None if the node does not have it."""
         ...
 
     async def fetch_moved_tasks(self, first: BlockNumber, last: BlockNumber) -> Collection[TaskId]:
-        """Return the tasks that an attempt's verdict or their expiry changed in the blocks first … last."""
+        """Return the tasks that got a verdict or expired in the blocks `first` to `last`."""
         ...
 
 
 @dataclass(frozen=True)
 class ChainUpdatesReader:
-    """See `UpdatesReader`."""
+    """Implementation of `UpdatesReader` over JSON-RPC."""
 
     rpc: Rpc
     deployment: Deployment
 
     async def fetch_block_hash(self, number: BlockNumber) -> BlockHash:
-        """See `UpdatesReader`. Each node is given a moment to get the block."""
+        """Return a block's hash, giving each node a moment to receive the block."""
         call = build_header_call(number)
 
         def parse(answer: Any) -> BlockHash:
@@ -57,7 +57,7 @@ class ChainUpdatesReader:
         return found
 
     async def fetch_moved_tasks(self, first: BlockNumber, last: BlockNumber) -> Collection[TaskId]:
-        """See `UpdatesReader`."""
+        """Return the tasks that got a verdict or expired in the blocks `first` to `last`, from the event logs."""
         center = self.deployment.get_contract(abi.ATTESTATION_CENTER)
         hashes = tuple(center.abi.get_event(name).hash for name in MOVES)
         logs = await fetch_logs_between(self.rpc, LogFilter((center.address,), hashes), first, last)
@@ -65,21 +65,21 @@ class ChainUpdatesReader:
 
 
 class _Seen(NamedTuple):
-    """The last head that was looked at."""
+    """The last head that was checked for task updates."""
 
     number: BlockNumber
     block_hash: BlockHash
 
 
 class News(NamedTuple):
-    """The tasks that moved after the head `since`; None if any may have."""
+    """The tasks that changed after block `since`. `tasks` is None if any task may have changed."""
 
     since: BlockNumber
     tasks: Collection[TaskId] | None
 
 
 class TaskUpdates:
-    """Lets many coroutines wait for their tasks, and asks the node once a block for all of them."""
+    """Lets many coroutines wait for changes to their tasks, with one shared RPC query per block."""
 
     def __init__(self, reader: UpdatesReader, clock: BlockClock) -> None:
         self._reader = reader
@@ -88,9 +88,9 @@ class TaskUpdates:
         self._looking: tuple[BlockNumber, asyncio.Task[News]] | None = None
 
     async def wait(self, task_id: TaskId, *, after: BlockNumber, until: int) -> None:
-        """Return at the first head from `until` on, or sooner when the task may have changed since the head `after`.
+        """Wait until the task may have changed since block `after`, or until block `until`.
 
-        After a reorganisation every task may have. While no node answers, it goes on waiting and misses nothing.
+        A reorg counts as a change to every task. During an RPC outage, it keeps waiting and misses no change.
         """
         head = known = after
         while True:
@@ -101,22 +101,22 @@ class TaskUpdates:
                 news = await self.fetch_news(head)
             except Retry:
                 continue
-            # Others looked while the caller was busy: what they were told then is not told again.
+            # Other waiters may have consumed updates while the caller was busy, and those are not repeated.
             has_missed_some = news.since != known
             if has_missed_some or news.tasks is None or task_id in news.tasks:
                 return
             known = head
 
     async def fetch_news(self, head: BlockNumber) -> News:
-        """Return what happened since the last look. All who ask at one head share the look, unless it failed before.
+        """Return the tasks that changed since the last check. Callers at the same head share one successful query.
 
-        Raises Retry when no node answers.
+        Raises Retry if no node responds.
         """
         if self._looking is None or self._looking[0] != head or _has_failed(self._looking[1]):
             self._looking = head, asyncio.create_task(self._look(head))
         looking = self._looking[1]
         if not looking.done():
-            await asyncio.wait({looking})  # not `await looking`: another asker may be cancelled, and with it the look
+            await asyncio.wait({looking})  # a plain await would let one cancelled caller cancel the shared query
         return looking.result()
 
     async def _look(self, head: BlockNumber) -> News:

@@ -1,6 +1,6 @@
-"""What an operator's own node says at the present head, each fact read once a block.
+"""A per-block cache of chain reads from the operator's RPC node.
 
-Records of strangers ask for these facts. However many records come, the node is asked as often as there are facts.
+Untrusted records trigger these reads, so the cache keeps a flood of records from becoming a flood of RPC requests.
 """
 
 import asyncio
@@ -20,7 +20,7 @@ from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.operator.chain_state.task_updates import TaskUpdates
 
-MAX_KNOWN_TASKS: Final = 10_000  # a stranger can replay every old record; past this, the oldest are read again
+MAX_KNOWN_TASKS: Final = 10_000  # an attacker can replay old records; evicted tasks are read again
 LISTED_SETS: Final = 3  # operators still serve the tasks of earlier sets, and a task may outlive an epoch
 
 T = TypeVar("T")
@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class _Final:
-    """A final task, since which head we know that, and when it is read again."""
+    """A cached final task, the block at which it was first seen as final, and the block at which to reread it."""
 
     task: Task
     since: BlockNumber
@@ -36,10 +36,10 @@ class _Final:
 
 
 class ChainView:
-    """Answers from memory until the head changes. Safe for concurrent use within one event loop.
+    """Caches chain reads until the head changes. Safe for concurrent use within one event loop.
 
-    With `moves`, an open task is read again only once it may have moved: for a service that asks for all its tasks at
-    each block.
+    With `moves`, an open task is reread only when it may have changed. That suits a service that reads all its tasks at
+    every block.
     """
 
     def __init__(
@@ -52,12 +52,12 @@ class ChainView:
         self._reads: dict[Hashable, asyncio.Future[Any]] = {}
         self._final = BoundedDict[TaskId, _Final](MAX_KNOWN_TASKS)
         self._moves = moves
-        self._open = BoundedDict[TaskId, Task](MAX_KNOWN_TASKS)  # as they are at the head `_looked_at`
+        self._open = BoundedDict[TaskId, Task](MAX_KNOWN_TASKS)  # valid at the head `_looked_at`
         self._looked_at: BlockNumber | None = None
         self._listed: frozenset[OperatorId] | None = None
 
     async def fetch_task(self, task_id: TaskId) -> Task:
-        """Return the task. Raises Retry if the node does not answer, or does not know it (yet)."""
+        """Return a task. Raises Retry if the node does not respond or does not know the task yet."""
         known = self._final.get(task_id)
         if known is not None and self._clock.head < known.next_look:
             return known.task
@@ -65,22 +65,22 @@ class ChainView:
         if task.status is not TaskStatus.OPEN:
             self._remember_final(task)
         else:
-            self._final.pop(task_id, None)  # a reorganisation opened it again
+            self._final.pop(task_id, None)  # a reorg reopened it
         return task
 
     async def fetch_operators(self, version: SetVersion) -> OperatorSet:
-        """Return a sealed set. Raises Retry if the node does not have it (yet)."""
+        """Return a sealed operator set. Raises Retry if the node does not have it yet."""
         return await self._once(("set", version), lambda: self._reader.fetch_operator_set(version))
 
     async def derive_seed(self, task: Task) -> Seed:
-        """Return the seed of a task whose seed is due. Raises Retry if the node lacks its block."""
+        """Return the seed of a task whose seed block is confirmed. Raises Retry if the node lacks that block."""
         header = await self._once(("seed block", task.seed_block), lambda: self._seeds.fetch_header(task))
         return self._seeds.compute(task, header)
 
     async def is_listed(self, operator_id: OperatorId) -> bool:
-        """Return whether the operator is in one of the newest sealed sets.
+        """Return whether the operator is in one of the latest sealed operator sets.
 
-        While the node does not answer, the last answer counts. Raises Retry if there is none.
+        During an RPC outage, the last known sets are used. Raises Retry if none are known.
         """
         try:
             self._listed = await self._once(("listed",), self._fetch_listed)
@@ -100,7 +100,7 @@ class ChainView:
             return still
         head = self._clock.head
         task = await fetch_announced_task(self._reader, task_id)
-        if task.status is TaskStatus.OPEN and head == self._looked_at:  # else it may have moved since then
+        if task.status is TaskStatus.OPEN and head == self._looked_at:  # otherwise it may have changed since
             self._open[task_id] = task
         return task
 
@@ -121,7 +121,7 @@ class ChainView:
         return frozenset(operator.operator_id for sealed in sets for operator in sealed.operators)
 
     async def _once(self, key: Hashable, read: Callable[[], Coroutine[Any, Any, T]]) -> T:
-        """Return what `read` gives; all who ask at the same head share one call. A failure is not kept."""
+        """Call `read` once per key and head, and share the result between callers. Failures are not cached."""
         if self._head != self._clock.head:
             self._head = self._clock.head
             self._reads.clear()
@@ -130,13 +130,13 @@ class ChainView:
             reading = self._reads[key] = asyncio.ensure_future(read())
             reading.add_done_callback(lambda done: self._drop_failed(key, done))
         if not reading.done():
-            await asyncio.wait({reading})  # not `await reading`: another asker may be cancelled, and with it the read
+            await asyncio.wait({reading})  # a plain await would let one cancelled caller cancel the shared read
         result: T = reading.result()
         return result
 
     def _drop_failed(self, key: Hashable, done: "asyncio.Future[Any]") -> None:
-        """Ask again the next time, unless the node did answer."""
-        is_answer = not done.cancelled() and _is_answer(done.exception())
+        """Evict a failed read from the cache, so that the next caller retries it."""
+        is_answer = not done.cancelled() and _is_cacheable(done.exception())
         if not is_answer and self._reads.get(key) is done:
             del self._reads[key]
 
@@ -146,6 +146,6 @@ class ChainView:
         self._final[task.task_id] = _Final(task, since, next_look(since, head))
 
 
-def _is_answer(error: BaseException | None) -> bool:
-    """Return whether the node answered: also that it does not know the task at this head is an answer."""
+def _is_cacheable(error: BaseException | None) -> bool:
+    """Return whether a read's outcome can be cached: a success, or the node saying that the task is unknown."""
     return error is None or (isinstance(error, Retry) and error.reason is Reason.UNKNOWN_TASK)

@@ -1,1 +1,1 @@
-"""What the network says of the operator: its seat, its stake and what it earned."""
+"""Reports an operator's on-chain status: operator set membership, stake and earnings."""

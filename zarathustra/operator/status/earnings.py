@@ -1,4 +1,4 @@
-"""What the operator's work came to, as its own node tells it, in the metrics that EigenLayer's specification names."""
+"""Exports an operator's earned fees and performance score as EigenLayer's standard AVS metrics."""
 
 from collections import deque
 from collections.abc import Sequence
@@ -14,11 +14,11 @@ from zarathustra.telemetry.avs_labels import AVS_NAME
 from zarathustra.telemetry.metrics import Metrics
 
 SCORED_TASKS: Final = 100  # also in the score's help text
-LOOKBACK_BLOCKS: Final = 7_200  # a day, of blocks of 12 s: how far a start looks for tasks to score
+LOOKBACK_BLOCKS: Final = 7_200  # how far back to score tasks at startup: one day of 12 s blocks
 
 
 class Earnings:
-    """Reads what happened since the last reading. The first one finds all fees since the deployment."""
+    """Updates the fee and performance metrics incrementally. The first read covers all fees since the deployment."""
 
     def __init__(self, chain: OperatorChain, search: EventSearch, operator_id: OperatorId, metrics: Metrics) -> None:
         self._reader = chain.reader
@@ -40,13 +40,13 @@ class Earnings:
         self._fees.labels(avs_name=AVS_NAME, token=format_address(ZERO_ADDRESS))  # export 0 before the first claim
 
     async def read(self, standing: Standing) -> None:
-        """Read up to the block of `standing`. Raises Retry when no node answers; the next call then reads the rest."""
-        await self._read_tasks(standing.block)  # first: many nodes lack the logs of the older blocks, where fees may be
+        """Update the metrics up to `standing.block`. Raises Retry if no node responds; the next call catches up."""
+        await self._read_tasks(standing.block)  # tasks first, because many nodes lack the older logs that fees need
         await self._read_fees(standing)
 
     async def _read_fees(self, standing: Standing) -> None:
         if standing.claimed == self._claimed:
-            return  # no claim, or not yet in every market: nothing needs to be searched
+            return  # nothing new has been claimed in all markets
         for fee in await self._search.find_fees(standing.operator, self._fees_from, standing.block):
             self._fees.labels(avs_name=AVS_NAME, token=format_address(fee.token)).inc(fee.amount)
         self._claimed, self._fees_from = standing.claimed, BlockNumber(standing.block + 1)
@@ -61,7 +61,7 @@ class Earnings:
         self._tasks_from = BlockNumber(last + 1)
 
     async def _find_votes(self, settled: Sequence[TaskSubmitted]) -> list[bool]:
-        """Return whether each certificate has our vote, without the tasks whose set lacks our key."""
+        """Return, for each settled task whose operator set includes us, whether its certificate has our vote."""
         versions = await self._reader.fetch_set_versions([one.task_id for one in settled])
         votes = []
         for one, version in zip(settled, versions, strict=True):

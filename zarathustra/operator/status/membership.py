@@ -1,4 +1,4 @@
-"""Whether the newest sealed set has a service's keys. Without a seat it runs all the same, and earns nothing."""
+"""Checks whether a service's keys are in the latest operator set. A non-member still runs, but earns nothing."""
 
 from zarathustra.chain.port import TaskReader
 from zarathustra.core.reasons import Reason
@@ -9,7 +9,7 @@ from zarathustra.telemetry.log import Logger
 async def log_membership(
     reader: TaskReader, operator_id: OperatorId, log: Logger, *, voting_key: BlsPublicKey | None = None
 ) -> None:
-    """Log it, for a service that starts. A new operator's services may run before it has a seat. Raises Retry."""
+    """Log at startup whether the operator is in the latest sealed set. Raises Retry if no node responds."""
     version = await reader.fetch_latest_version()
     seat = (await reader.fetch_operator_set(version)).find(operator_id) if version else None
     if seat is None:

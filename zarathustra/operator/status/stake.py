@@ -1,4 +1,4 @@
-"""The operator's stake as its own node tells it, in the metrics that EigenLayer's specification names."""
+"""Exports an operator's stake and slashing status as EigenLayer's standard AVS metrics."""
 
 from typing import Final
 
@@ -18,7 +18,7 @@ PAUSE_S: Final = 60.0
 async def watch_stake(
     chain: OperatorChain, operator_id: OperatorId, runtime: Runtime, *, pause_s: float = PAUSE_S
 ) -> None:
-    """Read stake and earnings until stopped: a job of the service. While no node answers, the last values stay."""
+    """Update the stake and earnings metrics until the service stops. An RPC outage leaves the last values in place."""
     stakes = runtime.metrics.gauge(
         "eigen_registered_stakes",
         "The operator's stake, in the smallest unit of its token",
@@ -33,9 +33,9 @@ async def watch_stake(
             stake = standing.record.stake
             stakes.labels(avs_name=AVS_NAME, quorum_number=QUORUM_NUMBER, quorum_name=QUORUM_NAME).set(stake)
             await earnings.read(standing)
-            if stake != known:  # a slash changes it; else the events need not be searched again
+            if stake != known:  # a slash changes the stake, so search the events only then
                 slashed.labels(avs=AVS_NAME).set(await search.is_slashed(standing.operator))
             known = stake
-        except (Retry, Invalid) as error:  # the next reading asks again; a metric must not end the service
+        except (Retry, Invalid) as error:  # retried at the next poll; a metric must not stop the service
             runtime.log.warning("Stake not read", reason=error.reason.code, error=str(error))
         await pause(runtime.stop, pause_s)

@@ -1,1 +1,1 @@
-"""The loop of the services that map records to records, its routes and bounds, and what it reports."""
+"""The Kafka consumer loop: routes records to handlers, with ordering, retries, dead letters and telemetry."""

@@ -1,4 +1,4 @@
-"""One record of the map loop: handle it, publish its effects, put it back, or give it up."""
+"""Processes one record for the consumer loop: runs its handler, then publishes, requeues or dead-letters."""
 
 import asyncio
 from collections import deque
@@ -23,23 +23,23 @@ from zarathustra.runtime.rate_limits.dead_letters import DeadLetterQuota
 
 @dataclass(frozen=True)
 class Clock:
-    """The loop's source of time: milliseconds since the epoch, and sleep."""
+    """The consumer loop's injectable clock: the time in milliseconds since the epoch, and a sleep function."""
 
     now_ms: Callable[[], int]
     sleep: Callable[[float], Coroutine[Any, Any, None]]  # seconds
 
 
 class MostlyInvalidError(Exception):
-    """Most recent records were invalid: our code probably reads them wrongly. Stop before all become dead letters."""
+    """Most recent records were invalid, which suggests a bug in our parsing. The loop stops rather than drop them."""
 
 
 class NotBegunError(Exception):
-    """The record was not begun, because its partition closes or the loop fails. It stays uncommitted and returns."""
+    """A record was skipped because its partition or the loop is shutting down. It will be delivered again."""
 
 
 @dataclass(frozen=True)
 class Job:
-    """One delivery attempt of a record. `delivery` is the original one, also if the record was put back."""
+    """One attempt at handling a record. `delivery` is the original delivery, even for a requeued record."""
 
     delivery: Delivery
     attempt: int
@@ -50,7 +50,7 @@ class Job:
 
 
 class Handling:
-    """What happens to a record. The loop decides when, and commits."""
+    """Runs a record's handler and deals with its result or error. `ConsumerLoop` schedules records and commits."""
 
     def __init__(
         self,
@@ -74,36 +74,39 @@ class Handling:
         self.lanes = Lanes(clock.now_ms, patience_ms=settings.max_delay_ms)
 
     async def open(self, delivery: Delivery) -> Job | None:
-        """Return what to do with a record, or None if that is done: no handler may see it, so it is given up."""
+        """Return the job for a delivery.
+
+        An oversized or malformed one is dead-lettered instead, and None is returned.
+        """
         try:
             job = self._read(delivery)
         except Invalid as error:
-            await self._give_up(delivery, error, attempt=1, route=self._routes.get(delivery.record.topic))
+            await self._dead_letter(delivery, error, attempt=1, route=self._routes.get(delivery.record.topic))
             return None
         return job
 
     @asynccontextmanager
     async def in_turn(self, job: Job, closing: asyncio.Event) -> AsyncIterator[None]:
-        """Enter when the record's time has come and the earlier records of its lane are done, or on `closing`."""
+        """Enter once the record's retry delay is over and earlier records in its lane are done, or on `closing`."""
         lane = job.lane
         if lane is None:
             await self._wait_until(job.not_before_ms, closing)
             yield
             return
-        # A put-back record takes its place in the lane before it waits, so that those behind it wait too.
+        # A requeued record takes the lane's lock before its delay, so that later records wait behind it.
         async with self.lanes.get_lock(lane, is_put_back=job.is_put_back):
             await self._wait_until(job.not_before_ms, closing)
             yield
 
     async def attempt(self, job: Job) -> None:
-        """Handle the record; return when all its effects are acknowledged.
+        """Handle a record, and return once Kafka has acknowledged everything that this produced.
 
-        Raises MostlyInvalidError, and every error of the handler that is neither Retry nor Invalid: a bug.
+        Raises MostlyInvalidError, and any handler error other than Retry and Invalid, since that is a bug.
         """
         due_ms = None if job.lane is None else self.lanes.find_earlier(job.lane, job.delivery)
         if due_ms is not None:
-            error = TooEarly(Reason.EARLIER_RECORD_WAITS, "an earlier record of the lane was put back")
-            await self._put_back(job, error, attempt=job.attempt, not_before_ms=due_ms)
+            error = TooEarly(Reason.EARLIER_RECORD_WAITS, "an earlier record of the lane was requeued")
+            await self._requeue(job, error, attempt=job.attempt, not_before_ms=due_ms)
             return
         try:
             with self._observer.around(job.delivery):
@@ -111,22 +114,22 @@ class Handling:
                 await self._publish(produced)
         except TooEarly as error:
             not_before_ms = self._clock.now_ms() + self._compute_delay_ms(1)
-            await self._put_back(job, error, attempt=job.attempt, not_before_ms=not_before_ms)
+            await self._requeue(job, error, attempt=job.attempt, not_before_ms=not_before_ms)
         except Retry as error:
             await self._try_later(job, error)
         except Unknown as error:
             if job.route.has_foreign_writers:
-                await self._give_up(job.delivery, error, attempt=job.attempt, route=job.route)
-            else:  # in a rolling upgrade, or after a rollback, most records may be a later release's
+                await self._dead_letter(job.delivery, error, attempt=job.attempt, route=job.route)
+            else:  # during a rolling upgrade or after a rollback, most records may be from a newer release
                 self._observer.on_dropped(job.delivery, error.reason)
         except Invalid as error:
-            await self._give_up(job.delivery, error, attempt=job.attempt, route=job.route)
+            await self._dead_letter(job.delivery, error, attempt=job.attempt, route=job.route)
         else:
             self._observer.on_handled(job.delivery, len(produced))
             self._note_validity(job.route, is_invalid=False)
 
     def _read(self, delivery: Delivery) -> Job:
-        """Return the delivery attempt to make. Raises Invalid for a record that no handler may see."""
+        """Build the job for a delivery. Raises Invalid if the record is oversized or has malformed retry headers."""
         size = delivery.record.count_bytes()
         if delivery.record.topic == self._topics.retry:
             put_back = parse_put_back(delivery)
@@ -157,9 +160,9 @@ class Handling:
             self._observer.on_dead_lettered(job.delivery, Reason.TOO_MANY_FAILURES, error)
             return
         not_before_ms = self._clock.now_ms() + self._compute_delay_ms(job.attempt)
-        await self._put_back(job, error, attempt=job.attempt + 1, not_before_ms=not_before_ms)
+        await self._requeue(job, error, attempt=job.attempt + 1, not_before_ms=not_before_ms)
 
-    async def _put_back(self, job: Job, error: Retry, *, attempt: int, not_before_ms: int) -> None:
+    async def _requeue(self, job: Job, error: Retry, *, attempt: int, not_before_ms: int) -> None:
         record = build_retry(
             job.delivery, error, topic=self._topics.retry, attempt=attempt, not_before_ms=not_before_ms
         )
@@ -168,7 +171,7 @@ class Handling:
         await self._publish([record])
         self._observer.on_retried(job.delivery, error, job.attempt)
 
-    async def _give_up(self, delivery: Delivery, error: Invalid, *, attempt: int, route: Route | None) -> None:
+    async def _dead_letter(self, delivery: Delivery, error: Invalid, *, attempt: int, route: Route | None) -> None:
         is_foreign = route is not None and route.has_foreign_writers
         if is_foreign and not self._letters.admit(delivery.record, self._clock.now_ms()):
             self._observer.on_dropped(delivery, error.reason)
@@ -180,7 +183,7 @@ class Handling:
             self._note_validity(route, is_invalid=True)
 
     async def _publish(self, records: Sequence[Record]) -> None:
-        """Send until acknowledged. The handler is not called again: it has finished, only the bus does not answer."""
+        """Send records, retrying with backoff until they are acknowledged. The handler is not run again."""
         tries = 0
         while records:
             try:
@@ -193,12 +196,15 @@ class Handling:
                 return
 
     def _compute_delay_ms(self, attempt: int) -> int:
-        """Return a delay that doubles with each attempt. Its last half is random: replicas must not retry together."""
+        """Return an exponential backoff delay, with jitter so that replicas do not retry at the same time."""
         longest = min(self._settings.first_delay_ms << min(attempt - 1, 30), self._settings.max_delay_ms)
         return self._random.randint(longest // 2, longest)
 
     def _note_validity(self, route: Route, *, is_invalid: bool) -> None:
-        """Raise MostlyInvalidError when too many records are invalid, not counting topics that strangers write."""
+        """Track the share of invalid records, and raise MostlyInvalidError if it is too high.
+
+        Ignores untrusted topics.
+        """
         if route.has_foreign_writers:
             return
 
@@ -208,12 +214,12 @@ class Handling:
             raise MostlyInvalidError(f"{invalid} of the last {count} records are invalid")
 
 
-async def _leave_to_others(delivery: Delivery) -> Sequence[Record]:
-    """Put a record back that a replica of a later release put back: it may be back before the attempts run out."""
+async def _requeue_for_newer_release(delivery: Delivery) -> Sequence[Record]:
+    """Requeue a retry record from a topic that only a newer release handles, in case such a replica takes over."""
     raise Retry(Reason.UNKNOWN_TYPE, "no handler for topic", topic=delivery.record.topic)
 
 
-_OF_LATER_RELEASES = Route(_leave_to_others, no_lane)
+_OF_LATER_RELEASES = Route(_requeue_for_newer_release, no_lane)
 
 
 def _find_lane(route: Route, delivery: Delivery) -> LaneKey | None:

@@ -1,7 +1,7 @@
-"""Order within a lane: no record overtakes an earlier one that waits on the retry topic.
+"""Preserves record order across retries. A lane is a sequence of records, by default those with the same key.
 
-A record that fails goes to the retry topic. From then on the later records of its lane follow it there, unhandled,
-until none of them is left. So the retry topic holds them in their order, also after a crash.
+When a record fails and goes to the retry topic, later records in its lane follow it there unhandled, until the lane has
+none left on that topic. The retry topic therefore holds them in order, even after a crash.
 """
 
 import asyncio
@@ -19,11 +19,12 @@ Place = tuple[int, int]  # the partition and offset of the original record
 
 @dataclass
 class _Waiting:
-    """The records of one lane that were put back and are not finished, each with the time of its next attempt in ms."""
+    """The unfinished requeued records of one lane, each with the time of its next attempt in milliseconds."""
 
     announced: dict[Place, int] = field(default_factory=dict)  # published, not yet delivered again
     opened: dict[Place, int] = field(default_factory=dict)
-    offsets: dict[int, list[int]] = field(default_factory=lambda: defaultdict(list))  # heaps; some wait no longer
+    # Heaps per partition; may hold stale entries.
+    offsets: dict[int, list[int]] = field(default_factory=lambda: defaultdict(list))
     last_ms: int = 0  # the latest of these times
 
     def add(self, place: Place, due_ms: int) -> None:
@@ -34,12 +35,13 @@ class _Waiting:
 
 
 class Lanes:
-    """The locks of all lanes, and the records that wait in each."""
+    """Tracks the locks and requeued records of each lane, to keep records with the same key in order."""
 
     def __init__(self, now_ms: Callable[[], int], *, patience_ms: int) -> None:
-        """An announced record that does not come back within `patience_ms` after its time blocks its lane no longer.
+        """A requeued record stops blocking its lane if it is more than `patience_ms` overdue.
 
-        It comes to another member then, because the retry topic has another number of partitions than its source.
+        That happens when it goes to another consumer, because the retry topic's partition count differs from its
+        source's.
         """
         self._now_ms = now_ms
         self._patience_ms = patience_ms
@@ -47,11 +49,14 @@ class Lanes:
         self._waiting: dict[LaneKey, _Waiting] = {}
 
     def get_lock(self, lane: LaneKey, *, is_put_back: bool) -> asyncio.Lock:
-        """Return the lock of the lane's fresh or put-back records. It serves its waiters in order."""
+        """Return the FIFO lock for a lane's new records, or the one for its requeued records."""
         return self._locks.setdefault((lane, is_put_back), asyncio.Lock())
 
     def find_earlier(self, lane: LaneKey, delivery: Delivery) -> int | None:
-        """Return when the last record that waits is handled next, in ms; None if no earlier one waits."""
+        """Return the latest retry time in the lane, in ms, if an earlier record awaits a retry.
+
+        Otherwise return None.
+        """
         waiting = self._waiting.get(lane)
         if waiting is None:
             return None
@@ -64,29 +69,29 @@ class Lanes:
         return waiting.last_ms if offsets and offsets[0] < delivery.offset else None
 
     def announce(self, lane: LaneKey, delivery: Delivery, due_ms: int) -> None:
-        """Note that this member puts a record back. Call it before the record is published."""
+        """Register a record that this consumer is requeuing. Call it before publishing the retry record."""
         waiting = self._waiting.setdefault(lane, _Waiting())
-        waiting.add(_place(delivery), due_ms)
-        waiting.announced[_place(delivery)] = due_ms
+        waiting.add(_position(delivery), due_ms)
+        waiting.announced[_position(delivery)] = due_ms
 
     def open(self, lane: LaneKey, delivery: Delivery, due_ms: int) -> None:
-        """Note that a put-back record was delivered; `delivery` is the original one."""
+        """Register that a requeued record has come back. `delivery` is the original delivery."""
         waiting = self._waiting.setdefault(lane, _Waiting())
-        waiting.add(_place(delivery), due_ms)
-        waiting.announced.pop(_place(delivery), None)
-        waiting.opened[_place(delivery)] = due_ms
+        waiting.add(_position(delivery), due_ms)
+        waiting.announced.pop(_position(delivery), None)
+        waiting.opened[_position(delivery)] = due_ms
 
     def close(self, lane: LaneKey, delivery: Delivery) -> None:
-        """Note that a put-back record is finished, was put back again, or goes to another member.
+        """Unregister a requeued record that has finished, was requeued again, or moves to another consumer.
 
-        It may come twice: who put it back can end before it says so, and the next one puts it back too.
+        This can happen twice for one record, if a consumer crashed between requeuing it and committing.
         """
         waiting = self._waiting.get(lane, _Waiting())
-        waiting.opened.pop(_place(delivery), None)
+        waiting.opened.pop(_position(delivery), None)
         self._drop_if_empty(lane, waiting)
 
     def forget_announced(self) -> None:
-        """Forget the records that are on their way: after a rebalance they may come to another member."""
+        """Forget requeued records that have not come back yet. After a rebalance, another consumer may get them."""
         for lane, waiting in list(self._waiting.items()):
             waiting.announced.clear()
             waiting.last_ms = max(waiting.opened.values(), default=0)
@@ -97,5 +102,5 @@ class Lanes:
             self._waiting.pop(lane, None)
 
 
-def _place(delivery: Delivery) -> Place:
+def _position(delivery: Delivery) -> Place:
     return delivery.partition, delivery.offset

@@ -1,21 +1,22 @@
-"""The loop of the services that map records to records.
+"""The Kafka consumer loop, which calls a handler for each record and publishes the records that it returns.
 
-Only the loop retries, dead-letters, traces and commits, so a handler is just `(delivery) → records`:
+The loop does all retrying, dead-lettering, tracing and committing, so a handler is just `(delivery) → records`:
 
     fetch ─▶ handle ─▶ produce and flush ─▶ commit the contiguous finished prefix
                 │
-                ├─ Retry ──▶ <group>.retry.v1, handled again after a growing delay; after the last one <group>.dlq.v1
+                ├─ Retry ──▶ <group>.retry.v1, handled again with backoff; after the last attempt <group>.dlq.v1
                 ├─ Invalid ─▶ <group>.dlq.v1 at once
                 └─ any other error ─▶ the loop stops and raises: a bug in our code
 
-Guarantees
-- At least once: an offset is committed after all effects of its record, and of all records before it, are
-  acknowledged. A crash at any point repeats work and loses none.
-- Records of one lane (by default: one topic and key) are handled one after the other, in the order of the bus. A record
-  that is put back takes the later ones of its lane with it (`lanes`), also across a restart.
-- Nothing of a partition is begun after the partition was revoked.
-- Work in flight is bounded. At the bound the partitions are paused, but fetching continues: the member stays in its
-  group, even if a handler waits for a long time.
+Guarantees:
+
+- Processing is at least once. An offset is committed only after the output of its record and of all earlier records is
+  acknowledged, so a crash can repeat work but never lose it.
+- Records in one lane (by default, the same topic and key) are handled in order, one at a time. That holds across
+  retries and restarts; see `lanes`.
+- No record is started after its partition has been revoked.
+- In-flight work is bounded. At the limit, partitions are paused but polling continues, so the consumer stays in its
+  group even if a handler waits for a long time.
 """
 
 import asyncio
@@ -35,11 +36,11 @@ from zarathustra.runtime.consumer_loop.handling import Clock, Handling, Job, Not
 from zarathustra.runtime.consumer_loop.observer import LoopObserver, SilentObserver
 from zarathustra.runtime.consumer_loop.routes import Routes, as_route
 
-CANCEL_GRACE_S: Final = 5.0  # the loop does not wait longer for a handler that ignores its cancellation
+CANCEL_GRACE_S: Final = 5.0  # how long to wait for a handler that ignores its cancellation
 
 
 class HandlerCancelledError(Exception):
-    """A handler ended as cancelled although the loop did not cancel it. Unreported, its partition would stop moving."""
+    """A handler was cancelled by something other than the loop. Ignoring that would stall its partition."""
 
 
 @dataclass(eq=False)
@@ -53,7 +54,7 @@ class _PartitionWork:
 
 
 class ConsumerLoop:
-    """Runs handlers until it is told to stop. The caller opens and closes `consumer` and `producer`.
+    """Consumes Kafka records and runs their handlers until stopped. The caller opens and closes the clients.
 
     `consumer` must be subscribed to `list_topics(handlers, group)`.
     """
@@ -77,7 +78,7 @@ class ConsumerLoop:
         routes = {topic: as_route(handler) for topic, handler in handlers.items()}
         self._handling = Handling(producer, routes, settings, clock=clock, random=random, observer=self._observer)
         self._work: dict[Partition, _PartitionWork] = {}
-        self._read_to_end: set[Partition] = set()  # of the retry topic, since they were assigned
+        self._read_to_end: set[Partition] = set()  # retry partitions fully read since their assignment
         self._may_begin_lanes = asyncio.Event()
         self._failures: list[Exception] = []
         self._progress = asyncio.Event()  # a record is finished
@@ -113,8 +114,8 @@ class ConsumerLoop:
     # Fetching records
 
     async def _fetch(self, stop: asyncio.Event) -> Sequence[Delivery]:
-        """Fetch new records. Returns none if the loop has to end or the bus does not answer."""
-        if min(self._get_room()) == 0:
+        """Fetch new records. Returns none if the loop is stopping or Kafka does not respond."""
+        if min(self._get_capacity()) == 0:
             # Pausing discards the records that the client has fetched ahead, so first wait briefly for one to finish.
             self._progress.clear()
             ends = (self._progress.wait(), stop.wait(), self._wake.wait())
@@ -136,21 +137,20 @@ class ConsumerLoop:
         return deliveries if self._consumer.is_fetch_current() else ()
 
     def _adjust_flow(self) -> int:
-        """Pause the partitions whose bound is reached, resume the others. Return how many records may be fetched.
+        """Apply backpressure by pausing or resuming partitions, and return how many records may be fetched.
 
-        Records that were put back have a separate bound: while they wait for broken infrastructure, fresh records
-        continue.
+        Requeued records have their own limit, so that new records keep flowing while those wait out an outage.
         """
         assignment = self._consumer.get_assignment()
         put_back = frozenset(part for part in assignment if part.topic == self._topics.retry)
-        rooms = self._get_room()
+        rooms = self._get_capacity()
 
         for partitions, room in zip((assignment - put_back, put_back), rooms, strict=True):
             (self._consumer.resume if room else self._consumer.pause)(partitions)
         return min((room for room in rooms if room), default=1)
 
-    def _get_room(self) -> tuple[int, int]:
-        """Return how many more fresh records, and how many more that were put back, may be in flight."""
+    def _get_capacity(self) -> tuple[int, int]:
+        """Return the remaining in-flight capacity for new records and for requeued records."""
         return (
             max(0, self._settings.max_in_flight - self._count_in_flight(is_put_back=False)),
             max(0, self._settings.max_put_back - self._count_in_flight(is_put_back=True)),
@@ -164,7 +164,7 @@ class ConsumerLoop:
         )
 
     async def _note_read_to_end(self) -> None:
-        """Let lanes begin once the records that were put back earlier are known: they come before all others."""
+        """Unblock ordered processing once the retry topic has been read to its end, since its records come first."""
         put_back = {part for part in self._consumer.get_assignment() if part.topic == self._topics.retry}
         self._read_to_end &= put_back
         for partition in put_back - self._read_to_end:
@@ -175,8 +175,8 @@ class ConsumerLoop:
                 break
             if lag == 0:
                 self._read_to_end.add(partition)
-        _fresh_room, put_back_room = self._get_room()
-        if self._read_to_end == put_back or put_back_room == 0:  # at the bound, what is known has to be enough
+        _fresh_room, put_back_room = self._get_capacity()
+        if self._read_to_end == put_back or put_back_room == 0:  # at capacity, no more can be read
             self._may_begin_lanes.set()
         else:
             self._may_begin_lanes.clear()
@@ -187,15 +187,15 @@ class ConsumerLoop:
         """Start a record's task. The record is then in flight until its effects are acknowledged."""
         partition = delivery.get_partition()
         work = self._work.setdefault(partition, _PartitionWork(partition))
-        if work.tracker.has_passed(delivery.offset):  # the broker lost its log's end, so the client began again
+        if work.tracker.has_passed(delivery.offset):  # the broker truncated its log, so the client rewound
             work.tracker = OffsetTracker()
         work.tracker.start(delivery.offset)
-        task = asyncio.create_task(self._carry(work, work.tracker, delivery))
+        task = asyncio.create_task(self._run_record(work, work.tracker, delivery))
         work.tasks.add(task)
         task.add_done_callback(work.tasks.discard)
 
-    async def _carry(self, work: _PartitionWork, tracker: OffsetTracker, delivery: Delivery) -> None:
-        """Process a record and note how it ended. Only this method catches every exception."""
+    async def _run_record(self, work: _PartitionWork, tracker: OffsetTracker, delivery: Delivery) -> None:
+        """Process a record and track its completion. This is the only method that catches every exception."""
         try:
             job = await self._handling.open(delivery)
             if job is not None:
@@ -222,7 +222,7 @@ class ConsumerLoop:
 
     @asynccontextmanager
     async def _in_lane(self, work: _PartitionWork, job: Job) -> AsyncIterator[None]:
-        """Enter when the records that were put back earlier are known. Those behind this one then know of it too."""
+        """Enter once the retry backlog has been read. A requeued record is registered in its lane for the duration."""
         if job.lane is None:
             yield
             return
@@ -242,7 +242,7 @@ class ConsumerLoop:
     # Releasing partitions
 
     async def _on_revoke(self, partitions: frozenset[Partition]) -> None:
-        """Let records finish briefly, cancel the rest, commit and forget: another member owns the partitions next."""
+        """On a rebalance, give running records a grace period, cancel the rest, commit and drop the partitions."""
         self._read_to_end.clear()
         self._may_begin_lanes.clear()
         self._handling.lanes.forget_announced()
@@ -264,7 +264,7 @@ class ConsumerLoop:
     async def _commit(self, work: Iterable[_PartitionWork]) -> None:
         """Commit the finished prefix of each partition. After a failure the next commit covers it."""
         moved = [(part, offset) for part in work if (offset := part.tracker.get_uncommitted()) is not None]
-        # If the broker refuses them together, each is tried alone: one that it refuses must not hold up the others.
+        # If the joint commit fails, commit each partition separately, so that one failure does not block the others.
         if moved and not await self._commit_together(moved) and len(moved) > 1:
             await asyncio.gather(*(self._commit_together([one]) for one in moved))
 

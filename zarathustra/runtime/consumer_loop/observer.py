@@ -1,4 +1,4 @@
-"""What the map loop reports: the interface to logs, metrics and traces."""
+"""The observer interface through which the consumer loop reports to logs, metrics and traces."""
 
 from collections.abc import Mapping
 from contextlib import AbstractContextManager, nullcontext
@@ -10,39 +10,39 @@ from zarathustra.core.reasons import Reason
 
 
 class LoopObserver(Protocol):
-    """Receives what the loop does, for logs, metrics and traces. Methods are synchronous and must not raise."""
+    """Receives the consumer loop's events, for logs, metrics and traces. Its methods must not block or raise."""
 
     def around(self, delivery: Delivery) -> AbstractContextManager[None]:
-        """Return a context that is entered around each handler: bind the task to the log, open a span."""
+        """Return a context manager to wrap each handler call, for example to bind log fields and open a span."""
 
     def on_turn(self) -> None:
-        """The loop has fetched, committed and reported once more."""
+        """Called after each iteration of the consumer loop, as a liveness heartbeat."""
 
     def on_handled(self, delivery: Delivery, produced: int) -> None: ...
 
     def on_retried(self, delivery: Delivery, error: Retry, attempt: int) -> None:
-        """Delivery attempt number `attempt` failed; another follows."""
+        """Called when delivery attempt number `attempt` has failed and the record is requeued."""
 
     def on_dead_lettered(self, delivery: Delivery, reason: Reason, error: ZarathustraError) -> None: ...
 
     def on_dropped(self, delivery: Delivery, reason: Reason) -> None:
-        """A record was given up without a dead letter.
+        """Called when a record is dropped without a dead letter.
 
-        Its foreign writer had too many (`DeadLetterQuota`), or it is of a kind that only a later release knows.
+        Either its sender exceeded the `DeadLetterQuota`, or only a newer release knows its type.
         """
 
     def on_bus_error(self, error: Retry) -> None:
-        """The bus did not answer; the loop tries again."""
+        """Called when a Kafka request fails. The loop retries it."""
 
     def on_lags(self, lags: Mapping[Partition, int]) -> None:
-        """Report how far the loop is behind in each partition that it reads; other partitions are another member's."""
+        """Report the consumer lag of each partition that this consumer owns."""
 
     def on_in_flight(self, records_in_flight: int, put_back: int) -> None:
-        """Report how many fresh records, and how many that were put back, are in flight."""
+        """Report the number of new and of requeued records in flight."""
 
 
 class SilentObserver:
-    """Observes nothing."""
+    """A `LoopObserver` that does nothing."""
 
     def around(self, delivery: Delivery) -> AbstractContextManager[None]:
         return nullcontext()

@@ -1,4 +1,4 @@
-"""Which handler takes the records of which topic, and which records must stay in order."""
+"""Routes of the consumer loop: the handler for each topic, and which of its records must stay in order."""
 
 from collections.abc import Awaitable, Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -11,22 +11,22 @@ Lane = Callable[[Delivery], bytes | None]
 
 
 def lane_by_key(delivery: Delivery) -> bytes | None:
-    """Handle one record of a key at a time, so that a retraction is handled after the event that it retracts."""
+    """Order records by key, so that a retraction is handled after the event that it retracts."""
     return delivery.record.key
 
 
 def no_lane(delivery: Delivery) -> bytes | None:
-    """Handle records in any order and at the same time, for a handler that does not depend on order."""
+    """Impose no order, so that records are handled concurrently."""
     return None
 
 
 @dataclass(frozen=True)
 class Route:
-    """How records of one topic are handled.
+    """The handler and ordering rule for one topic.
 
-    `lane` returns a record's lane, or None for no order; it must not raise. `has_foreign_writers` marks a topic that
-    other operators write. Their invalid records become dead letters but never stop the loop: otherwise one operator
-    could stop all others.
+    `lane` returns the key by which a record is ordered, or None for no order, and must not raise. `has_foreign_writers`
+    marks a topic that other operators write. Invalid records on it are dead-lettered but never stop the loop, since one
+    operator could otherwise stop all the others.
     """
 
     handle: Handler

@@ -1,4 +1,4 @@
-"""What every map-loop service needs around its handlers: the bus, and the loop with telemetry."""
+"""Connects a service to Kafka and builds its consumer loop with telemetry."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -27,7 +27,7 @@ RunLoop = Callable[[asyncio.Event], Awaitable[None]]
 
 @dataclass(frozen=True)
 class Bus:
-    """A producer, which is open; a group member, which joins when the loop runs; a candidate for the group's lease."""
+    """A service's Kafka clients: an open producer, a consumer that the loop opens, and a leader election candidate."""
 
     consumer: Consumer
     producer: Producer
@@ -41,7 +41,7 @@ async def open_kafka(
 ) -> AsyncIterator[Bus]:
     """Connect to Kafka. Raises Retry(BUS_UNREACHABLE), and Invalid(BAD_SETTING) as `check_topics`.
 
-    Without a topic for dead letters, the loop would never get past the first one.
+    The dead-letter topic is checked now, because without it the loop would hang on the first invalid record.
     """
     pass_short_records()
     access, instance_id = settings.bus_access, settings.kafka_instance_id
@@ -53,9 +53,9 @@ async def open_kafka(
 
 
 def build_consumer_loop(bus: Bus, handlers: Routes, runtime: Runtime, settings: ConsumerLoopSettings) -> RunLoop:
-    """Build the loop over `bus` with the service's metrics and log. It is in the group while it runs.
+    """Return a function that joins the consumer group and runs the loop, with the service's metrics and log.
 
-    It may run again after it returned. It raises as `ConsumerLoop.run`.
+    The function can be called again after it returns. It raises as `ConsumerLoop.run`.
     """
     observer = LoopTelemetry(runtime.metrics, lambda: runtime.note_turn(bus.group), runtime.tracer)
 

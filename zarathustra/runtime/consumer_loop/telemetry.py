@@ -1,4 +1,4 @@
-"""Log, metrics and traces of the map loop. A failure's reason reaches both here."""
+"""Logs, metrics and traces for the Kafka consumer loop."""
 
 from collections.abc import Callable, Iterator, Mapping
 from contextlib import contextmanager
@@ -16,7 +16,7 @@ from zarathustra.telemetry.tracing import SILENT, Tracer
 
 
 class LoopTelemetry:
-    """A `LoopObserver` that counts, logs and traces."""
+    """A `LoopObserver` that writes Prometheus metrics, logs and traces."""
 
     def __init__(self, metrics: Metrics, note_turn: Callable[[], None], tracer: Tracer = SILENT) -> None:
         self._log = get_logger(component="map-loop")
@@ -24,17 +24,15 @@ class LoopTelemetry:
         self.on_turn = note_turn
         self._handled = metrics.counter("records_handled", "Records handled completely", ["topic"])
         self._retried = metrics.counter(
-            "records_retried", "Delivery attempts that failed because of broken infrastructure", ["reason"]
+            "records_retried", "Delivery attempts that failed temporarily and were requeued", ["reason"]
         )
-        self._dead = metrics.counter("dead_letters", "Records given up", ["topic", "reason"])
-        self._dropped = metrics.counter(
-            "dropped_records", "Records given up without a dead letter", ["topic", "reason"]
-        )
-        self._bus_errors = metrics.counter("bus_errors", "Times the bus did not answer")
-        self._lag = metrics.gauge("lag_records", "Records behind the end of the log", ["topic", "partition"])
+        self._dead = metrics.counter("dead_letters", "Records sent to the dead-letter topic", ["topic", "reason"])
+        self._dropped = metrics.counter("dropped_records", "Records dropped without a dead letter", ["topic", "reason"])
+        self._bus_errors = metrics.counter("bus_errors", "Failed Kafka requests")
+        self._lag = metrics.gauge("lag_records", "Consumer lag, in records", ["topic", "partition"])
         self._open = metrics.gauge("records_in_flight", "Records in flight")
         metrics.gauge(
-            "packed_batches", "Batches that were left out: records that are packed, or too short"
+            "packed_batches", "Record batches skipped because they were compressed or too short"
         ).set_function(lambda: sum(count_packed_batches().values()))
         self._put_back = metrics.gauge("put_back_records", "Records waiting for their next delivery attempt")
 
@@ -58,11 +56,11 @@ class LoopTelemetry:
     def on_retried(self, delivery: Delivery, error: Retry, attempt: int) -> None:
         self._retried.labels(reason=error.reason.code).inc()
         log = self._log.debug if isinstance(error, TooEarly) else self._log.warning
-        log("Record put back", **_place(delivery), attempt=attempt, reason=error.reason.code, error=str(error))
+        log("Record put back", **_log_fields(delivery), attempt=attempt, reason=error.reason.code, error=str(error))
 
     def on_dead_lettered(self, delivery: Delivery, reason: Reason, error: ZarathustraError) -> None:
         self._dead.labels(topic=delivery.record.topic, reason=reason.code).inc()
-        self._log.warning("Record dead-lettered", **_place(delivery), reason=reason.code, error=str(error))
+        self._log.warning("Record dead-lettered", **_log_fields(delivery), reason=reason.code, error=str(error))
 
     def on_dropped(self, delivery: Delivery, reason: Reason) -> None:
         self._dropped.labels(topic=delivery.record.topic, reason=reason.code).inc()
@@ -81,7 +79,7 @@ class LoopTelemetry:
         self._put_back.set(put_back)
 
 
-def _place(delivery: Delivery) -> dict[str, object]:
+def _log_fields(delivery: Delivery) -> dict[str, object]:
     return {
         "topic": delivery.record.topic,
         "partition": delivery.partition,

@@ -1,4 +1,4 @@
-"""How many dead letters or log lines of foreign writers are kept: anyone can write records, and the disk is ours."""
+"""Rate limit on the dead letters and log lines that untrusted senders can cause, to protect our disks."""
 
 from collections import Counter
 
@@ -6,14 +6,14 @@ from zarathustra.bus.records import Header, Record
 
 WINDOW_MS = 60_000
 MAX_PER_SENDER = 20  # enough to see what is wrong with one operator's records
-MAX_IN_ALL = 500  # the sender is only claimed: a flood may name another one in each record
-# Of all letters. Without it, each group of each operator would write a flood of long records to the brokers again.
+MAX_IN_ALL = 500  # the sender header is unverified, so a flood can vary it in every record
+# Total bytes per window. Without it, every consumer group would copy a flood of large records back to the brokers.
 MAX_BYTES = 1_048_576
-SENDER_BYTES = 20  # what is claimed may be as long as a record
+SENDER_BYTES = 20  # the unverified sender header could be as long as a record
 
 
 class DeadLetterQuota:
-    """Counts the dead letters of each sender and of all senders, anew in each minute."""
+    """Limits dead letters per minute, both per sender and in total."""
 
     def __init__(self) -> None:
         self._window = 0
@@ -21,7 +21,7 @@ class DeadLetterQuota:
         self._bytes = 0
 
     def admit(self, record: Record, now_ms: int) -> bool:
-        """Return whether one more letter of the record's sender is kept, and count it."""
+        """Return whether a dead letter for this record is within the limits, and count it if so."""
         window, size = now_ms // WINDOW_MS, record.count_bytes()
         sender = record.headers.get(Header.OPERATOR, b"")[:SENDER_BYTES]
         if window != self._window:

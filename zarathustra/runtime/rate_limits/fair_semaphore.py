@@ -1,7 +1,7 @@
-"""Room that projects share, for bytes or for places: whose last turn is longest ago comes next.
+"""A weighted semaphore for memory or slots that serves projects round-robin.
 
-Projects take turns, not their owners: a new account is free, and a project is not. A new one comes after all that wait
-since before the latest turn, or a stranger's stream of new ones would keep everybody else waiting.
+Fairness is per project rather than per owner, because accounts are free and projects are not. A new project queues
+behind those that were already waiting, so that a stream of new projects cannot starve the others.
 """
 
 import asyncio
@@ -12,7 +12,7 @@ from typing import Final
 
 from zarathustra.core.bounded_dict import BoundedDict
 
-MAX_REMEMBERED_TURNS: Final = 10_000  # a project whose last turn is forgotten comes first
+MAX_REMEMBERED_TURNS: Final = 10_000  # a project that is evicted from this history is served first
 
 
 @dataclass(frozen=True, eq=False)
@@ -23,9 +23,9 @@ class _Waiter:
 
 
 class FairSemaphore:
-    """Room of a `size`, which may change. Within a project, who came first comes next.
+    """Weighted semaphore that serves projects round-robin, and each project's waiters first in, first out.
 
-    If the next one does not fit, all others wait.
+    Its `size` may be changed. If the next waiter does not fit, all others wait behind it.
     """
 
     def __init__(self, size: int) -> None:
@@ -41,11 +41,11 @@ class FairSemaphore:
 
     @asynccontextmanager
     async def take(self, size: int, project: Hashable) -> AsyncIterator[None]:
-        """Hold `size` within the block; wait until it is free. More than the room is given all of it."""
+        """Acquire `size` units for the duration of the block. A request above the capacity takes the whole capacity."""
         waiter = _Waiter(min(size, self.size), project)
         self._waiting.append(waiter)
         self._last_turns.setdefault(project, self._turns - 1)
-        self._let_in()
+        self._wake_waiters()
         try:
             await waiter.turn.wait()
             yield
@@ -57,9 +57,9 @@ class FairSemaphore:
             self._held -= waiter.size
         else:
             self._waiting.remove(waiter)
-        self._let_in()
+        self._wake_waiters()
 
-    def _let_in(self) -> None:
+    def _wake_waiters(self) -> None:
         while self._waiting:
             waiter = min(self._waiting, key=lambda one: self._last_turns.get(one.project, 0))
             if self._held + waiter.size > self.size:

@@ -1,7 +1,7 @@
-"""What each sender may cost in one block, before anything is computed, read or held for it.
+"""Per-block rate limit on each sender's records, applied before any costly work is done for them.
 
-A share is taken only by records whose sender is proven. It counts anew in each block: what a service does at one head
-is bounded, however many records come.
+Only authenticated records count against a sender's limit. The counts reset with each block, which bounds a service's
+work per block however many records arrive.
 """
 
 from collections.abc import Collection, Hashable
@@ -18,7 +18,7 @@ MAX_COUNTED: Final = 10_000  # an operator can replay its records of every old t
 
 
 class PerBlockLimiter:
-    """Counts the different things that a name caused in this block."""
+    """Limits the number of distinct items that each sender can submit per block."""
 
     def __init__(self, share: int = MAX_IN_BLOCK) -> None:
         self._share = share
@@ -26,18 +26,18 @@ class PerBlockLimiter:
         self._caused = BoundedDict[Hashable, set[Hashable]](MAX_COUNTED)
 
     def admit(self, name: Hashable, thing: Hashable, block: BlockNumber) -> None:
-        """Count `thing`. Raises Invalid(TOO_MANY_RECORDS) past the share; the same thing again is no new one."""
+        """Count an item for the sender `name`, ignoring duplicates. Raises Invalid(TOO_MANY_RECORDS) over the limit."""
         self.check(name, thing, block)
         self._caused.setdefault(name, set()).add(thing)
 
     def check(self, name: Hashable, thing: Hashable, block: BlockNumber) -> None:
-        """Raise Invalid(TOO_MANY_RECORDS) if `admit` would, and count nothing."""
+        """Raise Invalid(TOO_MANY_RECORDS) if the item would exceed the sender's limit, without counting it."""
         caused = self._list_caused(name, block)
         if thing not in caused and len(caused) >= self._share:
             raise Invalid(Reason.TOO_MANY_RECORDS, "too many records of one sender in a block")
 
     def has_place(self, name: Hashable, thing: Hashable, block: BlockNumber, *, share: int) -> bool:
-        """Return whether `thing` would be new in this block, and one of the first `share` that `name` causes."""
+        """Return whether the item is new in this block and the sender has fewer than `share` items so far."""
         caused = self._list_caused(name, block)
         return thing not in caused and len(caused) < share
 

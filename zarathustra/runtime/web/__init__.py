@@ -1,1 +1,1 @@
-"""HTTP with strangers: bodies, shares, refusals in words, and requests that stay outside our network."""
+"""Helpers for public HTTP services: request bodies, error responses, the SSRF guard and EigenLayer's APIs."""

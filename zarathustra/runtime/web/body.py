@@ -1,4 +1,4 @@
-"""Bodies of requests, from clients that may be slow, stop or leave."""
+"""Reads HTTP request bodies with timeouts, to protect against slow or disconnecting clients."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -20,19 +20,18 @@ STATUSES = {
 }
 BAD_REQUEST = 400
 GRACE_SECONDS = 5.0
-MAX_LEFT_SECONDS = 30.0  # else whoever sends a large body fast could then hold its memory for minutes
+MAX_LEFT_SECONDS = 30.0  # otherwise a client could send a large body fast, then hold its memory for minutes
 MIN_BYTES_PER_SECOND = 1 << 20
 
 
 async def iter_body(
     read: Callable[[], Awaitable[bytes]], *, bytes_per_second: int = MIN_BYTES_PER_SECOND
 ) -> AsyncIterator[bytes]:
-    """Yield the pieces that `read` returns, until it returns an empty one.
+    """Yield the chunks of a request body from `read`, enforcing a minimum transfer rate.
 
-    All reads together may take 5 s, and 1 s more for each `bytes_per_second` that have arrived: a client that sends
-    nothing holds nothing for long. Of what a fast client saves, at most 30 s are left to it. The caller's own time
-    between two pieces does not count. Raises Invalid(INCOMPLETE_REQUEST) when the time is over, when the client leaves,
-    and when the body is malformed.
+    The client gets 5 s, plus 1 s for every `bytes_per_second` received, and can save up at most 30 s. Time that the
+    caller spends between chunks does not count. Raises Invalid(INCOMPLETE_REQUEST) on a timeout, a disconnect or a
+    malformed body.
     """
     loop = asyncio.get_running_loop()
     left = GRACE_SECONDS
@@ -46,18 +45,18 @@ async def iter_body(
 
 
 async def read_within(seconds: float, read: Callable[[], Awaitable[T]]) -> T:
-    """Return what `read` returns. Raises Invalid(INCOMPLETE_REQUEST) as `iter_body`."""
+    """Await `read` with a timeout. Raises Invalid(INCOMPLETE_REQUEST) on a timeout, disconnect or malformed body."""
     try:
         async with asyncio.timeout(seconds):
             return await read()
     except TimeoutError as error:
-        raise Invalid(Reason.INCOMPLETE_REQUEST, "body stopped, or comes too slowly") from error
+        raise Invalid(Reason.INCOMPLETE_REQUEST, "request body stalled or arrived too slowly") from error
     except (ConnectionError, ClientPayloadError, web.RequestPayloadError) as error:
-        raise Invalid(Reason.INCOMPLETE_REQUEST, "client left in the middle of the body") from error
+        raise Invalid(Reason.INCOMPLETE_REQUEST, "client disconnected in the middle of the body") from error
     except (HttpProcessingError, ValueError) as error:
         raise Invalid(Reason.INCOMPLETE_REQUEST, "body is malformed", error=error) from error
 
 
 def find_status(error: Invalid) -> int:
-    """Return the HTTP status of the answer to a request that is refused."""
+    """Return the HTTP status code for a request that was rejected with this error."""
     return STATUSES.get(error.reason, BAD_REQUEST)

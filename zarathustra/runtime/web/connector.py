@@ -1,6 +1,6 @@
-"""Connections of requests that a stranger, or a mistake, can lead elsewhere.
+"""An aiohttp connector that guards against SSRF, for URLs that come from untrusted users.
 
-Names are not enough: each connection is checked, whatever name led to it.
+It checks the resolved IP address of every connection, because checking host names is not enough.
 """
 
 import socket
@@ -12,7 +12,7 @@ from zarathustra.core.ssrf import may_reach
 
 
 def build_guarded_connector(*, may_be_local: bool) -> aiohttp.TCPConnector:
-    """Build a connector that raises PermissionError where `may_reach` is false. Call it in a running loop."""
+    """Build a connector that raises PermissionError for non-public addresses. Call it in a running event loop."""
     return aiohttp.TCPConnector(socket_factory=_guard_sockets(may_be_local=may_be_local))
 
 

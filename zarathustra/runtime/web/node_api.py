@@ -1,6 +1,6 @@
-"""EigenLayer's AVS Node API, v0.0.1: the service's health in the words that tools for operators of many AVS read.
+"""EigenLayer's AVS Node API v0.0.1, which reports a service's health to standard operator tooling.
 
-The conditions that the service waits for are its "services" there.
+The service's readiness conditions appear as the API's backing "services".
 """
 
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -17,9 +17,9 @@ from zarathustra.runtime.lifecycle import Runtime
 from zarathustra.runtime.version import VERSION
 
 SPEC_VERSION: Final = "v0.0.1"
-VERSIONS: Final = frozenset({SPEC_VERSION, SPEC_VERSION.removeprefix("v")})  # the specification writes both
+VERSIONS: Final = frozenset({SPEC_VERSION, SPEC_VERSION.removeprefix("v")})  # the specification uses both forms
 HEALTHY, PARTIALLY_HEALTHY, UNHEALTHY = 200, 206, 503
-STARTING: Final = frozenset({"starting", "recovering"})  # what conditions wait for before the first answer
+STARTING: Final = frozenset({"starting", "recovering"})  # reasons that count as initializing
 DESCRIPTIONS: Final = MappingProxyType(
     {
         "chain": "The operator's own chain nodes",
@@ -32,7 +32,7 @@ DESCRIPTIONS: Final = MappingProxyType(
 
 
 class Status(StrEnum):
-    """What the specification calls the state of a backing service."""
+    """The status of a backing service, as the AVS Node API defines it."""
 
     UP = "Up"
     DOWN = "Down"
@@ -49,14 +49,14 @@ def list_statuses(health: Health) -> dict[str, Status]:
 
 
 def find_node_code(health: Health) -> int:
-    """Return the node's health as an HTTP status: 503 if a loop stands or the service stops, 206 if it waits."""
+    """Return the node's health as an HTTP status: 503 if stalled or stopping, 206 if not ready, otherwise 200."""
     if not health.is_live or DRAINING in health.get_waiting().values():
         return UNHEALTHY
     return HEALTHY if health.is_ready else PARTIALLY_HEALTHY
 
 
 def build_node_app(service: str, health: Health) -> web.Application:
-    """Build the API of one service."""
+    """Build the aiohttp application that serves the AVS Node API for one service."""
 
     async def on_node(_request: web.Request) -> web.Response:
         return web.json_response(
@@ -97,7 +97,7 @@ def build_node_app(service: str, health: Health) -> web.Application:
 
 @asynccontextmanager
 async def serve_node_api(runtime: Runtime, listen: str) -> AsyncIterator[int]:
-    """Serve the API of a running service on `listen`, and yield the port."""
+    """Serve the AVS Node API on `listen`, and yield the port."""
     async with serve_http(build_node_app(runtime.service, runtime.health), listen) as port:
         runtime.log.info("Node API started", http_port=port)
         yield port
@@ -113,7 +113,7 @@ def _find_status(reason: str | None) -> Status:
 async def _require_version(
     request: web.Request, handler: Callable[[web.Request], Awaitable[web.StreamResponse]]
 ) -> web.StreamResponse:
-    """Refuse a version that is not served. Without one, the newest is meant."""
+    """Respond with 404 to an unsupported API version. A request without a version gets the latest."""
     if request.query.get("version", SPEC_VERSION) not in VERSIONS:
         return web.json_response({"message": "API version not found"}, status=404)
     return await handler(request)

@@ -1,4 +1,4 @@
-"""How public services say over HTTP why they refuse a request: as RFC 9457 has it, with a reason."""
+"""HTTP error responses in the RFC 9457 problem details format, extended with a reason code."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ PROBLEM_TYPE: Final = "application/problem+json"
 
 @dataclass(frozen=True)
 class Problem:
-    """Why a request was refused (RFC 9457). `reason` is a stable word."""
+    """An RFC 9457 error response. `reason` is a stable code for programs to test."""
 
     type: str
     title: str
@@ -24,18 +24,18 @@ class Problem:
 
 
 def describe_problem(reason: Reason, status: int, detail: str) -> Problem:
-    """Return a problem in words; `detail` is the error's message."""
+    """Build an error response from a reason and an error message, adding the reason's explanation."""
     text = f"{detail[:1].upper()}{detail[1:]}. {reason.long}"  # `capitalize` would write "Not a cid"
     return Problem("about:blank", HTTPStatus(status).phrase, status, text, reason.code)
 
 
 def list_allowed(error: web.HTTPException) -> Mapping[str, str]:
-    """Return the header with the methods that an address knows, where it was asked by another one (RFC 9110)."""
+    """Return the `Allow` header of a 405 error, which RFC 9110 requires in the response."""
     return {name: value for name, value in error.headers.items() if name == "Allow"}
 
 
 def describe_wrong_address(error: web.HTTPException, method: str) -> Problem:
-    """Return what aiohttp refuses by itself: a path or a method that no route has."""
+    """Convert aiohttp's routing errors, for an unknown path or method, into a `Problem`."""
     if error.status == HTTPStatus.NOT_FOUND:
         return describe_problem(Reason.NOT_FOUND, error.status, "nothing is at this address")
-    return describe_problem(Reason.BAD_ARGUMENT, error.status, f"{method} is not answered here")
+    return describe_problem(Reason.BAD_ARGUMENT, error.status, f"{method} is not allowed here")

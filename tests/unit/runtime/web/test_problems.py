@@ -11,7 +11,7 @@ def test_describe_wrong_address__path_or_method_is_unknown__says_which() -> None
     wrong_method = describe_wrong_address(web.HTTPMethodNotAllowed("PUT", ["GET"]), "PUT")
     assert (nowhere.status, nowhere.title, nowhere.reason) == (404, "Not Found", Reason.NOT_FOUND.code)
     assert (wrong_method.status, wrong_method.reason) == (405, Reason.BAD_ARGUMENT.code)
-    assert wrong_method.detail.startswith("PUT is not answered here. ")
+    assert wrong_method.detail.startswith("PUT is not allowed here. ")
 
 
 def test_list_allowed__method_is_unknown__names_the_others_and_no_more() -> None:

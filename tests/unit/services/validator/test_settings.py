@@ -45,5 +45,5 @@ def test_settings__certificates__are_all_given_or_none() -> None:
 @pytest.mark.parametrize("missing", ["SIGNER_CERT_FILE", "SIGNER_KEY_FILE", "SIGNER_CA_FILE"])
 def test_settings__part_of_the_certificates__is_refused(missing: str) -> None:
     given = {name: value for name, value in CERTIFICATES.items() if name != missing}
-    with pytest.raises(Invalid, match="need each other"):
+    with pytest.raises(Invalid, match="must be set together"):
         load_settings(Settings, ALWAYS | SIGNER | given)

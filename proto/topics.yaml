@@ -1,4 +1,4 @@
-# Every topic, with its producer. `zarathustra topics` creates the topics that are missing; no service creates one.
+# The network's Kafka topics. `zarathustra topics` creates the missing ones; services never create these.
 # Records with equal keys stay in order; records with different keys have no order. The number of a topic's partitions
 # never changes, because keys would move to other partitions. To grow, add a topic with the next version.
 profiles:
@@ -7,7 +7,7 @@ profiles:
 
 topics:
   - name: chain-events.v1
-    meaning: The contract events of one network's canonical chain, and retractions after a reorganisation.
+    meaning: The contract events of one network's canonical chain, and retractions after a reorg.
     key: project id
     facts: every contract event, Retracted
     producer: indexer
@@ -47,8 +47,8 @@ topics:
     max_record_bytes: 262144
 
   - name: indexer-checkpoint.v1
-    meaning: The indexer's progress, with the blocks that may still be reorganised and their events.
-    key: chain id, and with it the digest of a part
+    meaning: The indexer's progress, with the blocks that a reorg could still affect and their events.
+    key: chain id, plus a digest for each part of a large checkpoint
     facts: Checkpoint
     producer: indexer
     consumers: [indexer, portal]
@@ -57,11 +57,11 @@ topics:
     retention_days: kept
     max_record_bytes: 1048576
 
-# Each consumer group has one of each, named `<group>.<suffix>`. They take larger records than most topics above,
-# because a dead letter holds the untouched record and its reason.
+# Each consumer group has one of each, named `<group>.<suffix>`. They accept larger records than most topics above,
+# because a dead letter holds the original record and its reason.
 group_topics:
   - suffix: retry.v1
-    meaning: Records that were put back after a failure of infrastructure, with the time of the next delivery attempt.
+    meaning: Records that were requeued after a temporary failure, with the time of the next delivery attempt.
     cleanup: delete
     retention_days: 14
     max_record_bytes: 1048576
@@ -73,7 +73,7 @@ group_topics:
     max_record_bytes: 1048576
 
   - suffix: lease.v1
-    meaning: Which replica uses the operator's key, and the votes that it signs, for the replica that follows.
+    meaning: Leader election for the operator's key, and the leader's votes, which the next leader reads.
     partitions: 1 # its owner holds the lease; the other replicas stand by
     cleanup: delete
     retention_days: 3 # twice as long as a task can be open

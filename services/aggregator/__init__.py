@@ -1,1 +1,1 @@
-"""Aggregator: folds attestations into certificates and posts them."""
+"""Aggregator service: combines attestations into BLS quorum certificates and posts them on chain."""

@@ -1,4 +1,4 @@
-"""`python -m services.aggregator`."""
+"""Entry point of the aggregator service: `python -m services.aggregator`."""
 
 from services.aggregator.settings import Settings
 from services.aggregator.wiring import start

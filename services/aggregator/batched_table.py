@@ -1,4 +1,4 @@
-"""Stores a state once for many records: a task's votes arrive together, and each one alone would store all of them."""
+"""Write-behind buffer for task states, so that a burst of votes causes one write instead of one per vote."""
 
 from services.aggregator.fold_loop import StateTable
 from zarathustra.core.aggregation.state import TaskState
@@ -6,7 +6,7 @@ from zarathustra.core.types import TaskId
 
 
 class BatchedTable:
-    """A `StateTable` over another one. Changed states are in memory alone until `save`."""
+    """A `StateTable` that buffers changes in memory, and writes them to an underlying table on `save`."""
 
     def __init__(self, stored: StateTable) -> None:
         self._stored = stored
@@ -23,11 +23,11 @@ class BatchedTable:
         return stored + [task_id for task_id, state in self._changed.items() if state is not None]
 
     def save(self) -> None:
-        """Store what changed. Raises as the other table's `put`; what is not stored then stays changed."""
+        """Write the buffered changes to the underlying table. If that raises, the unwritten ones stay buffered."""
         for task_id, state in list(self._changed.items()):
             self._stored.put(task_id, state)
             del self._changed[task_id]
 
     def forget_changes(self) -> None:
-        """Go back to what is stored: the records since then will come again."""
+        """Discard the unsaved changes. The records that caused them will be delivered again."""
         self._changed.clear()

@@ -1,4 +1,4 @@
-"""The topic that holds every state of an operator's aggregator. Faust writes it and recovers its table from it."""
+"""The aggregator's changelog topic, to which Faust writes task states and from which it recovers its table."""
 
 from typing import Final
 
@@ -7,16 +7,16 @@ from zarathustra.core.types import OperatorId
 
 SERVICE: Final = "aggregator"
 TABLE: Final = "tasks"
-CHANGELOG_MAX_BYTES: Final = 1_048_576  # twice the largest state that strangers can cause
+CHANGELOG_MAX_BYTES: Final = 1_048_576  # twice the largest state that an attacker can cause
 
 
 def changelog_topic(operator: OperatorId) -> str:
-    """Return the name of the compacted topic that holds every state of the operator's aggregator."""
+    """Return the name of the compacted changelog topic of an operator's aggregator."""
     return f"{group_name(SERVICE, operator)}-{TABLE}-changelog"
 
 
 def changelog_catalogue(operator: OperatorId, layout: ProfileSpec) -> TopicCatalogue:
-    """Return a catalogue of the changelog alone, for `create_topics`. `layout` is that of the source topics."""
+    """Return a topic catalogue with only the changelog, for `create_topics`. `layout` is that of the source topics."""
     changelog = TopicSpec(
         name=changelog_topic(operator),
         meaning="The operator's aggregator's state of each task; a tombstone deletes it.",

@@ -1,15 +1,15 @@
-"""Files proofs of conflicting votes: waits for the operator's turn, sends one transaction, notes how it ended.
+"""Submits proofs of conflicting votes to the contract, in the operator's turn, to get the offender slashed.
 
     ConflictFound, ours
       │ our turn, or waited long enough? ─────────── no ─▶ at the next block: read the task again
       │ both votes are on the task's own input? ──── no ─▶ wrong_input: no operator is at fault
       ▼
     proveConflict ─▶ accepted: filed
-                  ├▶ slashed already: not_needed
-                  ╰▶ refused: its reason; nothing is tried again
+                  ├▶ already slashed: not_needed
+                  ╰▶ reverted: its reason; no retry
 
-No state is stored. The contract slashes an operator at most once for its conflicts in a task, and from 0.3.0 on once
-per epoch. A simulation shows first whether anything is left to do, so a proof is not sent again after a crash.
+No state is stored. The contract slashes an operator for conflicts at most once per task, and since 0.3.0 once per
+epoch. The transaction is simulated first, so a proof is not sent twice after a crash.
 """
 
 from dataclasses import dataclass
@@ -30,7 +30,7 @@ from zarathustra.telemetry.metrics import Metrics
 
 @dataclass(frozen=True)
 class FilerPorts:
-    """The adapters that the filer uses. `sender` must be the only user of its key's nonces."""
+    """The dependencies of a `ConflictFiler`. `sender` must be the only user of its key's nonces."""
 
     reader: TaskReader
     sender: TaskSender
@@ -39,18 +39,21 @@ class FilerPorts:
 
 
 class ConflictFiler:
-    """Files the conflicts that our own aggregator found, because it has verified their signatures."""
+    """Submits proofs of conflicting votes on chain. It handles only conflicts that our own aggregator verified."""
 
     def __init__(self, ports: FilerPorts, metrics: Metrics, *, takeover_blocks: int) -> None:
         self._ports = ports
         self._takeover_blocks = takeover_blocks
         self._log = get_logger(component="conflicts")
         self._proofs = metrics.counter(
-            "conflict_proofs", "Conflicts by how filing them ended: `filed`, `not_needed` or a reason", ["ending"]
+            "conflict_proofs", "Conflict proofs by result: `filed`, `not_needed` or a reason", ["ending"]
         )
 
     async def file(self, found: ConflictFound) -> None:
-        """Return once the proof is mined, refused or not needed. Raises Retry, and Invalid for an unknown task."""
+        """Submit a proof, and return once it is mined, rejected or unnecessary.
+
+        Raises Retry, and Invalid for an unknown task.
+        """
         task = await self._wait_for_turn(found.first.evaluation.task_id)
         try:
             receipt = await self._send(task, found)
@@ -60,7 +63,7 @@ class ConflictFiler:
         self._note(found, "not_needed" if receipt is None else "filed")
 
     async def _wait_for_turn(self, task_id: TaskId) -> Task:
-        """Return the task once it is time to send."""
+        """Wait for our turn or the takeover delay, then return the current task."""
         clock, reader = self._ports.clock, self._ports.reader
         head = first = await clock.wait_for(0)
         while True:
@@ -71,11 +74,11 @@ class ConflictFiler:
             head = await clock.wait_for_next(after=head)
 
     async def _send(self, task: Task, found: ConflictFound) -> Receipt | None:
-        """Check the proof against our own node, then send it. Raises Invalid with the reason against it."""
+        """Check a proof against our RPC node, then send it. Raises Invalid if the proof would not lead to a slash."""
         header = await self._ports.reader.fetch_seed_header(task.seed_block)
         task_seed = self._ports.deployment.derive_seed(task, header)
         if not is_punishable(found, input_hash(task.input_root, task_seed)):
-            raise Invalid(Reason.WRONG_INPUT, "votes are on another input than the task's")
+            raise Invalid(Reason.WRONG_INPUT, "votes are not on the task's input")
         culprit = (await self._ports.reader.fetch_operator_set(task.set_version)).find(found.operator)
         if culprit is None:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "operator is not in the task's set")

@@ -22,7 +22,7 @@ from mode import Service
 from services.aggregator.progress import Progress
 from zarathustra.bus.records import Partition
 
-MISSING_SECONDS: Final = 2.0  # what the client has read is in the table by then
+MISSING_SECONDS: Final = 2.0  # long enough for fetched changelog records to reach the table
 PAUSED_SECONDS: Final = 0.1
 
 
@@ -66,7 +66,7 @@ class GuardedConsumer(Consumer):
         """Skip Faust's livelock warnings, which crash the app while a partition has no position. We export the lag."""
 
     def _accept_rewind(self, tp: TP, offset: int) -> None:
-        """Forget Faust's offsets of a partition if the client went back behind them."""
+        """Reset Faust's offsets for a partition if the Kafka client has rewound to an earlier one."""
         if offset < (self._read_offset[tp] or 0):
             for by_partition in (self._read_offset, self._committed_offset, self._acked, self._acked_index, self._gap):
                 by_partition.pop(tp, None)
@@ -79,10 +79,10 @@ class _GuardedRecovery(Recovery):
         await super().on_recovery_completed(generation_id)
 
     @Service.task
-    async def _pass_missing_ends(self) -> None:
-        """Let a recovery end where nothing comes any more: Faust waits for the record with the last offset.
+    async def _skip_missing_ends(self) -> None:
+        """Finish a table recovery whose last changelog record no longer exists.
 
-        It may have been a tombstone, which brokers remove after a day.
+        Faust waits for the record at the highest offset, but that may be a tombstone, which brokers remove after a day.
         """
         before: dict[TP, int] = {}
         while not self.should_stop:

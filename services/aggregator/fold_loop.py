@@ -1,15 +1,15 @@
-"""The aggregator's loop: records in, one state per task, certificates out.
+"""The aggregator's main loop, which feeds records to each task's reducer (`fold`) and performs the effects.
 
     delivery ─▶ intake ─▶ fold ─▶ perform effects ─▶ produce and flush ─▶ save state ─▶ (caller) commit
                   │         ▲            │
                   │         └─ changes ──┘
-                  ├─ TooEarly ─▶ the same record again at each block; records behind it go on
-                  ├─ Retry ────▶ the same record again, after a growing delay; records behind it wait
+                  ├─ TooEarly ─▶ deferred and retried at each block; later records continue
+                  ├─ Retry ────▶ retried with backoff; later records wait
                   └─ Invalid ──▶ dead letter
 
-Guarantees: at least once. A crash at any point repeats outputs byte for byte and loses none, because effects follow
-from the state and the timer asks for them again. The table of states is a parameter: Faust's table in production, and a
-dict that is rebuilt from the log at each start where everything runs in one process.
+Processing is at least once. After a crash, outputs are repeated byte for byte and none is lost, because effects derive
+from the state and the timer triggers them again. The state table is a parameter: a Faust table in production, or a dict
+that is rebuilt from the topics at startup when everything runs in one process.
 """
 
 import asyncio
@@ -40,8 +40,8 @@ from zarathustra.telemetry.metrics import Metrics
 
 FIRST_DELAY_S: Final = 0.25
 MAX_DELAY_S: Final = 10.0
-MAX_EARLY: Final = 1_000  # records that wait beside the others; past this, the next one keeps those behind it waiting
-MAX_READS: Final = 32  # tasks that a tick reads at the same time: a thousand of them must fit into a block's time
+MAX_EARLY: Final = 1_000  # deferred records; beyond this, an early record blocks those behind it
+MAX_READS: Final = 32  # concurrent task reads per tick: a thousand must fit into one block time
 
 ReadChanges = Callable[[Delivery], Awaitable[Sequence[Change]]]
 ReadTask = Callable[[TaskId], Awaitable[TaskRead]]
@@ -51,7 +51,7 @@ OnFolded = Callable[[], None]
 
 @dataclass(frozen=True)
 class Performed:
-    """The result of an effect: changes to fold and records to send."""
+    """The result of an effect: changes to feed back into the reducer, and records to publish."""
 
     changes: tuple[Change, ...] = ()
     records: tuple[Record, ...] = ()
@@ -61,7 +61,7 @@ Perform = Callable[[Effect], Awaitable[Performed]]
 
 
 class StateTable(Protocol):
-    """Stores the states. Only one fold at a time calls it."""
+    """Storage for the aggregator's task states. Calls are never concurrent."""
 
     def get(self, task_id: TaskId) -> TaskState | None: ...
 
@@ -73,7 +73,7 @@ class StateTable(Protocol):
 
 @dataclass(frozen=True)
 class FoldPorts:
-    """The functions that the loop uses. `intake` raises Retry and Invalid; `send` returns after the flush."""
+    """The dependencies of a `FoldLoop`. `intake` may raise Retry or Invalid, and `send` returns after the flush."""
 
     intake: ReadChanges
     read_task: ReadTask  # raises Invalid(UNKNOWN_TASK) when our node does not know the task
@@ -84,28 +84,30 @@ class FoldPorts:
 
 
 class FoldLoop:
-    """Folds one record or one tick at a time into the given table."""
+    """Applies records and block ticks to the aggregator's task states, one at a time."""
 
     def __init__(self, ports: FoldPorts, table: StateTable, rules: Rules, metrics: Metrics) -> None:
         self._ports = ports
         self._table = table
         self._rules = rules
-        self._one_at_a_time = asyncio.Lock()  # records and ticks fold the same states
+        self._one_at_a_time = asyncio.Lock()  # records and ticks update the same states
         self._early: dict[object, tuple[Delivery, OnFolded]] = {}
         self._letters = DeadLetterQuota()
         self._resting: dict[TaskId, BlockNumber] = {}  # final tasks, and when each is read again
         self._log = get_logger(component="fold")
         self._handled = metrics.counter(
-            "records", "Records by how folding them ended: `folded` or a reason", ["topic", "ending"]
+            "records", "Processed records by result: `folded` (applied) or a reason", ["topic", "ending"]
         )
-        self._retries = metrics.counter("retries", "Times a record or a tick had to wait", ["reason"])
-        metrics.gauge("held_tasks", "Tasks with a state").set_function(lambda: len(table.list_tasks()))
+        self._retries = metrics.counter("retries", "Retries of a record or of a per-block task read", ["reason"])
+        metrics.gauge("held_tasks", "Tasks in the aggregator's state table").set_function(
+            lambda: len(table.list_tasks())
+        )
 
     async def handle(self, delivery: Delivery, on_folded: OnFolded = lambda: None) -> None:
-        """Fold the record, and call `on_folded` once its effects are acknowledged and its state is in the table.
+        """Process a record, and call `on_folded` once its effects are acknowledged and its state is in the table.
 
-        Waits for broken infrastructure without a time limit, because giving up a record would lose a vote. A record
-        that our node cannot judge yet is put aside: then it is folded after this has returned.
+        Temporary failures are retried forever, because dropping a record would lose a vote. A record that our node
+        cannot verify yet is deferred, and is then processed after this call has returned.
         """
         delay_s = FIRST_DELAY_S
         while True:
@@ -123,11 +125,11 @@ class FoldLoop:
                 return
 
     def list_early(self) -> list[Delivery]:
-        """Return the records that were put aside, and are not folded yet."""
+        """Return the deferred records that have not been processed yet."""
         return [delivery for delivery, _ in self._early.values()]
 
     def forget_early(self) -> None:
-        """Forget the records that were put aside: they will be delivered again."""
+        """Drop the deferred records, which Kafka will deliver again."""
         self._early.clear()
 
     async def run_timer(self, clock: BlockClock, stop: asyncio.Event) -> None:
@@ -137,13 +139,14 @@ class FoldLoop:
                 await self.tick(clock.head)
 
     async def tick(self, head: BlockNumber) -> None:
-        """Fold what was early, and read every open task in the table again, and the final ones that are due.
+        """Do the per-block work: retry deferred records, and reread all open tasks and the final ones that are due.
 
-        This ends the wait for more votes, repeats lost effects and deletes the states of final tasks. Raises
-        Invalid(BAD_SETTING) when a later release wrote a state: at the first block, not only once a vote comes for it.
+        This ends the wait for extra votes, repeats lost effects and evicts final tasks. Raises Invalid(BAD_SETTING) if
+        a newer release wrote a stored state, so that this shows at the first block rather than at the next vote.
         """
         await self._fold_early()
-        tasks = [task_id for task_id in self._table.list_tasks() if len(task_id) == 32]  # others are a later release's
+        # Other keys are from a newer release.
+        tasks = [task_id for task_id in self._table.list_tasks() if len(task_id) == 32]
         self._resting = {task_id: self._resting[task_id] for task_id in tasks if task_id in self._resting}
         due = [task_id for task_id in tasks if self._resting.get(task_id, head) <= head]
         await run_concurrently(lambda task_id: self._tick_task(task_id, head), due, at_once=MAX_READS)
@@ -152,14 +155,14 @@ class FoldLoop:
         for place, (delivery, on_folded) in list(self._early.items()):
             with suppress(Retry):  # the next tick tries again
                 await self._handle_once(delivery)
-                if self._early.pop(place, None) is not None:  # else forgotten meanwhile
+                if self._early.pop(place, None) is not None:  # unless it was dropped meanwhile
                     on_folded()
 
     async def _tick_task(self, task_id: TaskId, head: BlockNumber) -> None:
         try:
             read = await self._read_again(task_id, head)
             async with self._one_at_a_time:
-                if self._table.get(task_id) is not None:  # else deleted meanwhile: a timer must not create a state
+                if self._table.get(task_id) is not None:  # it may have been deleted, and a tick must not recreate it
                     await self._advance(task_id, [read])
         except (Retry, Invalid) as error:
             if error.reason is Reason.BAD_SETTING:
@@ -171,15 +174,15 @@ class FoldLoop:
         try:
             changes = await self._ports.intake(delivery)
         except Invalid as error:
-            await self._refuse(delivery, error)
+            await self._reject(delivery, error)
             return
 
         async with self._one_at_a_time:
             await self._advance(TaskId(delivery.record.key), changes)
         self._handled.labels(topic=topic, ending="folded").inc()
 
-    async def _refuse(self, delivery: Delivery, error: Invalid) -> None:
-        """Note a record that must not count. Of a sender with too many of them only the number is kept."""
+    async def _reject(self, delivery: Delivery, error: Invalid) -> None:
+        """Count an invalid record, and dead-letter it unless its sender is over the dead-letter quota."""
         topic = delivery.record.topic
         self._handled.labels(topic=topic, ending=error.reason.code).inc()
         if self._letters.admit(delivery.record, self._ports.get_time_ms()):
@@ -193,11 +196,11 @@ class FoldLoop:
             state = self._table.get(task_id)
             if error.reason is not Reason.UNKNOWN_TASK or state is None:
                 raise
-            # A reorganisation removed the task. It may come back, so keep its state for a while, like a final task's.
+            # A reorg removed the task. It may come back, so keep its state for a while, like that of a final task.
             return TaskRead(replace(state.task, status=TaskStatus.NONE), state.operators, head)
 
     async def _advance(self, task_id: TaskId, changes: Sequence[Change]) -> None:
-        """Fold the changes and those that their effects give; send the records, then save the state."""
+        """Apply changes and the follow-up changes from their effects, then publish the records and save the state."""
         before = self._table.get(task_id)
         state = before
         records: list[Record] = []
@@ -224,9 +227,9 @@ class FoldLoop:
 
 
 def _is_worth_saving(before: TaskState | None, after: TaskState | None) -> bool:
-    """Return whether more than the block changed: a write per block and task would flood the changelog.
+    """Return whether the state changed in more than its block number and its operators, which are not stored.
 
-    The operators are not stored.
+    A write per block and task would flood the changelog.
     """
     if before is None or after is None:
         return before is not after

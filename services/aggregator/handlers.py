@@ -1,4 +1,4 @@
-"""Performs the fold's effects: verifies in batches, aggregates, names operators at fault. FoldLoop sends records."""
+"""Performs the aggregation reducer's effects: verifies and aggregates signatures, and reports stalls and faults."""
 
 import asyncio
 from dataclasses import dataclass
@@ -25,7 +25,7 @@ from zarathustra.telemetry.metrics import Metrics
 
 @dataclass(frozen=True)
 class EffectPorts:
-    """The adapters that effects use. `domain` is AttestationCenter's."""
+    """The dependencies of the effect `Interpreter`. `domain` is that of AttestationCenter."""
 
     backend: BlsBackend
     signer: EnvelopeSigner
@@ -34,7 +34,7 @@ class EffectPorts:
 
 
 class Interpreter:
-    """Performs effects. Idempotent: the same effect gives records with the same ids."""
+    """Performs the aggregation reducer's effects. Idempotent: the same effect gives records with the same ids."""
 
     def __init__(self, ports: EffectPorts, metrics: Metrics) -> None:
         self._ports = ports

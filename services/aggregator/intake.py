@@ -1,7 +1,7 @@
-"""Turns a record into changes of its task's state: checks sender and content, and reads the current task.
+"""Validates proposals and votes from Kafka, and turns them into inputs of the aggregation reducer.
 
-record ─▶ sender listed? few records of it on this task, and few more on all? ─▶ envelope, type, bytes
-  ─▶ task and set from our own node ─▶ sender in it? ─▶ checks by type
+record ─▶ sender in an operator set? ─▶ within its rate limits? ─▶ envelope, type, payload
+  ─▶ read the task and its set from our node ─▶ sender in that set? ─▶ checks per message type
 """
 
 from collections.abc import Hashable, Sequence
@@ -30,12 +30,12 @@ from zarathustra.runtime.rate_limits.per_block import PerBlockLimiter
 from zarathustra.runtime.records import read_message
 from zarathustra.signing.ecdsa import recover_address
 
-# An honest operator sends one vote for each attempt at a task, and perhaps a proposal. This many different records
-# count for the task alone: after an outage, it may vote on any number of tasks in one block. What comes beyond them, or
-# again, has one share for all tasks: else useless votes on many tasks would keep the aggregator busy. And anyone can
-# repeat an operator's votes: they must not take the place of its next one.
+# Distinct records per sender, task and block. An honest operator sends one vote per attempt and perhaps a proposal, but
+# after an outage it may vote on any number of tasks in one block. Further records and duplicates count against a single
+# limit for all tasks, so that useless votes on many tasks cannot keep the aggregator busy. Keeping duplicates apart
+# also stops anyone from crowding out an operator's next vote by replaying its earlier ones.
 MAX_ON_TASK: Final = 8
-MAX_RECORD_BYTES: Final = 16_384  # honest ones have 500; while our node is behind, a thousand of anybody's wait
+MAX_RECORD_BYTES: Final = 16_384  # honest records have 500; up to a thousand unverified ones may be deferred
 
 ALLOWED = {
     Topic.EVALUATIONS: (EvaluationProposed,),
@@ -45,7 +45,7 @@ ALLOWED = {
 
 @dataclass(frozen=True)
 class Tasks:
-    """Tasks with their operator sets, as our own node has them at its head."""
+    """Reads tasks and their operator sets at the head of our RPC node."""
 
     view: ChainView
     clock: BlockClock
@@ -64,18 +64,19 @@ class Tasks:
 
 @dataclass(frozen=True)
 class Intake:
-    """Reads records of `evaluations.v1` and `attestations.v1`."""
+    """Validates the records of `evaluations.v1` and `attestations.v1` for the aggregator."""
 
     tasks: Tasks
     seeds: SeedDeriver
     domain: Domain  # AttestationCenter's
     patience: EarlyRecordPolicy
-    shares: PerBlockLimiter = field(
-        default_factory=PerBlockLimiter
-    )  # of each sender: on each task, and beyond that on all
+    shares: PerBlockLimiter = field(default_factory=PerBlockLimiter)  # per sender and task, then per sender
 
     async def read(self, delivery: Delivery) -> Sequence[Change]:
-        """Return the current task, then the record's change. Raises Retry, or Invalid if the record must not count."""
+        """Validate a record, and return two changes: the task's current state, then the record's content.
+
+        Raises Retry on a temporary failure, and Invalid if the record must be ignored.
+        """
         if delivery.record.count_bytes() > MAX_RECORD_BYTES:
             raise Invalid(Reason.OVERSIZE, "record", limit=MAX_RECORD_BYTES)
         await self._check_claimed_sender(delivery)
@@ -102,16 +103,16 @@ class Intake:
         raise TypeError(f"no intake for {type(message).__name__}")
 
     def _find_share(self, sender: bytes | None, record: Record, head: BlockNumber) -> tuple[Hashable, Hashable]:
-        """Return the name of the share that a record of the sender takes, and as what it counts there."""
+        """Return the rate-limit key and item for a record: per task for the first few new ones, else per sender."""
         on_task, content = (sender, record.key), hash(record.value)
         is_new = self.shares.has_place(on_task, content, head, share=MAX_ON_TASK)
         return (on_task, content) if is_new else (sender, object())
 
     async def _check_claimed_sender(self, delivery: Delivery) -> None:
-        """Refuse a key in no set before its signature is verified or anything waits: anyone can send thousands."""
+        """Reject senders that are in no operator set before any costly check, because anyone can flood the topic."""
         claimed = delivery.record.headers.get(Header.OPERATOR)
         if claimed is None or await self.tasks.view.is_listed(OperatorId(claimed)):
-            return  # without the header, the envelope is refused at once
+            return  # a record without the header fails the envelope check
         if await self.patience.is_far_behind(delivery):
             raise TooEarly(Reason.UNKNOWN_OPERATOR, "our node may not have the sender's set yet")
         raise Invalid(Reason.UNKNOWN_OPERATOR, "sender is in no current operator set")
@@ -155,4 +156,4 @@ class Intake:
 
 def _check_sender(sender: OperatorId, named: OperatorId) -> None:
     if sender != named:
-        raise Invalid(Reason.BAD_ENVELOPE, "message names another operator than its sender", named=named.hex())
+        raise Invalid(Reason.BAD_ENVELOPE, "message and envelope name different operators", named=named.hex())

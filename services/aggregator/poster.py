@@ -1,18 +1,17 @@
-"""Posts certificates: waits for the operator's turn, sends one transaction and reports its result.
+"""Posts certificates on chain: waits for the operator's turn, sends the transaction and publishes the result.
 
     CertificateIssued
       │ ours? ───────────────────────────── no ─▶ nothing
-      │ does the task still take it? ────── no ─▶ our transaction on chain? ─▶ CertificatePosted, otherwise nothing
+      │ does the task still accept it? ──── no ─▶ our transaction on chain? ─▶ CertificatePosted, otherwise nothing
       │ our turn, or waited long enough? ── no ─▶ at the next block: read the task again
       ▼
     submitTask ─▶ accepted: CertificatePosted
-               ╰▶ refused: TaskStalled, unless the task no longer takes the certificate (as above)
+               ╰▶ reverted: TaskStalled, unless the task no longer accepts the certificate (as above)
 
-Certificates that are due in the same moment share a transaction (`chain.sending.shared`).
+Certificates that are due at the same time share a transaction (`chain.sending.shared`).
 
-The poster needs no stored state: the contract takes a certificate at most once, and the poster reads the task again
-before it posts. If it stops after its transaction was mined and before CertificatePosted, the next start finds the
-transaction on chain and reports it.
+The poster stores no state: the contract accepts a certificate at most once, and the task is reread before each post. If
+the service stops between a mined transaction and its CertificatePosted, the next start finds and reports it.
 """
 
 import asyncio
@@ -37,12 +36,12 @@ from zarathustra.runtime.records import EnvelopeSigner, GetTimeMs, build_record,
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
-MAX_MET: Final = 10_000  # anyone can send our old records again
+MAX_MET: Final = 10_000  # bounded, because anyone can replay our old records
 
 
 @dataclass(frozen=True)
 class PosterPorts:
-    """The adapters that the poster uses. `sender` must be the only user of its key's nonces."""
+    """The dependencies of a `Poster`. `sender` must be the only user of its key's nonces."""
 
     reader: TaskReader
     sender: TaskSender
@@ -56,7 +55,7 @@ FileConflict = Callable[[ConflictFound], Awaitable[None]]
 
 
 class Poster:
-    """Posts the certificates of our own aggregator only, because it has verified them."""
+    """Posts certificates on chain. It handles only those that our own aggregator issued, and therefore verified."""
 
     def __init__(
         self, ports: PosterPorts, metrics: Metrics, *, takeover_blocks: int, file_conflict: FileConflict
@@ -64,19 +63,19 @@ class Poster:
         self._ports = ports
         self._file_conflict = file_conflict
         self._takeover_blocks = takeover_blocks
-        self._met = BoundedDict[Hashable, tuple[object, BlockNumber | None]](
+        self._seen = BoundedDict[Hashable, tuple[object, BlockNumber | None]](
             MAX_MET
-        )  # where it came, and when it ended
+        )  # its Kafka position, and the block at which handling ended
         self._log = get_logger(component="poster")
         self._posts = metrics.counter(
-            "posts", "Certificates by how posting them ended: `posted`, `not_needed` or a reason", ["ending"]
+            "posts", "Certificate posts by result: `posted`, `not_needed` or a reason", ["ending"]
         )
-        self._gas = metrics.counter("gas_units", "Gas used by posts")
+        self._gas = metrics.counter("gas_units", "Gas used for posting certificates")
 
     async def on_certificate(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `certificates.v1`. Return once the certificate is posted, refused or no longer needed.
+        """Handle a record of `certificates.v1`, and return once the certificate is posted, rejected or unnecessary.
 
-        Conflicts that we found are filed here too, because the posts use the same key.
+        Our conflict proofs are submitted from here too, because they use the same key.
         """
         if delivery.record.headers.get(Header.OPERATOR) != self._ports.signer.operator_id:
             return ()
@@ -86,19 +85,19 @@ class Poster:
         name, place = _name_of(message), (delivery.partition, delivery.offset)
         if self._is_copy(name, place):
             return ()
-        self._met[name] = place, None
+        self._seen[name] = place, None
         try:
             return await self._handle(message)
         finally:
-            self._met[name] = place, self._ports.clock.head
+            self._seen[name] = place, self._ports.clock.head
 
     def _is_copy(self, name: Hashable, place: object) -> bool:
-        """Return whether another record of the same is being handled, or was lately.
+        """Return whether a duplicate of this message is being handled, or was handled recently.
 
-        Else copies of one certificate that waits for its turn could take all places, and the others would wait, too.
+        Otherwise replayed copies of a waiting certificate could fill all in-flight slots and block the others.
         """
-        met_place, ended = self._met.get(name, (place, None))
-        return place != met_place and (ended is None or self._ports.clock.head < ended + self._takeover_blocks)
+        seen_place, ended = self._seen.get(name, (place, None))
+        return place != seen_place and (ended is None or self._ports.clock.head < ended + self._takeover_blocks)
 
     async def _handle(self, message: CertificateIssued | ConflictFound) -> Sequence[Record]:
         if isinstance(message, ConflictFound):
@@ -108,7 +107,9 @@ class Poster:
         return await self._report_earlier(message) if task is None else await self._post(message, task)
 
     async def _wait_for_turn(self, certificate: CertificateIssued) -> Task | None:
-        """Return the task when it is time to post; None when it no longer takes the certificate."""
+        """Wait for our turn or the takeover delay, and return the task, or None if it no longer accepts the
+        certificate.
+        """
         clock = self._ports.clock
         head = first = await clock.wait_for(0)
         while True:
@@ -145,7 +146,10 @@ class Poster:
         return [self._report(certificate, receipt)]
 
     async def _fetch_slot(self, task: Task) -> Slot:
-        """Return the slot of the sending address, which may post only for tasks whose set holds it."""
+        """Return our slot in the task's operator set.
+
+        Raises Invalid if we are not a member, as only members may post.
+        """
         operators = await self._ports.reader.fetch_operator_set(task.set_version)
         operator = operators.find(self._ports.sender.operator_id)
         if operator is None:
@@ -153,9 +157,9 @@ class Poster:
         return operator.slot
 
     async def _report_earlier(self, certificate: CertificateIssued) -> Sequence[Record]:
-        """Report our own transaction if it was mined, because its report may be missing. Otherwise return nothing.
+        """Publish CertificatePosted if we already posted this certificate, in case a crash lost that report.
 
-        The same transaction gives the same record id, so a repeated report is one record.
+        The record id depends only on the transaction, so a repeated report is recognized as a duplicate.
         """
         task = await self._ports.reader.fetch_task(certificate.proposal.evaluation.task_id)
         posting = await self._ports.reader.fetch_posting(task, _vote_of(certificate))

@@ -1,4 +1,4 @@
-"""Tracks the fold's fetched records, so that no offset is committed past a record that was not folded."""
+"""Tracks the aggregator's fetched records, so that no offset is committed past an unprocessed one."""
 
 from collections import defaultdict
 from collections.abc import Awaitable, Callable, Sequence
@@ -11,8 +11,8 @@ Acknowledge = Callable[[], Awaitable[object]]
 class Progress:
     """The records fetched since the last rebalance that are not acknowledged yet.
 
-    A record is noted when the Kafka client returns it, before Faust sees it. If it is put aside or lost on its way to
-    the fold, it counts as lag and holds back the acknowledgements behind it.
+    A record is registered when the Kafka client returns it, before Faust sees it. If it is then deferred or lost, it
+    counts as lag and holds back the acknowledgements of later records.
     """
 
     def __init__(self) -> None:
@@ -20,17 +20,20 @@ class Progress:
         self._folded = defaultdict[Partition, dict[int, Acknowledge]](dict)
 
     def note_fetched(self, partition: Partition, offsets: Sequence[int]) -> None:
-        """Note one fetch. After a seek back, it replaces what was noted from its first offset on."""
+        """Register the offsets of one fetch. After a rewind, they replace all entries from the first offset on."""
         first = offsets[0]
         self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset < first} | {*offsets}
         self._folded[partition] = {offset: ack for offset, ack in self._folded[partition].items() if offset < first}
 
     def note_delivered(self, partition: Partition, offset: int) -> None:
-        """Note that the fold begins a record, perhaps for the second time."""
+        """Register that processing of a record has started, possibly for the second time."""
         self._unfolded[partition].add(offset)
 
     def note_folded(self, partition: Partition, offset: int, acknowledge: Acknowledge) -> None:
-        """Note that a record is folded. One that was begun before `clear` does not count: it will come again."""
+        """Mark a record as processed.
+
+        One that started before `clear` is ignored, because it will be delivered again.
+        """
         if offset in self._unfolded[partition]:
             self._unfolded[partition].remove(offset)
             self._folded[partition][offset] = acknowledge
@@ -40,7 +43,7 @@ class Progress:
         self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset >= committed}
 
     def take_acknowledgements(self) -> list[Acknowledge]:
-        """Remove and return those of the folded records that have no unfolded record before them."""
+        """Remove and return the acknowledgements of processed records that have no unprocessed record before them."""
         taken: list[Acknowledge] = []
         for partition, folded in self._folded.items():
             limit = min(self._unfolded[partition], default=float("inf"))

@@ -10,17 +10,15 @@ from zarathustra.runtime.settings import setting
 
 @dataclass(frozen=True, kw_only=True)
 class Settings(OperatorSettings):
-    data_dir: Path = setting("local copy of the table; losing it costs a recovery from the changelog, nothing else")
-    takeover_blocks: int = setting("after how many blocks a certificate is posted out of turn", default=10)
+    data_dir: Path = setting("folder for the local state table; if lost, it is recovered from the changelog topic")
+    takeover_blocks: int = setting("blocks to wait before posting a certificate out of turn", default=10)
     collect_blocks: int = setting(
-        "how many blocks to wait for more votes beyond the quorum", default=Rules.collect_blocks
+        "blocks to wait for more votes after reaching the quorum", default=Rules.collect_blocks
     )
     reissue_blocks: int = setting(
-        "after how many blocks an open task's certificate is issued again", default=Rules.reissue_blocks
+        "blocks after which a certificate is reissued if its task is still open", default=Rules.reissue_blocks
     )
-    forget_blocks: int = setting(
-        "after how many blocks the state of a final task is dropped", default=Rules.forget_blocks
-    )
+    forget_blocks: int = setting("blocks for which the state of a final task is kept", default=Rules.forget_blocks)
     http_listen: str = setting("address of `/livez`, `/readyz` and `/metrics`", default="127.0.0.1:9103")
     node_api_listen: str = setting("address of EigenLayer's AVS Node API", default="127.0.0.1:9113")
 

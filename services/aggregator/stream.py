@@ -1,14 +1,15 @@
-"""The fold on Faust: its table, changelog and recovery.
+"""Runs the aggregator's loop as a Faust stream processor, with a RocksDB table and a changelog for recovery.
 
     evaluations.v1 ─┐                                             ┌─▶ certificates.v1, dead letters (awaited)
                     ├─▶ one agent, one record at a time ─▶ fold ──┤
     attestations.v1 ┘                 (timer: every block)        └─▶ every 15 s: table ─▶ changelog ─▶ acknowledge
 
-Properties of Faust, and how this module handles them:
-- Faust can skip records in a rebalance. `faust_fixes` prevents that, and `Progress` acknowledges nothing behind one.
+This module works around several properties of Faust:
+
+- Faust can skip records in a rebalance. `faust_fixes` prevents that, and `Progress` never acknowledges past a gap.
 - Faust acknowledges a record even if its agent fails or is cancelled. Here acknowledgements are manual, and a failure
   stops the service with the record unacknowledged.
-- Faust writes its table only while an event is current. The timer sets a substitute event of the task's partition.
+- Faust writes to a table only while an event is current. The timer sets a dummy event on the task's partition.
 - Faust commits the offset after it flushes the changelog. Our outputs are sent before that.
 """
 
@@ -61,11 +62,11 @@ from zarathustra.wire.aggregation import decode_state, encode_state
 
 SOURCES: Final = (Topic.EVALUATIONS, Topic.ATTESTATIONS)
 BUFFERED_RECORDS: Final = 256  # read ahead; a record is below 1 KB
-# Each save writes the whole state of a task with new votes: saved rarely, the votes of minutes cost little. A crash
-# repeats the fold of so many seconds; the outputs are the same bytes.
+# Each save writes the whole state of every changed task, so saving rarely is much cheaper. After a crash, up to this
+# many seconds of records are processed again, with identical outputs.
 SAVE_SECONDS: Final = 15.0
 COMMIT_SECONDS: Final = 1.0
-SESSION_SECONDS: Final = 10.0  # as in the other services: a killed aggregator's successor waits so long (Faust: 60)
+SESSION_SECONDS: Final = 10.0  # failover delay after a kill, as in the other services (Faust's default is 60)
 STOP_SECONDS: Final = 5.0  # shorter than the service's drain
 
 # Faust's defaults reserve 2 GiB of cache for each partition. Our states are few and small.
@@ -80,7 +81,11 @@ STORE_OPTIONS: Final = {
 
 @dataclass(frozen=True)
 class StreamSettings:
-    """`partitions`: of the source topics. A key must have the same partition in both of them and in the changelog."""
+    """Settings of the aggregator's Faust app.
+
+    `partitions` is that of the source topics. A key must map to the same partition in both of them and in the
+    changelog.
+    """
 
     access: BusAccess
     operator: OperatorId
@@ -91,7 +96,7 @@ class StreamSettings:
 
 
 class FaustFold:
-    """One operator's fold. Run it once. Only one fold at a time may use a data directory."""
+    """The aggregator's Faust stream processor. It runs once, and needs exclusive use of its data directory."""
 
     def __init__(
         self,
@@ -102,7 +107,7 @@ class FaustFold:
         *,
         app_class: type[faust.App] = faust.App,
     ) -> None:
-        """`app_class`: Faust, or one that needs no Kafka."""
+        """Build the Faust app. Tests can pass an `app_class` that needs no Kafka."""
         self.app = _build_app(settings, app_class)
         self._progress = Progress()
         cast(Any, self.app.transport).Consumer = partial(GuardedConsumer, progress=self._progress)
@@ -121,11 +126,13 @@ class FaustFold:
         self.app.on_partitions_revoked.connect(self._on_revoke)
         self.app.on_partitions_assigned.connect(self._on_assigned)
         self._membership = Membership()
-        self._has_tried = False  # to fold a record, since the last `check_progress`
-        self._lag = metrics.gauge("fold_lag_records", "Records that are not folded yet", ["topic", "partition"])
+        self._has_tried = False  # whether a record was attempted since the last `check_progress`
+        self._lag = metrics.gauge(
+            "fold_lag_records", "Records that the aggregator has not processed yet", ["topic", "partition"]
+        )
 
     async def run(self, clock: BlockClock, stop: asyncio.Event) -> None:
-        """Fold until stopped. Raises the error that broke the fold, and leaves that record unacknowledged."""
+        """Process records until stopped. A fatal error is raised, and leaves its record unacknowledged."""
         jobs = [
             asyncio.create_task(_wait(stop), name="end"),
             asyncio.create_task(self._run_timer(clock), name="timer"),
@@ -151,7 +158,7 @@ class FaustFold:
         stores = self._table.list_stores()
         try:
             async with asyncio.timeout(STOP_SECONDS):
-                await self.app.producer.flush()  # otherwise late answers for the changelog open the store again
+                await self.app.producer.flush()  # or late changelog acknowledgements would reopen the store
                 await self.app.stop()
         except TimeoutError:
             self._log.warning("Fold not stopped in time", seconds=STOP_SECONDS)
@@ -159,9 +166,9 @@ class FaustFold:
             store.close()  # Faust leaves this, and the unlocking of the files, to the garbage collector
 
     def _drop_bad_table(self) -> None:
-        """Delete the local table if that is why Faust ended: the next start recovers it, and would fail as this one.
+        """Delete the local table if it made Faust crash, so that the next start recovers it from the changelog.
 
-        Its files are damaged, or ahead of the changelog: that was made anew, or lost its end with a broker.
+        The table may be corrupt, or ahead of a changelog that was recreated or truncated.
         """
         reason = self.app.crash_reason
         if isinstance(reason, ConsistencyError) or str(reason).startswith("Corruption:"):
@@ -170,14 +177,14 @@ class FaustFold:
 
     @property
     def is_recovered(self) -> bool:
-        """Whether the table is complete and records flow."""
+        """Whether table recovery is complete and records are being processed."""
         is_complete = self._tables.recovery.completed.is_set()
         return bool(self.app.started and is_complete and not self.app.rebalancing)
 
     async def check_progress(self) -> bool:
-        """Update the lag metric. Return False if the fold is recovering, or has tried none of the records that wait.
+        """Update the lag metric, and return False if the table is recovering or no waiting record was attempted.
 
-        Waiting for the brokers or for our node counts as progress, because a restart would not help.
+        Waiting for Kafka or the RPC node counts as progress, because a restart would not help.
         """
         if not self.is_recovered:
             return False
@@ -192,14 +199,14 @@ class FaustFold:
         return has_tried or sum(lags.values()) <= len(self._loop.list_early())
 
     async def _fetch_lags(self) -> dict[Partition, int]:
-        """Ask the brokers where the partitions end: the client's own numbers stand still if it stops fetching."""
+        """Compute the lag from the brokers' end offsets, since the client's own numbers freeze if it stops fetching."""
         consumer = self.app.consumer
         ends = await consumer.highwaters(*(tp for tp in consumer.assignment() if tp.topic in self._sources))
         unfetched = {Partition(*tp): max(0, end - (await consumer.position(tp) or 0)) for tp, end in ends.items()}
         return {partition: count + self._progress.count_unfolded(partition) for partition, count in unfetched.items()}
 
     async def _fold(self, stream: Any) -> None:
-        """Handle records. Must never end: Faust would acknowledge the failed record and start the agent again."""
+        """The Faust agent. It must never return, or Faust would acknowledge the failed record and restart it."""
         async for event in stream.noack().events():
             try:
                 delivery = _to_delivery(event.message)
@@ -220,25 +227,25 @@ class FaustFold:
     async def _save(self) -> None:
         """Store the changed states, then acknowledge the records that changed them."""
         if self.is_recovered:
-            with suppress(Retry):  # the client does not know the partitions at the moment
+            with suppress(Retry):  # the client has no partition metadata at the moment
                 self._states.save()
                 for acknowledge in self._progress.take_acknowledgements():
                     await acknowledge()
 
     async def _on_revoke(self, *_: object, **__: object) -> None:
-        """Forget what is not stored: whoever owns the partitions next gets its records again."""
+        """Discard unsaved state on a rebalance. The partitions' next owner gets the records again."""
         self._loop.forget_early()
         self._states.forget_changes()
         self._progress.clear()
 
     async def _on_assigned(self, _app: object, /, *assigned: Any, **_: object) -> None:
-        """Do as the other services do when two replicas have one KAFKA_INSTANCE_ID."""
+        """Fall back to dynamic group membership if another replica has the same KAFKA_INSTANCE_ID."""
         await self._membership.on_partitions_assigned(*assigned)
         if self._membership.is_contested:
             give_up_instance_id(cast(Any, self.app.consumer)._thread._consumer, self.app.conf.id)
 
     async def _intake(self, delivery: Delivery) -> Sequence[Change]:
-        """Refuse a record that is not on its key's partition: its task's state is on another one."""
+        """Validate a record, first rejecting it if it is on a different partition than its task's state."""
         self._has_tried = True
         expected = self._table.partition_of(delivery.record.topic, delivery.record.key)
         if delivery.partition != expected:
@@ -348,7 +355,7 @@ def _build_app(settings: StreamSettings, app_class: type[faust.App]) -> faust.Ap
 
 
 def _build_credentials(access: BusAccess) -> Any:
-    """Return the client's login as Faust takes it; None for a plain connection."""
+    """Convert our Kafka credentials to Faust's, or return None for a plaintext connection."""
     context = build_ssl_context(access)
     if access.token_file is not None:
         return faust.OAuthCredentials(oauth_cb=TokenFile(access.token_file), ssl_context=context)
@@ -368,7 +375,7 @@ async def _raise_first(failures: asyncio.Queue[Exception]) -> None:
 
 
 def _to_delivery(message: Message) -> Delivery:
-    """Convert a message. Null keys, values and headers become empty, which the decoder refuses."""
+    """Convert a Faust message to a `Delivery`. Null keys, values and headers become empty bytes."""
     headers: Any = message.headers or ()
     record = Record(
         topic=message.topic,

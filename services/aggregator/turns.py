@@ -1,4 +1,4 @@
-"""Whose turn it is to send a transaction: aggregators share the work, and only one of them pays for it."""
+"""Checks whose turn it is to send a transaction, so that only one aggregator pays for it."""
 
 import asyncio
 
@@ -8,7 +8,7 @@ from zarathustra.core.types import BlockNumber, OperatorId
 
 
 async def is_turn_of(operator: OperatorId, reader: TaskReader, task: Task, head: BlockNumber) -> bool:
-    """Return whether a transaction in the next block, the earliest possible one, is in the operator's turn."""
+    """Return whether the next block falls in the operator's turn to post."""
     operators, turn_blocks = await asyncio.gather(
         reader.fetch_operator_set(task.set_version), reader.fetch_turn_blocks()
     )

@@ -1,4 +1,4 @@
-"""Joins the aggregator's parts: the fold on Faust, and the poster on the map loop."""
+"""Builds and starts the aggregator service: the Faust stream processor and the certificate poster."""
 
 import asyncio
 from contextlib import AsyncExitStack
@@ -33,15 +33,15 @@ from zarathustra.signing.bls import BlsBackend
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.signer import EcdsaSigner
 
-POSTER = "poster"  # a separate consumer group: the poster waits for blocks, and the fold must not
+POSTER = "poster"  # a separate consumer group, because the poster waits for blocks and aggregation must not
 READINESS_POLL_S = 0.5
 PROGRESS_POLL_S = 5.0
-# The next start finds on chain a transaction that was in flight when the service stopped.
+# A short drain is enough: the next start finds a pending transaction on chain.
 DRAIN_SECONDS = 3.0
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the aggregator until it is stopped."""
     async with AsyncExitStack() as stack:
         chain = await stack.enter_async_context(open_chain(settings, runtime))
         key = load_operator_key(settings)
@@ -81,9 +81,9 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 async def prepare_topics(access: BusAccess, operator: OperatorId) -> int:
-    """Create the changelog unless it exists, and return the number of partitions that it shares with its sources.
+    """Create the changelog topic if it is missing, and return the partition count that it shares with its sources.
 
-    Raises Invalid(BAD_SETTING) as `check_topics`, which Faust does not ask: it would read nothing, and seem well.
+    Raises Invalid(BAD_SETTING) as `check_topics`. Faust does not check topics: it would read nothing and look healthy.
     """
     await check_topics(access, [*SOURCES, group_topics(group_name(SERVICE, operator)).dead_letters])
     layout = await fetch_layout(access, Topic.ATTESTATIONS)
@@ -94,7 +94,7 @@ async def prepare_topics(access: BusAccess, operator: OperatorId) -> int:
 def build_fold_ports(
     chain: OperatorChain, bus: Bus, signer: EcdsaSigner, backend: BlsBackend, runtime: Runtime
 ) -> FoldPorts:
-    """Build the functions that the fold uses."""
+    """Build the dependencies of the aggregator's `FoldLoop`."""
     seeds = SeedDeriver(reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=1)
     moves = TaskUpdates(ChainUpdatesReader(chain.rpc, chain.deployment), chain.clock)
     view = ChainView(chain.reader, chain.clock, seeds, moves)
@@ -112,7 +112,7 @@ def build_fold_ports(
 
 
 def build_poster(settings: Settings, runtime: Runtime, chain: OperatorChain, bus: Bus, key: EcdsaSecretKey) -> Job:
-    """Build the poster's job. One replica posts at a time: nothing else may use the operator key's nonces."""
+    """Build the job that posts certificates. Only the leader runs it, because replicas share the key's nonces."""
     sender = build_task_sender(chain, key, bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds)
     filer = ConflictFiler(
         FilerPorts(chain.reader, sender, chain.clock, chain.deployment),
@@ -154,7 +154,7 @@ async def note_recovery(fold: FaustFold, runtime: Runtime) -> None:
 
 
 async def watch_progress(fold: FaustFold, runtime: Runtime) -> None:
-    """Update the fold's lag until stopped. The service is not live if the fold makes no progress for minutes."""
+    """Update the lag metric until stopped. The liveness check fails if aggregation makes no progress for minutes."""
 
     async def keep_checking() -> None:
         runtime.note_turn("fold")

@@ -1,1 +1,1 @@
-"""Drop box: takes parameters from contributors who have no IPFS node, and keeps what they reveal."""
+"""Upload service: accepts models from contributors who have no IPFS node, and pins those that are revealed."""

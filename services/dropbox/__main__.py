@@ -1,4 +1,4 @@
-"""`python -m services.dropbox`."""
+"""Entry point of the upload service: `python -m services.dropbox`."""
 
 from services.dropbox.settings import Settings
 from services.dropbox.wiring import start

@@ -1,4 +1,4 @@
-"""What the upload service reads about competitions: the released test set's CID, and whose turn it is."""
+"""Competition lookups for the upload service: the released test set's CID, and the claimant whose turn it is."""
 
 from collections.abc import Mapping
 
@@ -20,7 +20,7 @@ from zarathustra.store.port import ArtefactReader
 
 
 class Competitions:
-    """Reads the head of the chain. All methods raise Retry when no node answers."""
+    """Reads competitions at the chain head for the upload service. All methods raise Retry if no node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment, artefacts: ArtefactReader) -> None:
         self._holdout = HoldoutReader(rpc, deployment)
@@ -38,7 +38,7 @@ class Competitions:
         return find_test_set_cid(evaluator, competition.data)
 
     def name_pin_end(self, project: Project) -> PinEnd:
-        """Return until when a project's test set is pinned: as long as its revealed models."""
+        """Return the expiry of a test set's pin, which is the same as for the project's revealed models."""
         return name_end(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:

@@ -1,15 +1,15 @@
-"""The upload service's routes.
+"""The upload service's HTTP routes.
 
-    GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that length would be taken now
+    GET  /v1/projects/{project}?bytes={n}     200 {"max_bytes": …} if a file of that size would be accepted now
     POST /v1/projects/{project}/submissions   201 {"cid": "…"}; the body is the safetensors file
     POST /v1/projects/{project}/test-set      201 {"cid": "…"}; the body is a competition's released test set
     POST /v1/projects/{project}/metadata      201 {"cid": "…"}; the body is a new metadata file
 
 In a competition, the claimant whose turn it is may add `?cid=…&salt=0x…` to any of them. If the two open its
-commitment, limits that other people can exhaust do not apply to it.
+commitment, it is exempt from the limits that other people can exhaust.
 
-A body waits in a temporary file, so a slow client holds no memory. One file at a time is then read and checked as
-operators check it. Of what is refused, nothing stays.
+Bodies are buffered in temporary files, so slow clients hold no memory. Files are then validated one at a time, in the
+same way as operators do. Rejected files are not kept.
 """
 
 import asyncio
@@ -50,13 +50,13 @@ from zarathustra.store.port import ArtefactReader, ArtefactWriter
 from zarathustra.store.unixfs import compute_cid
 from zarathustra.telemetry.metrics import Metrics
 
-MAX_ARRIVING: Final = 32  # bodies at one time; stops slow clients from filling the disk with temporary files
-MAX_OF_CLIENT: Final = 8  # of these; stops one slow client from keeping everybody else's out
-MAX_RESERVED: Final = 16  # further bodies of claimants in turn; slow clients must not cost them their bonds
-BYTES_PER_SECOND: Final = 1 << 18  # 2 Mbit/s: contributors send from their homes
+MAX_ARRIVING: Final = 32  # concurrent uploads; stops slow clients from filling the disk with temporary files
+MAX_OF_CLIENT: Final = 8  # concurrent uploads per client; stops one slow client from blocking the others
+MAX_RESERVED: Final = 16  # extra slots for claimants, so that slow clients cannot cost them their bonds
+BYTES_PER_SECOND: Final = 1 << 18  # 2 Mbit/s, to allow for home connections
 PIECE_BYTES: Final = 1 << 18
 API: Final = "/v1/"
-MAX_DIGITS: Final = 13  # Python takes long to read a number of many digits
+MAX_DIGITS: Final = 13  # parsing a very long integer is slow
 
 FetchProject = Callable[[ProjectId], Awaitable[Project]]
 """Return a project as the chain has it. Raises Invalid(REVERTED) when there is none."""
@@ -64,7 +64,7 @@ FetchProject = Callable[[ProjectId], Awaitable[Project]]
 
 @dataclass(frozen=True)
 class Quotas:
-    """What each address may ask and bring, and what is kept for each project."""
+    """The upload service's rate limits: requests and bytes per IP address, and stored bytes per project."""
 
     requests: RateLimiter
     address_bytes: RateLimiter
@@ -74,7 +74,7 @@ class Quotas:
 
 @dataclass(frozen=True)
 class Caller:
-    """Who sent a request, and for which project. `model_in_turn` is set if it proved that it is its turn."""
+    """The client and project of an upload request. `model_in_turn` is set if it proved to be the current claimant."""
 
     client: str
     project_id: ProjectId
@@ -83,7 +83,7 @@ class Caller:
 
 
 class DropBox:
-    """Takes models and test sets for the projects of `owners`, or for all projects if that is empty."""
+    """The upload service's request handlers. It serves the projects of `owners`, or all projects if that is empty."""
 
     def __init__(
         self,
@@ -103,11 +103,11 @@ class DropBox:
         self._owners = owners
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
         self._reserved = asyncio.Semaphore(MAX_RESERVED)
-        self._places = ConcurrencyLimiter(MAX_OF_CLIENT)
-        self._checking = asyncio.Lock()  # a file can have 288 MiB, and only one is in memory
+        self._client_slots = ConcurrencyLimiter(MAX_OF_CLIENT)
+        self._checking = asyncio.Lock()  # a file can be 288 MiB, so only one is in memory at a time
 
     def build_routes(self) -> list[web.RouteDef]:
-        """Build the routes."""
+        """Return the aiohttp routes of the upload API."""
         project = "/v1/projects/{project}"
         return [
             web.get(project, self.on_project),
@@ -117,7 +117,7 @@ class DropBox:
         ]
 
     async def on_project(self, request: web.Request) -> web.Response:
-        """Say how large a file may be: who asks before paying learns whether the project is served and has room."""
+        """Tell a client, before it pays a bond, whether an upload would be accepted and what the size limit is."""
         caller = await self._admit(request)
         max_bytes = compute_max_parameters_bytes(await self._fetch_architecture(caller.project))
         length = validate_length(parse_length(request), max_bytes)
@@ -128,7 +128,7 @@ class DropBox:
         return web.json_response({"max_bytes": max_bytes})
 
     async def on_submission(self, request: web.Request) -> web.Response:
-        """Take one model. It is not pinned: the store forgets it unless it is revealed (`pinning`)."""
+        """Validate and store an uploaded model. It is garbage-collected unless it is revealed (see `pinning`)."""
         caller = await self._admit(request)
         architecture = await self._fetch_architecture(caller.project)
         length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
@@ -140,10 +140,10 @@ class DropBox:
         return web.json_response({"cid": cid}, status=201)
 
     async def on_test_set(self, request: web.Request) -> web.Response:
-        """Take and pin a released test set. A project has only one, so the project's quota does not apply."""
+        """Store and pin a released test set. A project has only one, so the project's quota does not apply."""
         caller = await self._admit(request)
         if self._competitions is None:
-            raise Invalid(Reason.NOT_FOUND, "this service does not take test sets")
+            raise Invalid(Reason.NOT_FOUND, "this service does not accept test sets")
         cid = await self._competitions.fetch_test_set_cid(caller.project_id, caller.project)
         length = validate_length(request.content_length, MAX_DATA_BYTES, name="test sets")
         async with self._receive(request, caller, length) as content:
@@ -153,7 +153,7 @@ class DropBox:
         return web.json_response({"cid": cid}, status=201)
 
     async def on_metadata(self, request: web.Request) -> web.Response:
-        """Take a metadata file from an owner who has no IPFS node at hand. It is pinned once the chain names it."""
+        """Validate and store a project's new metadata file. It is pinned once its CID is set on chain."""
         caller = await self._admit(request)
         length = validate_length(request.content_length, MAX_METADATA_BYTES, name="metadata files")
         async with self._receive(request, caller, length) as content:
@@ -162,7 +162,7 @@ class DropBox:
         return web.json_response({"cid": cid}, status=201)
 
     async def _admit(self, request: web.Request) -> Caller:
-        """Count a request, and find what it is about. Raises Invalid(NOT_FOUND) unless the project is served."""
+        """Rate-limit a request and look up its project. Raises Invalid(NOT_FOUND) unless the project is served here."""
         client = name_client(request, self._quotas.address_header)
         self._quotas.requests.take(client)
         project_id = parse_project_id(request)
@@ -171,7 +171,7 @@ class DropBox:
         except Invalid as error:
             raise Invalid(Reason.NOT_FOUND, "there is no such project", project_id=project_id) from error
         if self._owners and project.owner not in self._owners:
-            raise Invalid(Reason.NOT_FOUND, "this drop box does not serve the project", project_id=project_id)
+            raise Invalid(Reason.NOT_FOUND, "this upload service does not serve the project", project_id=project_id)
         model = await self._competitions.find_model_in_turn(project_id, request.query) if self._competitions else None
         return Caller(client, project_id, project, model)
 
@@ -181,13 +181,13 @@ class DropBox:
 
     @asynccontextmanager
     async def _receive(self, request: web.Request, caller: Caller, length: int) -> AsyncIterator[bytes]:
-        """Buffer a body on disk, then give it to the block. Only one such block runs at a time."""
+        """Buffer a request body on disk, then yield its bytes. Only one body is in memory at a time."""
         is_reserved = caller.model_in_turn is not None and self._arriving.locked()
         slots = self._reserved if is_reserved else self._arriving
-        with self._places.hold(caller.client), noticing_no_room(), TemporaryFile() as file:
+        with self._client_slots.hold(caller.client), noticing_no_room(), TemporaryFile() as file:
             self._quotas.address_bytes.validate(caller.client, length)
             if slots.locked():
-                raise Retry(Reason.TOO_MANY_REQUESTS, "too many files arrive now")
+                raise Retry(Reason.TOO_MANY_REQUESTS, "too many uploads are in progress")
             async with slots:
                 await receive(request, file, length, partial(self._quotas.address_bytes.take, caller.client))
                 async with self._checking:
@@ -199,25 +199,25 @@ class DropBox:
             await self._writer.pin(cid, end=end)  # succeeds if the store has the file, even when it is full
         except Retry:
             await self._writer.validate_room(len(content), is_pinned=True)
-            await self._writer.add(content, is_pinned=False)  # a pin made here would have no end
+            await self._writer.add(content, is_pinned=False)  # a pin made here would never expire
             await self._writer.pin(cid, end=end)
 
 
 def parse_project_id(request: web.Request) -> ProjectId:
-    """Return the project that the path names. Raises Invalid(NOT_FOUND)."""
+    """Parse the project id in the request path. Raises Invalid(NOT_FOUND) if it is malformed."""
     text = request.match_info["project"]
     if not is_number(text) or int(text) > MAX_PROJECT:
-        raise Invalid(Reason.NOT_FOUND, "a project is a number")
+        raise Invalid(Reason.NOT_FOUND, "the project id must be a number")
     return ProjectId(int(text))
 
 
 def is_number(text: str) -> bool:
-    """Return whether a client's text is a whole number, and short enough to be read."""
+    """Return whether a string is an unsigned integer that is short enough to parse safely."""
     return text.isascii() and text.isdigit() and len(text) <= MAX_DIGITS
 
 
 def parse_length(request: web.Request) -> int:
-    """Return the length that a question names; 0 without one. Raises Invalid(INCOMPLETE_REQUEST)."""
+    """Parse the `bytes` query parameter, which defaults to 0. Raises Invalid(INCOMPLETE_REQUEST) if malformed."""
     text = request.query.get("bytes", "0")
     if not is_number(text):
         raise Invalid(Reason.INCOMPLETE_REQUEST, "bytes is not a number")
@@ -225,18 +225,18 @@ def parse_length(request: web.Request) -> int:
 
 
 def validate_length(length: int | None, limit: int, *, name: str = "the architecture's parameters") -> int:
-    """Return a body's length before a byte of it is read. Raises Invalid(INCOMPLETE_REQUEST | OVERSIZE)."""
+    """Check and return a body's declared length. Raises Invalid if it is missing or exceeds `limit`."""
     if length is None:
-        raise Invalid(Reason.INCOMPLETE_REQUEST, "the request does not say its Content-Length")
+        raise Invalid(Reason.INCOMPLETE_REQUEST, "the request has no Content-Length")
     if length > limit:
         raise Invalid(Reason.OVERSIZE, f"{name} have at most {limit} bytes", length=length)
     return length
 
 
 async def receive(request: web.Request, file: IO[bytes], length: int, take: Callable[[int], None]) -> None:
-    """Write the body to `file`, and take what has come from the client's share: some only ask whether it may come.
+    """Stream a request body to `file`, charging the client's quota with `take` only for the bytes that arrive.
 
-    Raises Invalid: OVERSIZE when it unpacks to more than `length`, and as `take` and `iter_body`.
+    Raises Invalid(OVERSIZE) if the body decompresses to more than `length`, and what `take` and `iter_body` raise.
     """
     received = 0
     async for piece in iter_body(lambda: request.content.read(PIECE_BYTES), bytes_per_second=BYTES_PER_SECOND):
@@ -248,26 +248,26 @@ async def receive(request: web.Request, file: IO[bytes], length: int, take: Call
 
 
 def build_middleware(metrics: Metrics) -> Middleware:
-    """Build what tells clients why they are refused, and counts it; web pages may read the answers too."""
-    refusals = metrics.counter("refused_requests", "Requests of contributors that were refused.", ["reason"])
+    """Build the middleware that turns errors into RFC 9457 responses, counts them, and adds the CORS header."""
+    refusals = metrics.counter("refused_requests", "Rejected requests.", ["reason"])
 
     @web.middleware
-    async def tell_problems(request: web.Request, handler: Handler) -> web.StreamResponse:
+    async def handle_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
         try:
             response = await handler(request)
         except (Invalid, Retry) as error:
             refusals.labels(reason=error.reason.code).inc()
             status = find_status(error) if isinstance(error, Invalid) else 503
-            response = _refuse(describe_problem(error.reason, status, error.message))
+            response = _problem_response(describe_problem(error.reason, status, error.message))
         except web.HTTPException as error:
-            response = _refuse(describe_wrong_address(error, request.method))
+            response = _problem_response(describe_wrong_address(error, request.method))
             response.headers.update(list_allowed(error))
         if request.path.startswith(API):
-            response.headers["Access-Control-Allow-Origin"] = "*"  # a portal's page hands files in; nobody logs in here
+            response.headers["Access-Control-Allow-Origin"] = "*"  # portal pages upload here; there are no logins
         return response
 
-    return tell_problems
+    return handle_errors
 
 
-def _refuse(problem: Problem) -> web.Response:
+def _problem_response(problem: Problem) -> web.Response:
     return web.json_response(asdict(problem), status=problem.status, content_type=PROBLEM_TYPE)

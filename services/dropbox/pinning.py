@@ -1,6 +1,6 @@
-"""Pins revealed models until four weeks after their project's end, and the metadata that owners set for good.
+"""Pins revealed models until four weeks after their project ends, and project metadata permanently.
 
-Uploads that the chain never names are left to the store's garbage collection.
+Uploads whose CID never appears on chain are left to the store's garbage collection.
 """
 
 from collections.abc import Awaitable, Callable, Sequence
@@ -19,23 +19,24 @@ from zarathustra.store.cid import BlockId
 from zarathustra.store.pin_names import RELEASE_BLOCKS, name_end
 from zarathustra.store.port import ArtefactWriter
 
-POLL_SECONDS: Final = 5.0  # far less than an almost full store keeps what is not pinned
-LATE_BLOCKS: Final = 128  # a reveal may move to another block, and a file may come after its reveal
-# A store that is away for a moment answers like one that lacks the file. So what was missing is looked for again after
-# 1, 2, 4, … passes, for longer than a store keeps what is not pinned.
+POLL_SECONDS: Final = 5.0  # far shorter than an almost full store keeps unpinned files
+LATE_BLOCKS: Final = 128  # rescanned, as a reorg can move a reveal and an upload can follow its reveal
+# A briefly unavailable store looks like one that lacks the file. Missing files are therefore retried after 1, 2, 4, …
+# passes, for longer than a store keeps unpinned files.
 LAST_PASSES: Final = 1_024
-KEPT_BLOCKS: Final = 201_600  # four weeks at 12 s: by then the last entries are evaluated, and the owner has the best
+KEPT_BLOCKS: Final = 201_600  # four weeks of 12 s blocks: time to evaluate the last entries and download the winner
 
 FindReveals = Callable[[BlockNumber], Awaitable[Sequence[Seen]]]
 """Return the reveals and metadata changes from a block on. Raises Retry when no node answers."""
 
 FetchProject = Callable[[ProjectId], Awaitable[StoredProject]]
-# A model's project and CID: it may be in several projects, and is needed until the last one ends. Metadata has None.
+# A project and a model's CID. A model can be in several projects, and is kept until the last one ends. For metadata,
+# the project is None.
 Reveal = tuple[ProjectId | None, str]
 
 
 class NoSource:
-    """The drop box copies nothing from other nodes. Implements `port.BlockReader`."""
+    """A `port.BlockReader` that has no blocks, because the upload service never copies from other nodes."""
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
         """Raise Retry(UNAVAILABLE)."""
@@ -43,7 +44,7 @@ class NoSource:
 
 
 class Pinner:
-    """Reads the reveals of the whole chain once, then those of the last blocks again and again."""
+    """Pins uploaded files once their CIDs appear on chain. It scans the whole chain once, then only recent blocks."""
 
     def __init__(
         self,
@@ -57,7 +58,7 @@ class Pinner:
         probe_store: Callable[[], Awaitable[None]],
         first: BlockNumber,
     ) -> None:
-        """Start at block `first`. `probe_store` raises Retry unless the store answers."""
+        """Start scanning at block `first`. `probe_store` must raise Retry if the store is unreachable."""
         self._find_reveals = find_reveals
         self._writer = writer
         self._runtime = runtime
@@ -66,14 +67,16 @@ class Pinner:
         self._chain_id = chain_id
         self._probe_store = probe_store
         self._first = first
-        self._done: set[Reveal] = set()  # each of them cost a bond, or an owner's transaction
-        self._missing: dict[Reveal, int] = {}  # and the pass in which it was missed first
+        self._done: set[Reveal] = set()  # bounded, as each entry costs a bond or a transaction
+        self._missing: dict[Reveal, int] = {}  # with the pass in which each was first missing
         self._passes = 0
         self._next_release = BlockNumber(0)
-        self._pinned = runtime.metrics.counter("pinned_artefacts", "Revealed parameters that were pinned.")
+        self._pinned = runtime.metrics.counter(
+            "pinned_artefacts", "Revealed models and metadata files that were pinned."
+        )
 
     async def run(self) -> None:
-        """Pin until stopped: a job of the service."""
+        """Pin newly revealed files periodically until the service stops."""
         while not self._runtime.stop.is_set():
             self._runtime.note_turn("pins")
             try:
@@ -83,8 +86,11 @@ class Pinner:
             await pause(self._runtime.stop, POLL_SECONDS)
 
     async def pin_revealed(self) -> None:
-        """Pin what was revealed and is in the store. Raises Retry when the store or all chain nodes do not answer."""
-        await self._probe_store()  # else every file would seem to be missing
+        """Pin revealed files that are in the store, and release expired pins.
+
+        Raises Retry if store or chain is down.
+        """
+        await self._probe_store()  # otherwise every file would look missing
         head = await self._fetch_head()
         facts = [seen.fact for seen in await self._find_reveals(self._first)]
         revealed: list[Reveal] = [(None, fact.metadata_cid) for fact in facts if isinstance(fact, MetadataChanged)]
@@ -95,11 +101,12 @@ class Pinner:
                 await self._pin(reveal)
         self._first = BlockNumber(max(self._first, head - LATE_BLOCKS))
         if head >= self._next_release:
-            self._next_release = BlockNumber(head + RELEASE_BLOCKS)  # first: a store that refuses is not asked all day
+            # Set first, so that a failure is not retried constantly.
+            self._next_release = BlockNumber(head + RELEASE_BLOCKS)
             await self._writer.release(name_end(self._chain_id, head))
 
     def _list_due(self) -> list[Reveal]:
-        """Return which of the missing files are looked for in this pass, and forget those that will never come."""
+        """Return the missing files to retry in this pass, with exponential backoff, and give up on the oldest."""
         ages = {reveal: self._passes - missed for reveal, missed in self._missing.items()}
         for reveal in [reveal for reveal, age in ages.items() if age > LAST_PASSES]:
             del self._missing[reveal]
@@ -116,7 +123,7 @@ class Pinner:
         except Invalid:
             pass  # not a CID, or too large
         except Retry:
-            self._missing.setdefault(reveal, self._passes)  # the contributor has another node, or sends it later
+            self._missing.setdefault(reveal, self._passes)  # it is on another node, or will be uploaded later
             return
         else:
             self._pinned.inc()

@@ -1,4 +1,4 @@
-"""Joins the drop box's parts: chain nodes, the content store, what contributors ask, and the pins."""
+"""Builds and starts the upload service: its RPC and IPFS clients, HTTP routes and pinning job."""
 
 from typing import Final
 
@@ -23,7 +23,7 @@ HOUR: Final = 3_600.0
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the upload service until it is stopped."""
     record = load_record(settings.deployment_file)
     async with (
         open_nodes(settings.eth_rpc_urls, record, runtime.metrics) as rpc,
@@ -61,7 +61,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 def build_quotas(settings: Settings) -> Quotas:
-    """Build the shares that the settings allow."""
+    """Build the upload rate limiters from the settings."""
     return Quotas(
         requests=RateLimiter(settings.requests_per_minute),
         address_bytes=RateLimiter(settings.address_bytes, window_seconds=HOUR),

@@ -1,1 +1,1 @@
-"""Evaluator service: scores strangers' models in a jail. No keys, no bus, no chain."""
+"""Evaluator service: scores untrusted models in a sandbox. It has no keys and no access to Kafka or the chain."""

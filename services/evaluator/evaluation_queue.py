@@ -21,8 +21,8 @@ from zarathustra.wire.evaluator import (
     encode_result,
 )
 
-MAX_CACHED_RESULTS = 1024  # a few KiB each; a retried task asks again, and so does the operator's other service
-MAX_ARRIVING = 64  # bodies that arrive at the same time; the next wait, so idle clients delay others and refuse none
+MAX_CACHED_RESULTS = 1024  # a few KiB each; retries and the operator's other service ask for the same result
+MAX_ARRIVING = 64  # concurrent request bodies; further ones wait, so idle clients cause no rejections
 # An evaluation outlives its last client by this fraction of its age. Clients time out after 30 minutes and ask again,
 # and would otherwise restart a longer evaluation forever.
 GRACE_FRACTION = 0.05
@@ -30,7 +30,7 @@ GRACE_FRACTION = 0.05
 
 @dataclass
 class Received:
-    """A request's body and its SHA-256. The `input_hash` is no safe key: a caller could reuse it for other content."""
+    """A request body and its SHA-256, which is the cache key. The caller's `input_hash` cannot be trusted for that."""
 
     key: bytes
     body: bytearray
@@ -58,14 +58,14 @@ class _Run:
 
 
 class EvaluationQueue:
-    """Admits a few requests of each priority, so that low ones cannot keep a proposal out."""
+    """Admits a limited number of evaluation requests per priority, so that low priorities cannot block a proposal."""
 
     def __init__(self, evaluate: Evaluate, *, max_waiting: int, workers: int = 1) -> None:
         """`evaluate` is called at once for each new evaluation; it shares the `workers` among them."""
         self._evaluate = evaluate
         self.workers = workers
         self.slots = max_waiting + workers
-        # Of requests with the largest models, only one waits for its turn.
+        # Bounds memory: with the largest models, only one request can wait in addition to those that run.
         self._max_held_bytes = (workers + min(max_waiting, 1)) * MAX_REQUEST_BYTES
         self._pending = Counter[Priority]()
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
@@ -80,21 +80,21 @@ class EvaluationQueue:
     async def answer(
         self, body: AsyncIterator[bytes], priority: Priority = Priority.VOTE, *, forward: Forward | None = None
     ) -> bytes:
-        """Return the encoded result for the request that arrives as `body`. Raises Retry(EVALUATOR_BUSY) when full.
+        """Evaluate the request in `body` and return the encoded result. Raises Retry(EVALUATOR_BUSY) when full.
 
-        A slot belongs to a request that has arrived. A body that is on its way holds only the bytes that have come, so
-        clients that send nothing or little keep nobody out.
+        A request takes a slot only once it has fully arrived. Until then it holds just the bytes received, so slow or
+        idle clients cannot block others.
         """
         self._require_slot(priority)
         async with self.receive(body) as received:
             self._require_slot(priority)
             self._pending[priority] += 1
             try:
-                end = await self._find_end(received, priority, forward)
+                end = await self._get_result(received, priority, forward)
             finally:
                 self._pending[priority] -= 1
         if isinstance(end, Reason):
-            raise Retry(end, "this machine does not finish the evaluation")
+            raise Retry(end, "this machine could not finish the evaluation")
         return end
 
     @asynccontextmanager
@@ -126,7 +126,7 @@ class EvaluationQueue:
         if self._pending[priority] >= self.slots:
             raise Retry(Reason.EVALUATOR_BUSY, "the queue is full", pending=self._pending[priority])
 
-    async def _find_end(self, received: Received, priority: Priority, forward: Forward | None) -> bytes | Reason:
+    async def _get_result(self, received: Received, priority: Priority, forward: Forward | None) -> bytes | Reason:
         """Return the result, or the reason why this machine could not finish. Both are cached."""
         key = received.key
         is_new = key not in self._results and key not in self._runs
@@ -143,7 +143,7 @@ class EvaluationQueue:
         return await self._wait_for(key, priority)
 
     async def _wait_for(self, key: bytes, priority: Priority) -> bytes | Reason:
-        """Wait as one of a run's clients. The last one to leave cancels it."""
+        """Wait for a shared evaluation. It is cancelled after a grace period once its last client has left."""
         run, loop = self._runs[key], asyncio.get_running_loop()
         if run.expiry is not None:
             run.expiry.cancel()

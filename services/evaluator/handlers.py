@@ -1,4 +1,4 @@
-"""The evaluator service's HTTP handlers: bytes in, integers out."""
+"""The evaluator service's HTTP handlers, which take encoded artefacts and return integer scores."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Coroutine, Sequence
@@ -46,7 +46,7 @@ def build_engines_handler(engines: Sequence[str]) -> Handler:
 
 
 async def respond(request: web.Request, work: Coroutine[Any, Any, web.Response]) -> web.Response:
-    """Return the response of `work`, or the one for its Retry or Invalid. Cancels it if the client disconnects."""
+    """Await a handler's `work`, converting Retry and Invalid to error responses. Cancels it on a disconnect."""
     try:
         return await run_while(lambda: request.transport is not None, work)
     except Retry as error:
@@ -57,12 +57,12 @@ async def respond(request: web.Request, work: Coroutine[Any, Any, web.Response])
 
 
 async def run_while(is_connected: Callable[[], bool], work: Coroutine[Any, Any, T]) -> T:
-    """Return the result of `work`. Cancels it and raises Retry(EVALUATOR_UNREACHABLE) once the other side is gone."""
+    """Await `work`, but cancel it and raise Retry(EVALUATOR_UNREACHABLE) once `is_connected` returns false."""
     task = asyncio.create_task(work)
     try:
         while not (await asyncio.wait([task], timeout=CHECK_SECONDS))[0]:
             if not is_connected():
-                raise Retry(Reason.EVALUATOR_UNREACHABLE, "the other side is gone")
+                raise Retry(Reason.EVALUATOR_UNREACHABLE, "the peer disconnected")
         return task.result()
     finally:
         if task.cancel():

@@ -1,11 +1,12 @@
-"""The routes by which other replicas use this one. They only return work, so no caller can plant a result here.
+"""HTTP routes through which other evaluator replicas borrow this one's idle workers.
 
-GET  /replica                               this replica's id and build, and how many workers it has and are idle
-POST /replica/ID/evaluate                   as /evaluate, but never forwarded again
-POST /replica/ID/requests                   keep an `EvaluateRequest`, and return its key
-POST /replica/ID/requests/KEY/JOB/FROM/TO   score a slice of its champion (0) or challenger (1) on an idle worker
+    GET  /replica                               this replica's id and build, and its total and idle workers
+    POST /replica/ID/evaluate                   as /evaluate, but never forwarded again
+    POST /replica/ID/requests                   store an `EvaluateRequest`, and return its key
+    POST /replica/ID/requests/KEY/JOB/FROM/TO   score a slice of its champion (0) or challenger (1) on an idle worker
 
-The id makes sure that a request never reaches another process that has taken over the address.
+The routes only return results, so a caller cannot inject one. The id ensures that a request never reaches another
+process that has taken over the address.
 """
 
 import asyncio
@@ -26,14 +27,14 @@ from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.scoring.pool import ScorerPool
 from zarathustra.scoring.scorer import NotDivisible
 
-SECONDS_HEADER = "X-Seconds"  # of a slice's answer: the worker's time, without loading the model
-KEEP_SECONDS = 5.0  # a kept request is dropped when no slice was asked for so long
+SECONDS_HEADER = "X-Seconds"  # in a slice's response: the worker's time, excluding model loading
+KEEP_SECONDS = 5.0  # a stored request is dropped after this long without a slice request
 MAX_KEPT = 64  # small requests would not reach the memory limit
 
 
 @dataclass(frozen=True)
 class Replica:
-    """What a replica says about itself. Only replicas with equal `build` work together: they compute the same bits."""
+    """An evaluator replica's id, build and workers. Only equal builds cooperate, as they compute the same bits."""
 
     id: str
     build: str
@@ -68,7 +69,7 @@ class Lender:
         ]
 
     async def drop_unused(self, stop: asyncio.Event) -> None:
-        """Free the requests whose owners have finished or are gone, until stopped."""
+        """Periodically free stored requests that their replica no longer uses, until stopped."""
         while not stop.is_set():
             for key, kept in list(self._kept.items()):
                 if not kept.running and time.monotonic() - kept.used > KEEP_SECONDS:
@@ -90,7 +91,7 @@ class Lender:
             key = received.key.hex()
             if key not in self._kept:
                 if len(self._kept) >= MAX_KEPT:
-                    raise Invalid(Reason.TOO_MANY_REQUESTS, "too many requests are kept")
+                    raise Invalid(Reason.TOO_MANY_REQUESTS, "too many requests are stored")
                 self._kept[key] = _Kept(build_jobs(received.request), memory.pop_all())
             self._kept[key].used = time.monotonic()
         return web.Response(text=key)
@@ -99,12 +100,12 @@ class Lender:
         number, first, stop = (int(request.match_info[name]) for name in ("job", "first", "stop"))
         kept = self._kept.get(request.match_info["key"])
         if kept is None or not first < stop <= kept.jobs[number].rounds:
-            raise Invalid(Reason.NOT_FOUND, "no kept request has these rounds")
+            raise Invalid(Reason.NOT_FOUND, "no stored request has these rounds")
         kept.running += 1
         try:
             scored = await self._scorers.score_if_idle(kept.jobs[number], range(first, stop))
         except NotDivisible as error:
-            raise Invalid(Reason.BAD_ARGUMENT, "this engine scores no slices") from error
+            raise Invalid(Reason.BAD_ARGUMENT, "this engine cannot score in slices") from error
         finally:
             kept.running -= 1
             kept.used = time.monotonic()

@@ -30,20 +30,23 @@ from zarathustra.scoring.scorer import ScoredSlice
 from zarathustra.wire.evaluator import PRIORITY_HEADER, EvaluateRequest, Priority, encode_request_pieces
 
 POLL_SECONDS = 1.0
-SILENCE = aiohttp.ClientTimeout(total=10)  # a replica that takes longer to answer a poll counts as lost
-MIN_SPREAD_SECONDS = 1.0  # of remaining work; for less, sending the files does not pay
+SILENCE = aiohttp.ClientTimeout(total=10)  # a replica that takes longer to respond to a poll counts as lost
+MIN_SPREAD_SECONDS = 1.0  # minimum remaining work that makes sending the files worthwhile
 CHECK_SECONDS = 0.25
 
 
 class Peers:
-    """The replicas at `addresses` (`host:port`) with this one's build. A host name stands for all its addresses."""
+    """Discovers and uses the other evaluator replicas at `addresses` (`host:port`) that have the same build.
+
+    A host name stands for all its IP addresses.
+    """
 
     def __init__(self, me: Replica, addresses: Sequence[str], session: aiohttp.ClientSession, runtime: Runtime) -> None:
         self._me = me
         self._addresses = [parse_listen(address) for address in addresses]
         self._session = session
         self._runtime = runtime
-        self._peers: dict[str, tuple[str, Replica]] = {}  # by id: the URL, and the last answer to a poll
+        self._peers: dict[str, tuple[str, Replica]] = {}  # by id: the URL and the last poll response
         self._borrowed = runtime.metrics.counter("borrowed_rounds", "Rounds that other replicas scored for this one.")
         runtime.metrics.gauge("peers", "Other replicas that work with this one.").set_function(lambda: len(self._peers))
 
@@ -70,7 +73,10 @@ class Peers:
         return None
 
     async def forward(self, received: Received, priority: Priority) -> bytes | None:
-        """Return the owner's result, or None if this replica is the owner. The next in rank replaces a lost owner."""
+        """Forward a request to the replica that owns it and return the result, or None if this replica is the owner.
+
+        If the owner fails, the next replica in the ranking takes over.
+        """
         ranked = sorted(
             [self._me.id, *self._peers], key=lambda one: hashlib.sha256(received.key + one.encode()).digest()
         )
@@ -105,7 +111,7 @@ class Peers:
                 await asyncio.sleep(POLL_SECONDS)
 
     async def _keep_borrowing(self, peer: str, request: EvaluateRequest, scoring: Scoring) -> None:
-        """Borrow a peer's workers when it pays. Each attempt sends the files, so the pauses double."""
+        """Borrow a peer's workers whenever that is worthwhile, with backoff because each attempt resends the files."""
         backoff = POLL_SECONDS
         while True:
             _, replica = self._peers.get(peer, ("", None))

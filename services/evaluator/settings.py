@@ -1,4 +1,4 @@
-"""What the evaluator's environment says."""
+"""The evaluator service's settings, from the environment."""
 
 from dataclasses import dataclass
 from pathlib import Path
@@ -8,22 +8,20 @@ from zarathustra.runtime.settings import setting
 
 @dataclass(frozen=True)
 class Settings:
-    """Each field is the variable of the same name in capitals."""
+    """Settings of the evaluator service. Each field is read from the upper-case variable of the same name."""
 
     http_listen: str = setting("address of `/evaluate`, `/livez`, `/readyz` and `/metrics`", default="127.0.0.1:9500")
-    evaluator_socket: Path | None = setting("also take evaluations on this Unix socket, mode 0660", default=None)
-    score_seconds: float = setting("time limit of one model, summed over the workers that score it", default=900.0)
-    workers: int = setting("how many workers share the rounds, each on a core with up to 2 GiB", default=1)
+    evaluator_socket: Path | None = setting("also accept requests on this Unix socket, mode 0660", default=None)
+    score_seconds: float = setting("time limit per model, summed over the workers that score it", default=900.0)
+    workers: int = setting("number of worker processes, each using one core and up to 2 GiB", default=1)
     peers: tuple[str, ...] = setting(
         "`host:port` of the replicas that share evaluations, comma-separated; a name stands for all its addresses",
         default=(),
     )
-    cuda: bool = setting(
-        "also compute projects of the engine `cuda`, on this machine's GPU; weakens the jail", default=False
-    )
+    cuda: bool = setting("also evaluate `cuda` projects on this machine's GPU; weakens the sandbox", default=False)
     large: bool = setting(
-        "also compute projects of `float32-large` and `exact-large`: four times as long, up to 3 GiB a worker",
+        "also evaluate `float32-large` and `exact-large` projects: four times as long, up to 3 GiB per worker",
         default=False,
     )
-    max_waiting: int = setting("how many requests of each priority are admitted beyond `WORKERS`", default=4)
-    log_level: str = setting("lowest level that is logged", default="INFO")
+    max_waiting: int = setting("requests per priority that may wait, in addition to `WORKERS`", default=4)
+    log_level: str = setting("minimum log level", default="INFO")

@@ -1,4 +1,4 @@
-"""Joins the evaluator service's parts: workers → queue → routes, on TCP and, if configured, on a Unix socket."""
+"""Builds and starts the evaluator service: its workers, queue and routes, on TCP and optionally a Unix socket."""
 
 import asyncio
 import os
@@ -47,7 +47,7 @@ START_RETRY_SECONDS = 10.0
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the evaluator service until it is stopped."""
     pinned = CUDA_WORKER if settings.cuda else PINNED_WORKER
     scorer = partial(Scorer, score_seconds=settings.score_seconds, pinned_program=pinned, takes_large=settings.large)
     engines = list_engines(has_gpu=settings.cuda, takes_large=settings.large)
@@ -63,7 +63,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
         peers = Peers(me, settings.peers, session, runtime)
         evaluate = build_evaluate(scorers, peers, runtime)
         queue = EvaluationQueue(evaluate, max_waiting=settings.max_waiting, workers=settings.workers)
-        pending = runtime.metrics.gauge("pending_requests", "Requests that run or wait.")
+        pending = runtime.metrics.gauge("pending_requests", "Running and waiting requests.")
         pending.set_function(lambda: queue.pending)
         routes = [
             web.post("/evaluate", build_evaluate_handler(queue, peers.forward)),
@@ -92,16 +92,16 @@ def list_engines(*, has_gpu: bool, takes_large: bool = False) -> list[str]:
 
 def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evaluate:
     """Return a function that evaluates a request, logs the result and counts it."""
-    evaluations = runtime.metrics.counter("evaluations", "Evaluations concluded.", ["code", "reason"])
-    seconds = runtime.metrics.histogram("evaluation_seconds", "Time of an evaluation, from its first slice on.")
-    starts = runtime.metrics.gauge("worker_starts", "Jailed workers started, except after a cancelled evaluation.")
+    evaluations = runtime.metrics.counter("evaluations", "Completed evaluations.", ["code", "reason"])
+    seconds = runtime.metrics.histogram("evaluation_seconds", "Duration of an evaluation, from its first slice.")
+    starts = runtime.metrics.gauge("worker_starts", "Sandboxed workers started, except after a cancelled evaluation.")
     starts.set_function(lambda: scorers.starts)
     queued = runtime.metrics.gauge("queued_rounds", "Length of the queue: rounds that wait for a worker.")
     queued.set_function(lambda: scorers.queued_rounds)
 
     async def run(request: EvaluateRequest, get_priority: GetPriority) -> EvaluateResult:
         if unknown := set(list_opt_ins(request.architecture, request.evaluator)).difference(request.formats):
-            # The caller is of an earlier release, and gets that release's answer: see `evaluator.proto`.
+            # The caller runs an earlier release, and gets the result that release would give: see `evaluator.proto`.
             refusal = Reason.BAD_ARGUMENT if FLOAT32 in unknown and OPEN_FORMAT not in unknown else Reason.BAD_FORMAT
             return EvaluateResult(Code.EVALUATOR_FAILED, refusal, (), ())
         async with scorers.score_together(build_jobs(request), get_priority) as scoring, peers.spread(request, scoring):
@@ -124,7 +124,7 @@ def build_evaluate(scorers: ScorerPool, peers: Peers, runtime: Runtime) -> Evalu
 
 
 async def keep_ready(scorers: ScorerPool, runtime: Runtime) -> None:
-    """Start workers before the first request and again after one ended. The service is ready once all run."""
+    """Start the sandboxed workers in advance, and restart any that exit. The service is ready once all are running."""
     runtime.health.wait_for("worker", "starting")
     while not runtime.stop.is_set():
         try:
@@ -137,7 +137,7 @@ async def keep_ready(scorers: ScorerPool, runtime: Runtime) -> None:
 
 
 async def serve_socket(path: Path, app: web.Application, stop: asyncio.Event) -> None:
-    """Serve the same on a Unix socket that only this user and group can open."""
+    """Serve the application on a Unix socket that only this user and group can open."""
     runner = web.AppRunner(app, access_log=None)
     await runner.setup()
     try:

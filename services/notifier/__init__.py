@@ -1,1 +1,1 @@
-"""Notifier: tells people what happened, through signed webhooks and its log."""
+"""Notifier service: reports network events by e-mail, chat, signed webhooks and its log."""

@@ -1,4 +1,4 @@
-"""`python -m services.notifier`, and `python -m services.notifier test RULE` to try a rule's channel."""
+"""Entry point of the notifier: `python -m services.notifier`, or with `test RULE` to try a rule's channel."""
 
 import asyncio
 import os
@@ -12,7 +12,7 @@ from zarathustra.runtime.settings import load_settings
 
 
 def main() -> None:
-    """Run the service, or the test."""
+    """Run the notifier, or send a test message if the arguments are `test RULE`."""
     match sys.argv[1:]:
         case []:
             run_service("notifier", Settings, start)

@@ -1,9 +1,9 @@
-"""Tells one text on one Apprise URL, in a process of its own.
+"""Subprocess that sends one message to one Apprise URL.
 
     echo '{"url": "slack://…", "text": "…", "may_be_private": false}' | python -m services.notifier.announce
 
-Apprise knows a hundred services, follows their redirects, and offers no way to say where it may connect to. Here Python
-reports each connection before it is made, and the process can be ended when its time is over.
+Apprise follows redirects and has no way to restrict where it connects. In a separate process, an audit hook can check
+every connection (an SSRF guard), and the parent can kill it on a timeout.
 """
 
 import json
@@ -20,7 +20,7 @@ _CONNECTING: Final = frozenset({"socket.connect", "socket.sendto", "socket.sendm
 
 
 def announce(request: Mapping[str, Any]) -> int:
-    """Tell the request's text; without one, only check the URL. Return 0 or one of the constants above."""
+    """Send the request's text with Apprise, or only validate the URL if it is empty. Returns the exit status."""
     if not request["may_be_private"]:
         sys.addaudithook(refuse_private_addresses)
     try:
@@ -36,9 +36,9 @@ def announce(request: Mapping[str, Any]) -> int:
 
 
 def split_long_texts(url: str) -> str:
-    """Ask Apprise for several messages where a text is longer than the service takes: Discord has 2,000 characters.
+    """Add `overflow=split` to an Apprise URL, unless it already sets `overflow`.
 
-    By default it sends the text whole, and the service refuses it. A URL that says otherwise keeps its way.
+    By default Apprise sends a long text in one piece, which services such as Discord (2,000 characters) reject.
     """
     if "overflow=" in url:
         return url
@@ -46,7 +46,7 @@ def split_long_texts(url: str) -> str:
 
 
 def refuse_private_addresses(event: str, arguments: tuple[Any, ...]) -> None:
-    """Raise PermissionError before the process connects to an address that is not public."""
+    """Audit hook that raises PermissionError before the process connects to a non-public address."""
     if event not in _CONNECTING:
         return
     address = arguments[1]

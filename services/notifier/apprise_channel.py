@@ -1,4 +1,4 @@
-"""Channels that people read, by Apprise."""
+"""E-mail and chat notification channels, implemented with Apprise."""
 
 import asyncio
 import json
@@ -14,12 +14,12 @@ from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
 TIMEOUT_SECONDS: Final = 60.0
-MAX_TEXT: Final = 3_000  # characters: chats cut or refuse longer ones
-PASSED_ON: Final = ("PATH", "PYTHONPATH", "HOME", "LANG")  # no secrets, and no proxy, which would reach anything
+MAX_TEXT: Final = 3_000  # characters; chat services truncate or reject longer messages
+PASSED_ON: Final = ("PATH", "PYTHONPATH", "HOME", "LANG")  # no secrets, and no proxy that would bypass the SSRF guard
 
 
 class PeopleChannel:
-    """One Apprise URL. Each message costs a process of a second."""
+    """An e-mail or chat channel at one Apprise URL. Each message starts a subprocess, which takes about a second."""
 
     def __init__(self, channel: Channel, *, may_be_private: bool, timeout_seconds: float = TIMEOUT_SECONDS) -> None:
         self._channel = channel
@@ -27,11 +27,11 @@ class PeopleChannel:
         self._timeout_seconds = timeout_seconds
 
     async def check(self) -> None:
-        """Raise Invalid(BAD_SETTING) when Apprise is missing or does not know the URL. Nothing is sent."""
+        """Validate the URL without sending. Raises Invalid(BAD_SETTING) if it is unsupported or Apprise is missing."""
         await self._announce("")
 
     async def send(self, messages: Sequence[Message]) -> None:
-        """Tell the messages as one. Raises Retry(WEBHOOK_FAILED) unless the service takes it."""
+        """Send the messages combined into one. Raises Retry(WEBHOOK_FAILED) if delivery fails."""
         is_too_long = sum(len(one.text) + 2 for one in messages) > MAX_TEXT
         shown = put_rare_first(messages) if is_too_long else messages
         await self._announce(join_texts([one.text for one in shown]))
@@ -45,7 +45,7 @@ class PeopleChannel:
             env={name: os.environ[name] for name in PASSED_ON if name in os.environ},
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.DEVNULL,
-            stderr=asyncio.subprocess.DEVNULL,  # Apprise writes addresses there, with their tokens
+            stderr=asyncio.subprocess.DEVNULL,  # Apprise logs URLs there, including their tokens
         )
         try:
             async with asyncio.timeout(self._timeout_seconds):
@@ -56,9 +56,9 @@ class PeopleChannel:
             if process.returncode is None:
                 process.kill()
                 await process.wait()
-        self._judge(process.returncode)
+        self._check_exit_status(process.returncode)
 
-    def _judge(self, status: int | None) -> None:
+    def _check_exit_status(self, status: int | None) -> None:
         place = f"channels.{self._channel.name}.url"
         if status == NO_APPRISE:
             raise Invalid(Reason.BAD_SETTING, f"{place} needs Apprise: install zarathustra-avs[notifier]")
@@ -69,14 +69,14 @@ class PeopleChannel:
 
 
 def put_rare_first(messages: Sequence[Message]) -> list[Message]:
-    """Return one message of each kind first, then the second ones: many of one kind must not crowd out the others."""
+    """Order messages round-robin by type, so that many of one type cannot crowd out the others."""
     kinds = [one.notification.type for one in messages]
     places = sorted(range(len(kinds)), key=lambda place: kinds[:place].count(kinds[place]))
     return [messages[place] for place in places]
 
 
 def join_texts(texts: Sequence[str]) -> str:
-    """Return one text with a paragraph for each; those that do not fit are counted."""
+    """Join texts as paragraphs, replacing those that exceed the length limit with "… and N more"."""
     text = "\n\n".join(texts)
     shown = len(texts)
     while len(text) > MAX_TEXT and shown > 1:

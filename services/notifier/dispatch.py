@@ -1,4 +1,4 @@
-"""From facts to messages, and from messages to channels."""
+"""Turns events into messages according to the notification rules, and delivers them to their channels."""
 
 import json
 from collections.abc import Awaitable, Callable, Mapping, Sequence
@@ -22,15 +22,16 @@ from zarathustra.wire.json_view import to_json_value
 
 POLL_SECONDS: Final = 2.0
 SECOND_MS: Final = 1_000
-# Reminders wait this long after a start, and after each old event: the next records may show that the person has acted.
+# Reminders pause this long after startup and after each old event, as the next records may show that the person has
+# acted.
 CATCH_UP_MS: Final = 30_000
 
 Send = Callable[[Sequence[Message]], Awaitable[None]]
-"""Tell messages on one channel, together. Raises Retry(WEBHOOK_FAILED) when it does not take them."""
+"""Sends a group of messages on one channel. Raises Retry(WEBHOOK_FAILED) if delivery fails."""
 
 
 class Teller:
-    """Puts each fact and each reminder into the outbox, for every channel whose rules cover it."""
+    """Queues a message in the outbox for each event or reminder, on every channel whose rules match it."""
 
     def __init__(
         self, rules: Rules, outbox: Outbox, subjects: Subjects, *, portal_url: str, now_ms: Callable[[], int]
@@ -44,9 +45,9 @@ class Teller:
         self._remind_from_ms = now_ms() + CATCH_UP_MS
 
     def hear(self, notification: Notification, fact: Fact | BusMessage, time_ms: int) -> None:
-        """Take a fact that happened at `time_ms`. Idempotent.
+        """Queue the messages for an event that happened at `time_ms`. Idempotent.
 
-        A notifier that starts on an old network reads its whole history; nobody wants to be told of that.
+        Events older than a day are not announced, because a new notifier reads the network's whole history.
         """
         self._subjects.learn(fact)
         self._competitions.record(fact, time_ms // SECOND_MS, is_retracted=notification.is_retracted)
@@ -76,9 +77,9 @@ class Teller:
             self._competitions.set_wakeup(project_id, min(later, default=None))
 
     def _add_reminder(self, planned: Planned, now_ms: int) -> list[int]:
-        """Add a reminder for the channels on which it is due now; return when it is due on the others.
+        """Queue a reminder on the channels where it is due now, and return its due times on the others.
 
-        It does not wait in the outbox, where it would be sent even if the person has acted in the meantime.
+        It is not queued in advance, because it would then be sent even if the person has acted in the meantime.
         """
         reminder, start_ms = planned.reminder, planned.start_s * SECOND_MS
         if now_ms >= planned.end_s * SECOND_MS:
@@ -103,12 +104,12 @@ class Teller:
         text = describe(fact, subject, token, is_retracted=notification.is_retracted)
         if self._portal_url:
             text = f"{text}\n{build_link(self._portal_url, subject)}"
-        # People get one message for all that is due, or an attacker's many cheap facts could delay it for hours.
+        # People get all due events in one message. Otherwise an attacker's cheap events could delay others for hours.
         return Message(notification, text, is_gathered=not self._rules.channels[channel].is_webhook)
 
 
 async def keep_reminding(teller: Teller, runtime: Runtime) -> None:
-    """Check for due reminders until stopped: a job of the service."""
+    """Check periodically for due reminders until the service stops."""
     while not runtime.stop.is_set():
         runtime.note_turn("reminders")
         with suppress(Retry):  # the disk is full, as `/readyz` says
@@ -117,23 +118,23 @@ async def keep_reminding(teller: Teller, runtime: Runtime) -> None:
 
 
 def _leave_time_to_act(due_ms: int, start_ms: int, end_s: int) -> int:
-    """Cap a delay by quiet hours or a digest at half of the time that the reader has to act."""
+    """Limit a delay from quiet hours or a digest to half of the time that the recipient has to act."""
     return min(due_ms, max(start_ms, (start_ms + end_s * SECOND_MS) // 2))
 
 
 class Courier:
-    """Takes messages out of the outbox and sends them, for up to a day each. Channels do not wait for each other."""
+    """Delivers the messages in the outbox, retrying each for up to a day. Channels do not block each other."""
 
     def __init__(self, channels: Mapping[str, Send], outbox: Outbox, runtime: Runtime) -> None:
         self._channels = channels
         self._outbox = outbox
         self._runtime = runtime
         self._ended = runtime.metrics.counter(
-            "messages", "Messages to the channels of the rules, by how they ended", ["channel", "ending"]
+            "messages", "Messages sent by notification rules, by result", ["channel", "ending"]
         )
 
     def build_jobs(self) -> dict[str, Job]:
-        """Build a job for each channel."""
+        """Build one delivery job per channel."""
         return {f"channel-{channel}": partial(self._run, channel) for channel in self._channels}
 
     async def _run(self, channel: str) -> None:
@@ -144,11 +145,11 @@ class Courier:
             await pause(self._runtime.stop, POLL_SECONDS)
 
     async def send_due(self, channel: str) -> None:
-        """Send what is due on a channel now. Raises Retry(STORE_FULL), and then sends nothing more."""
+        """Send a channel's due messages. Raises Retry(STORE_FULL) and stops sending if the outbox's disk is full."""
         self._outbox.forget_old(self._runtime.now_ms())
         for messages in _group(self._outbox.list_due(channel, self._runtime.now_ms())):
-            self._runtime.note_turn(f"channel-{channel}")  # a service that does not answer takes a minute for each
-            # First: else a full disk has it told again and again.
+            self._runtime.note_turn(f"channel-{channel}")  # each send can take a minute to time out
+            # Reschedule before sending. With a full disk, the message would otherwise be sent over and over.
             self._outbox.put_back(messages, self._runtime.now_ms())
             try:
                 await self._channels[channel](messages)
@@ -159,7 +160,7 @@ class Courier:
                 self._ended.labels(channel=channel, ending="told").inc(len(messages))
 
     def _give_up_old(self, channel: str, messages: Sequence[Message], error: Retry) -> None:
-        """Leave those that are not too old to the next time: a digest has messages of many hours."""
+        """Drop the undelivered messages that are more than a day old. Newer ones in the same digest are retried."""
         now_ms = self._runtime.now_ms()
         old = [one for one in messages if now_ms - one.since_ms >= PATIENCE_MS]
         if old:
@@ -169,6 +170,6 @@ class Courier:
 
 
 def _group(messages: Sequence[Message]) -> list[list[Message]]:
-    """Return those that were gathered as one group, and each other one by itself."""
+    """Group messages for sending: all that can be combined form one group, and each other one forms its own."""
     gathered = [one for one in messages if one.is_gathered]
     return [*([gathered] if gathered else []), *([one] for one in messages if not one.is_gathered)]

@@ -1,4 +1,4 @@
-"""The notifier's handlers: log every fact, send those that people act on to the webhook, and pass all to the rules."""
+"""The notifier's Kafka handlers, which log every event, send important ones to the webhook and apply the rules."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass
@@ -19,7 +19,7 @@ from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.json_view import to_json_value
 
-# Facts that move money or need a person to act; the others are only logged.
+# Events that move money or need a person to act. The others are only logged.
 TOLD_FACTS = frozenset(
     {
         events.Paused,
@@ -53,19 +53,19 @@ TOLD_FACTS = frozenset(
 )
 
 MAX_TIME_DIGITS = 15
-MAX_REMEMBERED: Final = 10_000  # anyone can send an operator's records again, and receivers may take only so many
-# Kafka forgets how far a group has read after it was away for as long, by default. Then everything comes again, and a
-# receiver cannot remember every id for ever.
+MAX_REMEMBERED: Final = 10_000  # deduplication, as anyone can replay an operator's records to flood receivers
+# Older events are not sent to the webhook. By default Kafka forgets a group's offsets after this long offline and then
+# redelivers everything, while a receiver cannot remember every id forever.
 TELLING_MS: Final = 7 * 86_400_000
-FIRST_MS: Final = 1_735_689_600_000  # 2025: no network is older, so an earlier time says nothing
+FIRST_MS: Final = 1_735_689_600_000  # 2025: no network is older, so an earlier timestamp is meaningless
 
 
 @dataclass(frozen=True)
 class Notification:
-    """One fact as a receiver gets it. The receiver drops an `id` that it has seen.
+    """An event as it is sent to a webhook receiver, which deduplicates by `id`.
 
-    The id is computed from the content. The record's header `id` is not signed: a stranger could copy another record's
-    id into its own record, and receivers would drop the other one.
+    The id is computed from the content, because the record's `id` header is unsigned. An attacker could copy another
+    record's id into its own, and receivers would then drop the real one.
     """
 
     id: str
@@ -76,11 +76,11 @@ class Notification:
 
 Deliver = Callable[[Notification], Awaitable[None]]
 Hear = Callable[[Notification, events.Fact | messages.Message, int], None]
-"""Take a fact and its time, in milliseconds since the epoch."""
+"""Receives an event and its time, in milliseconds since the epoch."""
 
 
 class Notifier:
-    """Reports each fact at least once. A repeated notification has the same id."""
+    """Reports each event at least once to the webhook, the rules and the log. Repeats have the same id."""
 
     def __init__(
         self,
@@ -92,19 +92,19 @@ class Notifier:
         hear: Hear | None = None,
         now_ms: Callable[[], int] = now_ms,
     ) -> None:
-        """`deliver` is None where no webhook is configured, and `hear` where there are no rules.
+        """Create a notifier. `deliver` is None without a webhook, and `hear` is None without rules.
 
-        Anyone that can write to the bus can sign a message, so only those of `trusted_operators` reach either.
+        Anyone who can write to Kafka can sign a message, so only those from `trusted_operators` are passed to either.
         """
         self._deliver = deliver
         self._hear = hear
         self._trusted = trusted_operators
         self._domain = domain
         self._now_ms = now_ms
-        self._strangers = DeadLetterQuota()
+        self._untrusted_quota = DeadLetterQuota()
         self._told_messages = BoundedDict[str, None](MAX_REMEMBERED)
         self._log = get_logger(component="notifier")
-        self._told = metrics.counter("notifications", "Facts reported", ["channel", "type"])
+        self._told = metrics.counter("notifications", "Events reported", ["channel", "type"])
 
     async def on_chain_event(self, delivery: Delivery) -> Sequence[Record]:
         """Handle a record of `chain-events.v1`."""
@@ -112,22 +112,22 @@ class Notifier:
         event = value.event if isinstance(value, events.Retracted) else value
         is_retracted = isinstance(value, events.Retracted)
         notification = _build_notification(chain_record_id(value), event.fact, is_retracted=is_retracted)
-        await self._tell(notification, event.fact, _read_time(delivery), is_trusted=True)
+        await self._report(notification, event.fact, _read_time(delivery), is_trusted=True)
         return ()
 
     async def on_certificate(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `certificates.v1`. Of a stranger only a few a minute are read, for the log."""
+        """Handle a record of `certificates.v1`. Those from untrusted operators are rate-limited and only logged."""
         claimed = delivery.record.headers.get(Header.OPERATOR, b"")
-        if claimed not in self._trusted and not self._strangers.admit(delivery.record, self._now_ms()):
+        if claimed not in self._trusted and not self._untrusted_quota.admit(delivery.record, self._now_ms()):
             return ()
         sender, message = read_message(delivery, self._domain)
         notification = _build_notification(message_record_id(message, delivery.record.value), message)
         if notification.id not in self._told_messages:
-            await self._tell(notification, message, _read_time(delivery), is_trusted=sender in self._trusted)
+            await self._report(notification, message, _read_time(delivery), is_trusted=sender in self._trusted)
             self._told_messages[notification.id] = None
         return ()
 
-    async def _tell(
+    async def _report(
         self, notification: Notification, fact: events.Fact | messages.Message, time_ms: int, *, is_trusted: bool
     ) -> None:
         if self._hear is not None and is_trusted:
@@ -150,7 +150,7 @@ def _build_notification(
 
 
 def _read_time(delivery: Delivery) -> int:
-    """Return the time that a record names. No signature covers it: what is no time stands for long ago."""
+    """Return the time in a record's unsigned `time` header, or 0 if it is missing or malformed."""
     text = delivery.record.headers.get(Header.TIME, b"")
     return int(text) if text.isdigit() and len(text) <= MAX_TIME_DIGITS else 0
 

@@ -1,4 +1,4 @@
-"""What a message says: a sentence or two for each fact that rules can name, and the page that shows more."""
+"""The text of notifications: a template for each event and reminder, and links to the portal."""
 
 from collections.abc import Mapping
 from types import MappingProxyType
@@ -25,16 +25,16 @@ EXTENSION_DUE: Final = (
     f" 0.3.0 you can prepay a further task for one fee. If you have not, run {RESUME} now."
 )
 
-# {place} is the submission or project; the other names are the fact's fields.
+# {place} is the submission or project. The other placeholders are the event's fields.
 WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
     {
         events.Paused: "New work is paused until {until}.",
-        events.Unpaused: "New work goes on: the pause is over.",
+        events.Unpaused: "The pause is over, and new work has resumed.",
         events.OperatorRegistered: "Operator {operator} registered.",
         events.OperatorSlashed: "Operator {operator} was slashed.",
         events.OperatorJailed: "Operator {operator} was jailed: it gets no work until its owner unjails it.",
         events.OperatorUnjailed: "Operator {operator} is no longer jailed.",
-        events.OperatorDeregistered: "Operator {operator} leaves.",
+        events.OperatorDeregistered: "Operator {operator} is leaving.",
         events.OperatorEjected: "Operator {operator} was ejected by the administrators.",
         events.TaskRejected: "{place}: the operators rejected the evaluation of {performer}.",
         events.PerformerGuilty: "{place}: operator {performer} was slashed for an evaluation that was rejected.",
@@ -43,7 +43,7 @@ WORDS: Final[Mapping[type[Fact | Message], str]] = MappingProxyType(
         events.DisputeResolved: "{place}: the dispute about the verdict is resolved.",
         events.ConflictProven: "{place}: operators were slashed for conflicting votes.",
         events.ProjectCreated: "{place} was published.",
-        events.ProjectOpened: "{place} takes submissions. The score to beat is {champion_score}.",
+        events.ProjectOpened: "{place} is open for submissions. The score to beat is {champion_score}.",
         events.ProjectClosed: "{place} is closed.",
         events.ProjectSuspended: "{place} is suspended: its own artefacts failed.",
         events.ProjectCancelled: "{place} is cancelled: its baseline could not be scored.",
@@ -103,7 +103,7 @@ _TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_unt
 
 
 def describe(fact: Fact | Message | Reminder, subject: Subject, token: Address | None, *, is_retracted: bool) -> str:
-    """Return what a message says of a fact or reminder. `token`: the project's; None if it is not known."""
+    """Return the notification text for an event or reminder. `token` is the project's, or None if unknown."""
     values = {name: _show(name, value, fact, token) for name, value in vars(fact).items()}
     template = (subject.is_competition and IN_COMPETITION.get(type(fact))) or _TEMPLATES[type(fact)]
     text = template.format(place=_name_place(subject), meaning=_explain(fact, token), **values).strip()
@@ -111,7 +111,7 @@ def describe(fact: Fact | Message | Reminder, subject: Subject, token: Address |
 
 
 def build_link(portal_url: str, subject: Subject) -> str:
-    """Return the address of the portal's page about the subject."""
+    """Return the URL of the portal page about a notification's subject."""
     base = portal_url.rstrip("/")
     if subject.project_id is None:
         return f"{base}/operators" if subject.operators else f"{base}/network"
@@ -167,7 +167,7 @@ def _show(name: str, value: Any, fact: Fact | Message | Reminder, token: Address
 
 
 def _explain_reason(code: str) -> str:
-    """Return a reason's text. Another operator sent the code: an unknown one is not repeated."""
+    """Return the explanation of a reason code. An unknown code is not echoed, because another operator sent it."""
     try:
         return Reason.from_code(code).long
     except KeyError:

@@ -1,7 +1,7 @@
-"""What is still to be told, and what was told: an SQLite file that survives restarts.
+"""The notifier's durable outbox: a SQLite file of pending and delivered messages.
 
-The bus delivers records again after a restart, and a channel may be away for hours. So a message is kept here before
-its record's offset is committed, once for each channel.
+Kafka redelivers records after a restart, and a channel can be down for hours. Each message is therefore stored once per
+channel before its record's offset is committed.
 """
 
 import json
@@ -18,15 +18,15 @@ from zarathustra.sqlite_errors import noticing_full_disk
 
 HOUR_MS: Final = 3_600_000
 PATIENCE_MS: Final = 24 * HOUR_MS
-KEEP_MS: Final = 30 * PATIENCE_MS  # a record that comes again later is told again
+KEEP_MS: Final = 30 * PATIENCE_MS  # deduplication window for delivered messages
 FIRST_DELAY_MS: Final = 10_000
-MAX_DUE: Final = 100  # messages that are read at one time
+MAX_DUE: Final = 100  # messages read per batch
 
-# Kept in the file's `user_version`; 0 is a file from before there were versions, and has the first format. Raise it for
-# a format that an earlier release would misread. A new column with a default is no such one.
+# Stored in the file's `user_version`; an unversioned file has 0 and the first format. Raise it for a format that an
+# earlier release would misread, but not for a new column with a default.
 VERSION: Final = 1
 
-# A message is due until it is told or given up; then `due_ms` is NULL.
+# `due_ms` becomes NULL once a message is delivered or abandoned.
 SCHEMA: Final = """
 CREATE TABLE IF NOT EXISTS messages (
     sequence     INTEGER PRIMARY KEY,
@@ -49,7 +49,7 @@ CREATE INDEX IF NOT EXISTS told_messages ON messages (since_ms) WHERE due_ms IS 
 
 @dataclass(frozen=True)
 class Message:
-    """One fact for one channel. `is_gathered`: it may be told together with others."""
+    """One notification for one channel. `is_gathered` means that it may be combined with others."""
 
     notification: Notification
     text: str
@@ -60,7 +60,7 @@ class Message:
 
 
 class File(sqlite3.Connection):
-    """The notifier's file. Raises Retry(STORE_FULL) when its disk does not take what is written."""
+    """SQLite connection to the outbox file that raises Retry(STORE_FULL) when the disk is full."""
 
     def execute(self, *arguments: Any) -> sqlite3.Cursor:
         with noticing_full_disk("OUTBOX_FILE"):
@@ -71,15 +71,12 @@ class File(sqlite3.Connection):
             return super().executemany(*arguments)
 
     def check_room(self) -> None:
-        """Write a page. Raises Retry(STORE_FULL)."""
+        """Check for free disk space by writing one page. Raises Retry(STORE_FULL)."""
         self.execute(f"PRAGMA user_version = {VERSION}")
 
 
 def open_file(path: Path) -> File:
-    """Open or create the notifier's file.
-
-    Raises Invalid(BAD_SETTING) when it cannot be written, or has a later release's format.
-    """
+    """Open or create the outbox file. Raises Invalid(BAD_SETTING) if it is not writable or from a newer release."""
     try:
         connection = sqlite3.connect(path, isolation_level=None, factory=File)
         [(found,)] = connection.execute("PRAGMA user_version").fetchall()
@@ -92,8 +89,8 @@ def open_file(path: Path) -> File:
         raise Invalid(Reason.BAD_SETTING, "open OUTBOX_FILE", path=path, cause=error) from error
     raise Invalid(
         Reason.BAD_SETTING,
-        "a later release wrote OUTBOX_FILE. Start that release again; or name a new file, and what the old one still"
-        " had to tell stays untold",
+        "a later release wrote OUTBOX_FILE. Start that release again, or use a new file, in which case the pending"
+        " messages in the old one are not sent",
         path=path,
         version=found,
         known=VERSION,
@@ -101,14 +98,14 @@ def open_file(path: Path) -> File:
 
 
 class Outbox:
-    """The messages of all channels."""
+    """The persistent queue of messages for all notification channels."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
         connection.executescript(SCHEMA)
 
     def add(self, channel: str, message: Message, *, due_ms: int) -> None:
-        """Keep a message, unless the channel has or had one with its id."""
+        """Queue a message, unless the channel already has or had one with the same id."""
         notification = message.notification
         fact = json.dumps([notification.type, notification.data])
         body = json.dumps(asdict(notification))
@@ -119,9 +116,10 @@ class Outbox:
         )
 
     def list_due(self, channel: str, now_ms: int) -> list[Message]:
-        """Return the messages that are to be told now, in the order in which they were kept.
+        """Return a channel's due messages, oldest first.
 
-        A retraction waits until its fact was told: the other way round, people would believe the fact.
+        A retraction waits until its event has been delivered. In the opposite order, the recipient would believe the
+        event.
         """
         rows = self._connection.execute(
             "SELECT notification, text, is_gathered, sequence, since_ms, tries FROM messages AS one"
@@ -134,16 +132,16 @@ class Outbox:
         return [Message(_parse_notification(body), text, bool(flag), *rest) for body, text, flag, *rest in rows]
 
     def end(self, messages: Sequence[Message]) -> None:
-        """Note that messages were told or given up."""
+        """Mark messages as delivered or abandoned."""
         self._set_due(messages, None)
 
     def put_back(self, messages: Sequence[Message], now_ms: int) -> None:
-        """Note that messages could not be told: the next time is after a delay that doubles, up to an hour."""
+        """Reschedule messages with exponential backoff, capped at one hour."""
         tries = max(one.tries for one in messages)
         self._set_due(messages, now_ms + min(FIRST_DELAY_MS << min(tries, 20), HOUR_MS))
 
     def forget_old(self, now_ms: int) -> None:
-        """Remove what was told long ago."""
+        """Delete finished messages that are older than the deduplication window."""
         self._connection.execute("DELETE FROM messages WHERE due_ms IS NULL AND since_ms < ?", (now_ms - KEEP_MS,))
 
     def _set_due(self, messages: Sequence[Message], due_ms: int | None) -> None:
@@ -154,6 +152,6 @@ class Outbox:
 
 
 def _parse_notification(body: str) -> Notification:
-    """Return the notification in a row. What a later release added to it is left out."""
+    """Parse a stored notification, ignoring any fields that a newer release added."""
     values = json.loads(body)
     return Notification(**{one.name: values[one.name] for one in fields(Notification)})

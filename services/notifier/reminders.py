@@ -1,4 +1,4 @@
-"""Reminders: who must act in a competition, and between which times. A pure function of its events."""
+"""Works out from a competition's events who needs a reminder to act, and during which period."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -19,7 +19,7 @@ F = TypeVar("F")
 
 @dataclass(frozen=True)
 class ReleaseDue:
-    """The owner may release the test set, and has not."""
+    """Reminder for the owner that the test set can be released."""
 
     project_id: ProjectId
     release_from: int
@@ -27,7 +27,7 @@ class ReleaseDue:
 
 @dataclass(frozen=True)
 class ClaimDue:
-    """The last third of the claim period has begun, and some entrants have not claimed."""
+    """Reminder for entrants who have not claimed that the last third of the claim period has begun."""
 
     project_id: ProjectId
     claims_until: int
@@ -35,7 +35,7 @@ class ClaimDue:
 
 @dataclass(frozen=True)
 class TurnStarted:
-    """The author of the best claim must enter and reveal its model. A pause of the network extends `turn_until`."""
+    """Reminder for the best claim's author to enter and reveal its model. A network pause extends `turn_until`."""
 
     project_id: ProjectId
     number: int
@@ -81,7 +81,7 @@ def _plan_claims(history: Sequence[TimedFact], released: events.HoldoutReleased,
 
 
 def _plan_turn(history: Sequence[TimedFact], released: events.HoldoutReleased) -> list[Planned]:
-    """A turn starts when the claim period ends, and again whenever the best claim ends or is requeued."""
+    """Plan the best claimant's reminder. A turn starts after the claim period, and when a claim ends or is requeued."""
     best = _find_best(history)
     if best is None:
         return []

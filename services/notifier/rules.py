@@ -1,21 +1,21 @@
-"""Who is told what, when, and on which channel: a TOML file that is read at the start.
+"""Parses the notification rules: a TOML file, read at startup, that maps events to channels.
 
     [channels.team]
     url = "slack://…"                    an Apprise URL: slack://, discord://, tgram://, mailtos:// and many more
     [channels.office]
-    url = "https://example.org/hook"     or a receiver of signed webhooks, if there is a secret
+    url = "https://example.org/hook"     with a secret, a receiver of signed webhooks
     secret = "whsec_…"
 
     [rules.results]
     channel = "team"
-    facts = ["SubmissionSettled"]        all that follows can be left out; which facts …
-    projects = [1, 2]                    … of which projects,
-    contributors = ["0x…"]               … about whose submissions and claims,
-    operators = ["0x…"]                  … about which operators
-    quiet_hours = "22:00-07:00"          UTC; what happens in them is told after them
-    digest_minutes = 60                  what happens in so many minutes is told as one message
+    facts = ["SubmissionSettled"]        event types; this and all keys below are optional
+    projects = [1, 2]                    only these projects
+    contributors = ["0x…"]               only submissions and claims of these accounts
+    operators = ["0x…"]                  only these operators
+    quiet_hours = "22:00-07:00"          UTC; messages are held until the quiet hours end
+    digest_minutes = 60                  combine the events of this many minutes into one message
 
-In place of `url` and `secret`, `url_file` and `secret_file` name files, relative to this one.
+Instead of `url` and `secret`, `url_file` and `secret_file` give paths relative to the rules file.
 """
 
 from collections.abc import Callable, Mapping
@@ -39,7 +39,7 @@ CHANNEL_NAMES: Final = frozenset({"url", "url_file", "secret", "secret_file"})
 
 @dataclass(frozen=True)
 class Channel:
-    """Where messages go. With a secret, signed webhooks go to `url`; else it is an Apprise URL."""
+    """A notification destination: a signed webhook if it has a secret, otherwise an Apprise URL."""
 
     name: str
     url: Secret
@@ -47,13 +47,13 @@ class Channel:
 
     @property
     def is_webhook(self) -> bool:
-        """Whether a program reads the channel, and not a person."""
+        """Whether the channel is a signed webhook rather than an e-mail or chat channel."""
         return self.secret is not None
 
 
 @dataclass(frozen=True)
 class Subject:
-    """What a fact is about, as far as it is known."""
+    """The project, submission and people that an event concerns, as far as they are known."""
 
     project_id: ProjectId | None = None
     index: int | None = None  # of a submission
@@ -65,7 +65,7 @@ class Subject:
 
 @dataclass(frozen=True)
 class Rule:
-    """Which facts go to a channel. None: all of them."""
+    """A notification rule, which selects events for a channel. A filter that is None matches everything."""
 
     name: str
     channel: str
@@ -77,7 +77,7 @@ class Rule:
     digest_minutes: int = 0
 
     def covers(self, fact: str, subject: Subject) -> bool:
-        """Return whether the rule tells a fact about `subject`."""
+        """Return whether the rule matches an event of type `fact` about `subject`."""
         return (
             fact in self.facts
             and (self.projects is None or subject.project_id in self.projects)
@@ -86,7 +86,7 @@ class Rule:
         )
 
     def compute_due_ms(self, now_ms: int) -> int:
-        """Return when a fact that is heard now is told: at the digest's next full interval, and after quiet hours."""
+        """Return when to send an event that arrives now: at the end of the digest interval, and after quiet hours."""
         interval_ms = self.digest_minutes * MINUTE_MS
         due_ms = now_ms if not interval_ms else (now_ms // interval_ms + 1) * interval_ms
         if self.quiet_hours is None:
@@ -99,13 +99,13 @@ class Rule:
 
 @dataclass(frozen=True)
 class Rules:
-    """The whole file."""
+    """The parsed rules file: all channels and rules by name."""
 
     channels: Mapping[str, Channel]
     rules: Mapping[str, Rule]
 
     def compute_due_times(self, fact: str, subject: Subject, now_ms: int) -> dict[str, int]:
-        """Return when a fact is due on each channel that gets it. Of several rules for a channel, the earliest wins."""
+        """Return an event's due time on each matching channel. If several rules match a channel, the earliest wins."""
         times: dict[str, int] = {}
         for rule in self.rules.values():
             if rule.covers(fact, subject):
@@ -115,9 +115,9 @@ class Rules:
 
 
 def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) -> Rules:
-    """Read the file. `known`: the names of all facts; `default`: what rules without `facts` tell.
+    """Load the rules file. `known` holds all valid event names, and `default` those for rules without `facts`.
 
-    Raises Invalid(BAD_SETTING) with the name of what is wrong. Addresses of channels and secrets are never shown.
+    Raises Invalid(BAD_SETTING) naming the bad key. Errors never show channel URLs or secrets.
     """
     try:
         document = parse_toml(decode_text(path.read_bytes()))
@@ -130,10 +130,10 @@ def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) ->
     rules = {name: _parse_rule(name, table, default) for name, table in _take_tables(document, "rules").items()}
     for rule in rules.values():
         if rule.channel not in channels:
-            raise _refuse(f"rules.{rule.name}.channel", "the name of a channel")
+            raise _invalid(f"rules.{rule.name}.channel", "the name of a channel")
         if unknown := sorted(rule.facts - known):
             wanted = f"names of reminders or names from `docs/reference/topics.md`, not {unknown[0][:40]!r}"
-            raise _refuse(f"rules.{rule.name}.facts", wanted)
+            raise _invalid(f"rules.{rule.name}.facts", wanted)
     return Rules(channels, rules)
 
 
@@ -141,14 +141,14 @@ def _parse_channel(name: str, table: dict[str, Any], folder: Path) -> Channel:
     _validate_names(table, f"channels.{name}", CHANNEL_NAMES)
     url = _take_secret(name, table, "url", folder)
     if url is None:
-        raise _refuse(f"channels.{name}.url", "an address")
+        raise _invalid(f"channels.{name}.url", "an address")
     return Channel(name, url, _take_secret(name, table, "secret", folder))
 
 
 def _take_secret(channel: str, table: dict[str, Any], name: str, folder: Path) -> Secret | None:
     text, file = table.get(name), table.get(f"{name}_file")
     if not isinstance(file, str | None) or not isinstance(text, str | None):
-        raise _refuse(f"channels.{channel}.{name}", "a text")
+        raise _invalid(f"channels.{channel}.{name}", "a string")
     if file is None:
         return Secret(text) if text else None
     try:
@@ -167,7 +167,7 @@ def _parse_rule(name: str, table: dict[str, Any], default: frozenset[str]) -> Ru
         try:
             rule = replace(rule, **{field: parse(value)})
         except (TypeError, ValueError) as error:
-            raise _refuse(f"rules.{name}.{field}", wanted) from error
+            raise _invalid(f"rules.{name}.{field}", wanted) from error
     return rule
 
 
@@ -218,7 +218,7 @@ _PARSERS: Final[Mapping[str, tuple[Callable[[Any], Any], str]]] = {
 def _take_tables(document: dict[str, Any], name: str) -> dict[str, dict[str, Any]]:
     tables = document.get(name)
     if not isinstance(tables, dict) or not tables or not all(isinstance(one, dict) for one in tables.values()):
-        raise _refuse(name, f"at least one table [{name}.NAME]")
+        raise _invalid(name, f"at least one table [{name}.NAME]")
     return tables
 
 
@@ -227,5 +227,5 @@ def _validate_names(table: Mapping[str, Any], place: str, known: frozenset[str])
         raise Invalid(Reason.BAD_SETTING, f"{place} has an unknown name {unknown[0][:40]!r}", known=" ".join(known))
 
 
-def _refuse(name: str, wanted: str) -> Invalid:
+def _invalid(name: str, wanted: str) -> Invalid:
     return Invalid(Reason.BAD_SETTING, f"{name}: wanted {wanted}")

@@ -1,4 +1,4 @@
-"""What a fact is about: many facts name a task only, and most name no contributor. The project's first facts tell."""
+"""Looks up the project, submission and contributor of an event. Many events carry only a task id."""
 
 import sqlite3
 from typing import Any, Final
@@ -28,7 +28,7 @@ BASELINE: Final = 0
 
 
 class Subjects:
-    """Learns from the chain's facts, in the notifier's file."""
+    """A SQLite index from tasks to submissions and contributors, built from contract events."""
 
     def __init__(self, connection: sqlite3.Connection) -> None:
         self._connection = connection
@@ -36,7 +36,10 @@ class Subjects:
         self.competitions = Competitions(connection)
 
     def learn(self, fact: Fact | Message) -> None:
-        """Keep what later facts leave out. A reorganised branch is overwritten by the one that took its place."""
+        """Index an event that creates a project, submission or task.
+
+        After a reorg, the new event overwrites the old.
+        """
         match fact:
             case events.ProjectCreated():
                 self._keep("projects", id=fact.project_id, token=fact.params.token)
@@ -47,7 +50,7 @@ class Subjects:
                 self._keep("tasks", id=fact.task_id, project_id=fact.project_id, number=fact.submission_index)
 
     def find(self, fact: Fact | Message) -> Subject:
-        """Return what a fact is about."""
+        """Return the project, submission and people that an event concerns."""
         project_id, index = getattr(fact, "project_id", None), getattr(fact, "index", None)
         if project_id is None and hasattr(fact, "task_id"):
             task = self._find("SELECT project_id, number FROM tasks WHERE id = ?", fact.task_id)
@@ -63,7 +66,7 @@ class Subjects:
         )
 
     def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:
-        """Return who made a submission; for the baseline, that is the project's owner."""
+        """Return a submission's contributor, which for the baseline is the project owner."""
         found = self._find("SELECT contributor FROM submissions WHERE (project_id, number) = (?, ?)", project_id, index)
         return Address(found[0]) if found else None
 
@@ -83,11 +86,11 @@ class Subjects:
         return frozenset()
 
     def _keep(self, table: str, **values: object) -> None:
-        """Store a row by its columns' names: a later release may have added columns."""
+        """Insert or replace a row. Columns are named explicitly, because a newer release may have added some."""
         columns, places = ", ".join(values), ", ".join("?" * len(values))
         query = f"INSERT OR REPLACE INTO {table} ({columns}) VALUES ({places})"  # noqa: S608  our tables
         self._connection.execute(query, tuple(values.values()))
 
     def _find(self, query: str, *values: object) -> Any:
-        """Return the first row, or None."""
+        """Run a query and return its first row, or None."""
         return self._connection.execute(query, values).fetchone()

@@ -24,7 +24,7 @@ TIMEOUT_SECONDS = 10.0
 
 
 class Webhook:
-    """One receiver. `send` returns once the receiver has answered 2xx."""
+    """Sends signed webhooks to one receiver. `send` returns once the receiver has responded with 2xx."""
 
     def __init__(
         self,
@@ -74,7 +74,7 @@ def sign(key: bytes, message_id: str, timestamp: int, body: bytes) -> str:
 
 
 def parse_url(text: str) -> str:
-    """Return the receiver's address. Raises Invalid(BAD_SETTING) if it is not http or https with a host."""
+    """Validate and return a webhook URL. Raises Invalid(BAD_SETTING) unless it is http or https with a host."""
     try:
         parts = urlsplit(text)
         is_good = parts.scheme in ("http", "https") and bool(parts.hostname)

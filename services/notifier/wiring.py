@@ -1,4 +1,4 @@
-"""Joins the notifier's parts."""
+"""Builds and starts the notifier service: its Kafka consumer, webhook, rules and outbox."""
 
 import time
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -35,7 +35,7 @@ TOLD_NAMES = frozenset(kind.__name__ for kind in TOLD_FACTS) | REMINDER_NAMES
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the notifier until it is stopped."""
     deployment = load_deployment(settings.deployment_file)
     domain = Domain(deployment.chain_id, deployment.attestation_center)
     async with (
@@ -50,7 +50,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 def build_jobs(
     settings: Settings, runtime: Runtime, bus: Bus, deliver: Deliver | None, domain: Domain, hear: Hear | None = None
 ) -> dict[str, Job]:
-    """Build the service's jobs from open adapters."""
+    """Build the notifier's consumer loop and health check jobs on open clients."""
     trusted = frozenset(OperatorId(address) for address in settings.trusted_operators)
     notifier = Notifier(deliver, domain, runtime.metrics, trusted_operators=trusted, hear=hear, now_ms=runtime.now_ms)
     handlers: Routes = {
@@ -67,7 +67,7 @@ def build_jobs(
 
 @asynccontextmanager
 async def open_webhook(settings: Settings) -> AsyncIterator[Deliver | None]:
-    """Open the configured webhook; give None if none is configured. Raises Invalid(BAD_SETTING)."""
+    """Yield the send function of the configured webhook, or None without one. Raises Invalid(BAD_SETTING)."""
     if settings.webhook_url is None or settings.webhook_secret is None:
         yield None
         return
@@ -77,7 +77,10 @@ async def open_webhook(settings: Settings) -> AsyncIterator[Deliver | None]:
 
 @asynccontextmanager
 async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tuple[Hear | None, Mapping[str, Job]]]:
-    """Open the file of rules: gives what hears the facts, and the jobs that send. Raises Invalid(BAD_SETTING)."""
+    """Load the rules and open the outbox. Yield the event callback and the delivery jobs.
+
+    Raises Invalid(BAD_SETTING).
+    """
     if settings.rules_file is None:
         yield None, {}
         return
@@ -95,7 +98,7 @@ async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tupl
 
 
 def probe_file(file: File) -> Probe:
-    """Ask whether the disk of the notifier's file has room."""
+    """Build a health check for free space on the outbox file's disk."""
 
     async def ask() -> None:
         file.check_room()
@@ -104,7 +107,7 @@ def probe_file(file: File) -> Probe:
 
 
 async def open_channel(settings: Settings, session: aiohttp.ClientSession, channel: Channel) -> Send:
-    """Return what sends on a channel. Raises Invalid(BAD_SETTING) when its address cannot be right."""
+    """Return the send function of a channel. Raises Invalid(BAD_SETTING) if its URL is invalid."""
     if channel.secret is None:
         people = PeopleChannel(channel, may_be_private=settings.allow_private_receivers)
         await people.check()
@@ -134,7 +137,7 @@ def build_webhook(session: aiohttp.ClientSession, url: Secret, secret: Secret) -
 
 
 async def test_rule(settings: Settings, name: str) -> None:
-    """Send an example on the channel of a rule. Raises Invalid(BAD_SETTING), and Retry(WEBHOOK_FAILED)."""
+    """Send a test message on a rule's channel. Raises Invalid(BAD_SETTING), and Retry(WEBHOOK_FAILED)."""
     if settings.rules_file is None:
         raise Invalid(Reason.BAD_SETTING, "RULES_FILE is missing")
     rules = load_rules(settings.rules_file, known=KNOWN_NAMES, default=TOLD_NAMES)

@@ -1,1 +1,1 @@
-"""Signer: signs the votes of one operator's validators. It alone has the voting key and the vote log."""
+"""Signer service: holds an operator's voting key and slashing-protection database, and signs its validators' votes."""

@@ -1,4 +1,4 @@
-"""`python -m services.signer`."""
+"""Entry point of the signer service: `python -m services.signer`."""
 
 from services.signer.settings import Settings
 from services.signer.wiring import start

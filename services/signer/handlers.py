@@ -1,10 +1,10 @@
-"""The signer's handlers: a vote in, its signature out. No other bytes are ever signed.
+"""The signer's HTTP handlers, which sign votes and never any other data.
 
-    POST …/sign  vote ─▶ another vote there? ─▶ on the lease's topic ─▶ in the vote log ─▶ signature
-    POST …/find  task, attempt, input ─▶ the vote there, or nothing
-    GET  …       the voting key
+    POST …/sign  vote ─▶ check for a conflict ─▶ send to the lease topic ─▶ write to the database ─▶ signature
+    POST …/find  task, attempt, input ─▶ the earlier vote, or nothing
+    GET  …       the public voting key
 
-`zarathustra/signing/remote.py` has the client and the bytes, `zarathustra/operator/voting.py` the way of a vote.
+See `zarathustra/signing/remote.py` for the client and encoding, and `zarathustra/operator/voting.py` for the checks.
 """
 
 from collections.abc import Awaitable, Callable
@@ -27,16 +27,16 @@ Answer = Callable[[bytes], Awaitable[bytes]]
 
 
 class VoteDesk:
-    """Answers an operator's validators while this signer votes."""
+    """Serves signing requests from an operator's validators while this signer holds the lease."""
 
     def __init__(self, signer: SharedSigner, metrics: Metrics) -> None:
         self._signer = signer
         self._log = get_logger(component="signer")
-        self._signed = metrics.counter("signed_votes", "Votes signed, also again")
-        self._refused = metrics.counter("refused_requests", "Requests without an answer", ["reason"])
+        self._signed = metrics.counter("signed_votes", "Votes signed, including repeats")
+        self._refused = metrics.counter("refused_requests", "Rejected requests", ["reason"])
 
     def build_routes(self, path: str) -> list[web.RouteDef]:
-        """Build the routes below `path`, which names the operator."""
+        """Return the signer's routes under the operator-specific prefix `path`."""
         return [
             web.post(f"{path}/sign", self._answer_with(self.sign)),
             web.post(f"{path}/find", self._answer_with(self.find)),
@@ -44,7 +44,7 @@ class VoteDesk:
         ]
 
     async def sign(self, body: bytes) -> bytes:
-        """Return the signature of a vote. Raises as `Signer.sign_vote`."""
+        """Sign the vote encoded in `body`, and return the BLS signature. Raises as `Signer.sign_vote`."""
         vote, input_hash = decode_vote(body[:KEY_BYTES], body[KEY_BYTES:])
         signature = await self._signer.sign_vote(vote, input_hash)
         self._signed.inc()
@@ -52,7 +52,7 @@ class VoteDesk:
         return signature
 
     async def find(self, body: bytes) -> bytes:
-        """Return how the operator voted, or nothing."""
+        """Return the operator's encoded vote on a task, attempt and input, or empty bytes if it has not voted."""
         vote = await self._signer.find_vote(*decode_key(body))
         return b"" if vote is None else encode_choice(vote)
 
@@ -62,15 +62,15 @@ class VoteDesk:
     def _answer_with(self, answer: Answer) -> Callable[[web.Request], Awaitable[web.Response]]:
         async def on_request(request: web.Request) -> web.Response:
             try:
-                self._signer.check_term()  # a signer that stands by may not know the newest votes
+                self._signer.check_term()  # a standby may not know the latest votes
                 return web.Response(body=await answer(await read_within(BODY_SECONDS, request.read)))
             except Retry as error:
-                return self._refuse(error, HTTPStatus.SERVICE_UNAVAILABLE)
+                return self._error_response(error, HTTPStatus.SERVICE_UNAVAILABLE)
             except Invalid as error:
-                return self._refuse(error, find_status(error))
+                return self._error_response(error, find_status(error))
 
         return on_request
 
-    def _refuse(self, error: Retry | Invalid, status: int) -> web.Response:
+    def _error_response(self, error: Retry | Invalid, status: int) -> web.Response:
         self._refused.labels(reason=error.reason.code).inc()
         return web.Response(status=status, headers={REASON_HEADER: error.reason.code}, text=str(error))

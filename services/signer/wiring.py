@@ -1,4 +1,4 @@
-"""Joins the signer's parts: the voting key with its log, the lease on it, and where validators ask."""
+"""Builds and starts the signer service: its voting key, slashing-protection database, lease and HTTP server."""
 
 import asyncio
 import os
@@ -24,12 +24,12 @@ from zarathustra.signing.remote import signer_path
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the signer until it is stopped."""
     deployment = load_record(settings.deployment_file).deployment
     domain = Domain(deployment.chain_id, deployment.attestation_center)
     signing_key = load_ecdsa_keystore(settings.operator_key_file, settings.operator_key_password.reveal())
     with open_voting_key(settings.voting_key, signing_key, domain) as signer:
-        # Validators that have the key themselves use the same lease: of all these processes, one votes.
+        # Validators that hold the key themselves use the same lease, so only one of all these processes votes.
         group = group_name("validator", signer.operator_id)
         candidate = build_candidate(settings.bus_access, group, runtime, instance_id=settings.kafka_instance_id)
         await check_topics(settings.bus_access, [candidate.lease.topic])
@@ -40,10 +40,10 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> dict[str, Job]:
-    """Build the service's jobs. `signer` has the lease of `candidate`."""
+    """Build the signer's leader election and health check jobs. `signer` must use the lease of `candidate`."""
 
     async def vote(over: asyncio.Event) -> None:
-        await over.wait()  # those who ask do the work
+        await over.wait()  # the HTTP handlers do the work
 
     return {
         "lease": lambda: run_in_terms(signer, candidate, "signer", vote),
@@ -55,7 +55,7 @@ def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> 
 async def serve_votes(
     routes: Iterable[web.RouteDef], listen: str, certificates: Certificates | None = None
 ) -> AsyncIterator[int]:
-    """Answer at `listen`, and yield the port; 0 for a Unix socket. Raises Invalid(BAD_SETTING) as `parse_address`."""
+    """Serve the signing routes on `listen`, and yield the port, or 0 for a Unix socket. Raises as `parse_address`."""
     address = parse_address(listen, has_certificates=certificates is not None)
     tls = None if certificates is None else certificates.build_server_context()
     app = web.Application()

@@ -1,1 +1,1 @@
-"""Store: keeps artefacts in a directory and serves them through a part of an IPFS node's API."""
+"""Store service: keeps artefacts in a directory and serves them through a subset of the IPFS API."""

@@ -1,4 +1,4 @@
-"""`python -m services.store`."""
+"""Entry point of the store service: `python -m services.store`."""
 
 from services.store.settings import Settings
 from services.store.wiring import start

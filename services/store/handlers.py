@@ -1,11 +1,11 @@
-"""The content store that needs no installation: blocks in a directory, served as Kubo serves them.
+"""HTTP handlers of the built-in content store, which serves blocks from a directory with Kubo's API.
 
-It serves the part of Kubo's RPC that ipfshttpclient 0.7.0 uses, and the raw format of the trustless gateway. It joins
-no network: its blocks are available only from its own address. An option that it does not implement is refused, never
-ignored.
+It implements the part of Kubo's RPC API that ipfshttpclient 0.7.0 uses, and the raw format of the trustless gateway. It
+does not join the IPFS network, so its blocks are available only at its own address. Unsupported options are rejected,
+never ignored.
 
-Anyone that reaches the port can write: the store belongs on loopback or inside the operator's own network. Requests
-that a browser sends for a web page are refused, as Kubo does, so that no page can write to its visitor's store.
+Anyone who can reach the port can write, so keep it on loopback or a private network. Like Kubo, it rejects requests
+from web pages, so that a page cannot write to its visitor's store.
 """
 
 import asyncio
@@ -37,7 +37,7 @@ Handler = Callable[[web.Request], Awaitable[web.StreamResponse]]
 
 
 def build_routes(blocks: DirectoryBlocks, *, keep_seconds: float = DEFAULT_KEEP_SECONDS) -> list[web.RouteDef]:
-    """Build the API's routes over an open block store. `repo/gc` keeps what was given in the last `keep_seconds`."""
+    """Build the IPFS API routes on an open block store. `repo/gc` spares blocks newer than `keep_seconds`."""
     api = _Api(blocks, keep_seconds)
     commands: dict[str, Handler] = {
         "add": api.add,
@@ -57,7 +57,7 @@ def build_routes(blocks: DirectoryBlocks, *, keep_seconds: float = DEFAULT_KEEP_
 
 
 class _Api:
-    """The commands. Disk access and hashing run in threads; the event loop only moves bytes."""
+    """Handlers of the supported Kubo RPC commands. Disk access and hashing run in threads."""
 
     def __init__(self, blocks: DirectoryBlocks, keep_seconds: float) -> None:
         self._blocks = blocks
@@ -155,7 +155,7 @@ class _Api:
         return web.json_response({"Pins": [_as_asked(block_id, asked)]})
 
     async def pin_ls(self, request: web.Request) -> web.Response:
-        """List the pins. All are of whole files, so the types `all` and `recursive` give the same list."""
+        """List the pins. All are recursive, so the types `all` and `recursive` give the same list."""
         options = Options(request)
         asked = options.take_text("arg", default="")
         options.take_choice("type", {"all": True, "recursive": True}, default="all")
@@ -167,7 +167,7 @@ class _Api:
         return web.json_response({"Keys": keys})
 
     async def repo_gc(self, request: web.Request) -> web.Response:
-        """Remove what is neither pinned nor recent. Kubo removes recent blocks too."""
+        """Garbage-collect blocks that are neither pinned nor recent. Unlike Kubo, it keeps recent blocks."""
         options = Options(request)
         options.require_false("quiet", "stream-errors", "silent")
         options.refuse_others()
@@ -207,13 +207,13 @@ class _Api:
         return web.Response(body=block, content_type="application/vnd.ipld.raw", headers=headers)
 
     def _pin_whole_file(self, root: BlockId, name: str = "") -> None:
-        """Read every block before pinning: a pin says that the whole file is here."""
+        """Pin a file after checking that all its blocks are present."""
         for _piece in iter_file(root, self._blocks.get_again, max_bytes=MAX_FILE_BYTES):
             pass
         self._blocks.pin(root, name)
 
     def _list_pins(self, asked: str) -> dict[str, str]:
-        """Return the names of all pins, or of the one that is asked for."""
+        """Return pin names by CID: all of them, or only that of the CID `asked`."""
         if not asked:
             return {one.cid: self._blocks.get_pin_name(one) or "" for one in self._blocks.pins()}
         block_id = parse_cid(asked)
@@ -224,12 +224,12 @@ class _Api:
 
 
 def _as_asked(block_id: BlockId, asked: str) -> str:
-    """Return the CID in the version that the client used, as Kubo answers."""
+    """Format a CID in the version that the client used, as Kubo does."""
     return block_id.v0_text if asked.startswith("Qm") else block_id.cid
 
 
 def _discard(_block_id: BlockId, _block: bytes) -> None:
-    """Drop the block: the sink of `only-hash`."""
+    """Discard a block. This is the sink for `add` with `only-hash`."""
 
 
 def _cut(pieces: Iterator[bytes], offset: int, length: int) -> Iterator[bytes]:
@@ -255,7 +255,7 @@ async def _stream(request: web.Request, pieces: Iterator[bytes]) -> web.StreamRe
             await response.write(piece)
     except ZarathustraError:
         if request.transport is not None:
-            request.transport.abort()  # the status was sent; only a broken connection can still tell the client
+            request.transport.abort()  # the status is already sent, so only an abort can signal the error
     except ConnectionError:
         pass  # the client left
     return response
@@ -270,7 +270,7 @@ async def refuse_browsers(request: web.Request, handler: Handler) -> web.StreamR
 
 @web.middleware
 async def answer_errors(request: web.Request, handler: Handler) -> web.StreamResponse:
-    """Answer errors in Kubo's words: clients look for `could not find` in a status 500."""
+    """Convert errors to Kubo's format and wording. Clients look for `could not find` in a 500 response."""
     is_gateway = request.path.startswith("/ipfs/")
     try:
         return await handler(request)

@@ -1,4 +1,4 @@
-"""The query of a request: options that the store implements are taken, all others are refused."""
+"""Strict parsing of the query options of a Kubo RPC request. Unsupported options are rejected."""
 
 from collections.abc import Mapping
 from typing import NoReturn, TypeVar
@@ -10,17 +10,18 @@ from zarathustra.core.reasons import Reason
 
 _TRUE, _FALSE = ("1", "t", "true"), ("0", "f", "false")
 
-MAX_DIGITS = 18  # Python takes long to read a number of many digits
+MAX_DIGITS = 18  # parsing a very long integer is slow
 
 C = TypeVar("C")
 
 
 class Options:
-    """The query of one request. `refuse_others` refuses every option that no `take…` or `require…` has named."""
+    """The query options of one request. `refuse_others` rejects any that no `take…` or `require…` call consumed."""
 
     def __init__(self, request: web.Request) -> None:
         self._left = dict(request.query)
-        # Sent with every ipfshttpclient request, or about networks: they change nothing in a store that joins none.
+        # Ignored: ipfshttpclient sends these with every request, or they concern the network, which the store does not
+        # join.
         for name in ("stream-channels", "offline", "encoding", "timeout"):
             self._left.pop(name, None)
 
@@ -28,21 +29,21 @@ class Options:
         return self._left.pop(name, default)
 
     def take_path(self) -> str:
-        """Return the argument: a CID, alone or as /ipfs/<cid>."""
+        """Return the CID in the `arg` option, which may have the prefix /ipfs/."""
         return self.take_text("arg", default="").removeprefix("/ipfs/")
 
     def take_flag(self, name: str, *, default: bool) -> bool:
         text = self.take_text(name, default=str(default)).lower()
         if text not in _TRUE + _FALSE:
-            refuse(f"option {name} is not a truth value")
+            refuse(f"option {name} is not a boolean")
         return text in _TRUE
 
     def take_integer(self, name: str, *, default: int) -> int:
-        """Return a number that is not below its default."""
+        """Return an integer option, which must be at least its default."""
         text = self.take_text(name, default=str(default))
         digits = text.removeprefix("-")
         if not (digits.isascii() and digits.isdigit() and len(text) <= MAX_DIGITS) or int(text) < default:
-            refuse(f"option {name} is not a number from {default} on")
+            refuse(f"option {name} must be an integer of at least {default}")
         return int(text)
 
     def take_choice(self, name: str, choices: Mapping[str, C], *, default: str) -> C:

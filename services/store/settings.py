@@ -14,10 +14,10 @@ class Settings:
     http_listen: str = setting(
         "address of the API and `/metrics`; anyone who reaches it can write", default="127.0.0.1:5001"
     )
-    quota_bytes: int = setting("most bytes of blocks to keep", default=DEFAULT_QUOTA_BYTES)
-    min_free_bytes: int = setting("free space of the disk that is left to others", default=DEFAULT_MIN_FREE_BYTES)
+    quota_bytes: int = setting("maximum total size of the stored blocks", default=DEFAULT_QUOTA_BYTES)
+    min_free_bytes: int = setting("minimum free disk space to leave", default=DEFAULT_MIN_FREE_BYTES)
     keep_seconds: float = setting(
-        "how long a block stays that is not pinned; shorter while the store is almost full",
+        "how long unpinned blocks are kept; shorter while the store is almost full",
         default=DEFAULT_KEEP_SECONDS,
     )
-    log_level: str = setting("lowest level that is logged", default="INFO")
+    log_level: str = setting("minimum log level", default="INFO")

@@ -1,4 +1,4 @@
-"""The one file that a request brings, as multipart/form-data."""
+"""Reads the single file in a multipart/form-data upload."""
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
@@ -16,14 +16,14 @@ MULTIPART_OVERHEAD_BYTES = 1 << 16
 
 @dataclass(frozen=True)
 class UploadedFile:
-    """The one file of a multipart body."""
+    """The single file in a multipart request body, ready to be streamed."""
 
     name: str
     parts: MultipartReader
     content: BodyPartReader
 
     async def iter_pieces(self, limit: int) -> AsyncIterator[bytes]:
-        """Yield the file's bytes. Ends without an error only if the body was complete and held nothing else."""
+        """Yield the file's bytes. Raises Invalid if the body is too large or incomplete, or holds a second part."""
         received = 0
         async for piece in iter_body(lambda: self.content.read_chunk(CHUNK_BYTES)):
             received += len(piece)
@@ -35,7 +35,7 @@ class UploadedFile:
 
 
 async def open_file(request: web.Request, limit: int) -> UploadedFile:
-    """Return the file, of which only the name has arrived.
+    """Read the headers of a multipart upload, and return its file without reading the content yet.
 
     Raises Invalid(OVERSIZE | BAD_ARGUMENT | INCOMPLETE_REQUEST).
     """

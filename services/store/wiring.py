@@ -1,4 +1,4 @@
-"""Joins the store's parts: the block directory, its API, a watch on the space, and the removal of garbage."""
+"""Builds and starts the store service: its block directory, API, disk space monitor and garbage collector."""
 
 import asyncio
 import time
@@ -19,14 +19,15 @@ from zarathustra.store.unixfs import MAX_BLOCK_BYTES
 SPACE_POLL_SECONDS = 5.0
 GARBAGE_SECONDS = 60.0
 SHORT_KEEP_SECONDS = 60.0  # when space is short; a client still has time to pin what it just stored
-# With less left, or a tenth of a small quota, unpinned blocks stay only for SHORT_KEEP_SECONDS. Pins leave more:
-# else strangers' models could shorten the time of all other files for years.
+# With less free quota than this, or than a tenth of a small quota, unpinned blocks are kept only for
+# SHORT_KEEP_SECONDS. Pins always leave more free, or an attacker's models could shorten the retention of all other
+# files for years.
 SHORT_BYTES = 1 << 30
 SPACE = "space"
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped. Raises Invalid(BAD_SETTING) when another process uses the directory."""
+    """Run the store until it is stopped. Raises Invalid(BAD_SETTING) if another process uses the directory."""
     host, _port = parse_listen(settings.http_listen)
     if not is_loopback(host):
         runtime.log.warning("Store listens beyond loopback: anyone who reaches it can write", host=host)
@@ -47,11 +48,11 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 async def watch_space(space: Space, runtime: Runtime) -> None:
-    """Update readiness from the space that is left until stopped: a job of the service."""
+    """Update the disk space metrics until the service stops. The service is not ready while the store is full."""
     free = runtime.metrics.gauge("free_bytes", "Free space on the disk.")
     used = runtime.metrics.gauge("used_bytes", "Bytes of blocks in the store.")
     used.set_function(lambda: space.used_bytes)
-    runtime.metrics.gauge("quota_bytes", "Most bytes of blocks that the store keeps.").set(space.quota_bytes)
+    runtime.metrics.gauge("quota_bytes", "Maximum total size of the stored blocks.").set(space.quota_bytes)
     while not runtime.stop.is_set():
         free.set(await asyncio.to_thread(space.free_bytes))
         if await asyncio.to_thread(lambda: space.is_full):
@@ -62,7 +63,7 @@ async def watch_space(space: Space, runtime: Runtime) -> None:
 
 
 async def remove_garbage(blocks: DirectoryBlocks, keep_seconds: float, runtime: Runtime) -> None:
-    """Remove what is neither pinned nor recent, again and again until stopped: a job of the service."""
+    """Periodically delete blocks that are neither pinned nor recent, until the service stops."""
     removed = runtime.metrics.counter("garbage_blocks", "Blocks removed that were neither pinned nor recent.")
     while not runtime.stop.is_set():
         before = time.time() - choose_keep_seconds(blocks.space, keep_seconds)
@@ -76,6 +77,6 @@ async def remove_garbage(blocks: DirectoryBlocks, keep_seconds: float, runtime: 
 
 
 def choose_keep_seconds(space: Space, keep_seconds: float) -> float:
-    """Return how long unpinned blocks stay now."""
+    """Return how long to keep unpinned blocks, which is shorter while the store is almost full."""
     is_almost_full = space.is_full or space.used_bytes > space.quota_bytes - min(SHORT_BYTES, space.quota_bytes // 10)
     return min(keep_seconds, SHORT_KEEP_SECONDS) if is_almost_full else keep_seconds

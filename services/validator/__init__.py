@@ -1,1 +1,1 @@
-"""Validator: the attester's service. Evaluates proposals again and votes on them."""
+"""Validator service (the attester): re-evaluates performers' proposals and votes on them."""

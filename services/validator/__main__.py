@@ -1,4 +1,4 @@
-"""`python -m services.validator`."""
+"""Entry point of the validator service: `python -m services.validator`."""
 
 from services.validator.settings import Settings
 from services.validator.wiring import start

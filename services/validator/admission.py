@@ -1,9 +1,9 @@
-"""Bounds on what other operators' records may cost: per sender and per decision.
+"""Admission control for proposals, which limits the work that another operator can cause the validator.
 
-    claimed sender listed? ─▶ signatures ─▶ has it named many unknown tasks? ─▶ task read from our node
-      ─▶ early or unknown: few per sender ─▶ one decision per (task, attempt, input) ─▶ has its performer a place left?
+    sender in an operator set? ─▶ signatures ─▶ too many unknown tasks? ─▶ read the task from our node
+      ─▶ rate limit on early proposals ─▶ one decision per (task, attempt, input) ─▶ free slot for this performer?
 
-Everything here is refused before anything waits, is fetched or is evaluated.
+All these checks happen before any waiting, fetching or evaluating.
 """
 
 from collections import Counter
@@ -19,13 +19,13 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Attempt, BlockNumber, Evaluation, OperatorId, TaskId
 from zarathustra.runtime.rate_limits.per_block import PerBlockLimiter
 
-MAX_DECISIONS: Final = 10_000  # open tasks cost a bond each; past this, the oldest decisions are forgotten
-MAX_REPEATS: Final = 8  # of one answer: deliveries after a rebalance, not an amplifier for whoever repeats a record
+MAX_DECISIONS: Final = 10_000  # each open task costs a bond; beyond this, the oldest decisions are evicted
+MAX_REPEATS: Final = 8  # resends of one response: enough for rebalances, too few for amplification
 
-# A proposal whose files are withheld holds a place of the map loop until its attempt ends. A quarter of them for each
-# performer, so that one alone cannot keep the validator from the proposals of others.
+# A proposal whose files are withheld occupies a consumer loop slot until its attempt ends. Each performer gets a
+# quarter of the slots, so that it cannot block the proposals of others.
 MAX_PLACES: Final = 64
-MAX_WAITING: Final = 256  # proposals of one performer that are put back until it has a place; also a quarter
+MAX_WAITING: Final = 256  # requeued proposals per performer that wait for a slot; also a quarter
 
 DecisionKey = tuple[TaskId, Attempt, bytes]  # with the input hash
 
@@ -38,7 +38,7 @@ class _Decided:
 
 
 class Decisions:
-    """One decision per (task, attempt, input). What else a performer proposes there is refused without work."""
+    """Remembers one decision per (task, attempt, input), so that further proposals for it cost no evaluation."""
 
     def __init__(self) -> None:
         self._decided = BoundedDict[DecisionKey, _Decided](MAX_DECISIONS)
@@ -46,11 +46,11 @@ class Decisions:
         self._waiting = PerBlockLimiter(MAX_WAITING)
 
     def find_answer(self, evaluation: Evaluation) -> Sequence[Record] | None:
-        """Return what this very proposal is answered with when it comes again; None if there is no decision yet.
+        """Return the records to resend for a duplicate proposal, or None if the proposal is new.
 
-        It comes again when its performer or its partition moved. The answer may be lost then, so it is given again; but
-        not while the first one is being decided, and not more than MAX_REPEATS times. Raises Invalid(ALREADY_VOTED)
-        for another proposal of the same performer.
+        Duplicates arrive after a performer failover or a rebalance, when our response may have been lost. It is resent
+        at most MAX_REPEATS times, and not while the decision is still pending. Raises Invalid(ALREADY_VOTED) for a
+        different proposal in the same attempt.
         """
         decided = self._decided.get(_key(evaluation))
         if decided is None:
@@ -63,14 +63,14 @@ class Decisions:
         return (decided.answer,)
 
     def check_place(self, evaluation: Evaluation, head: BlockNumber) -> None:
-        """Raise TooEarly while other proposals hold all places of the performer, and Invalid if too many wait."""
+        """Raise TooEarly if the performer has no free slot, or Invalid if too many of its proposals are waiting."""
         if self._places[evaluation.performer] >= MAX_PLACES:
             self._waiting.admit(evaluation.performer, evaluation, head)
-            raise TooEarly(Reason.TOO_MANY_RECORDS, "other proposals hold all places of their performer")
+            raise TooEarly(Reason.TOO_MANY_RECORDS, "the performer has too many proposals in progress")
 
     @contextmanager
     def deciding(self, evaluation: Evaluation) -> Iterator["PendingAnswer"]:
-        """Hold the decision and a place; the decision is open again if the block ends without an answer."""
+        """Mark a decision as in progress and hold one of the performer's slots. Without a response, it is forgotten."""
         decided = _Decided(evaluation)
         self._decided[_key(evaluation)] = decided
         self._places[evaluation.performer] += 1
@@ -84,12 +84,12 @@ class Decisions:
 
 @dataclass(frozen=True)
 class PendingAnswer:
-    """The answer of a decision that is being made."""
+    """Handle for recording the response to a proposal that is being decided."""
 
     _decided: _Decided
 
     def give(self, record: Record) -> Record:
-        """Keep and return the answer."""
+        """Store the response for duplicates of the proposal, and return it."""
         self._decided.answer = record
         return record
 

@@ -1,16 +1,16 @@
-"""The validator's handler: checks a proposal against its own node, evaluates again, votes or abstains.
+"""The validator's Kafka handlers, which verify a proposal, re-evaluate its task, and vote or abstain.
 
-    EvaluationProposed ─▶ sender listed? ─▶ envelope, performer's signature ─▶ few unknown tasks of this sender?
-      ─▶ task, attempt, performer, input: our node
-      ─▶ first proposal of this (task, attempt, input)? no vote yet? ─▶ report fetched and equal
-      ─▶ artefacts fetched, evaluated ─▶ approve │ reject ─▶ vote log ─▶ AttestationSigned
-                                       └ cannot decide ────────────▶ Abstained
+    EvaluationProposed ─▶ sender in an operator set? ─▶ envelope, performer's signature ─▶ rate limits
+      ─▶ task, attempt, performer and input match our node?
+      ─▶ first proposal for this (task, attempt, input)? not voted yet? ─▶ fetch and check the report
+      ─▶ fetch artefacts, evaluate ─▶ approve or reject ─▶ slashing-protection database ─▶ AttestationSigned
+                                   └▶ cannot decide ─▶ Abstained
 
-A proposal that must not be voted on (wrong attempt, wrong input, …) becomes a dead letter and gets no vote. One that is
-early here, because our node is behind, is put back: it waits outside the places of records in flight. So does one whose
-performer has no place left. An evaluation is cancelled when its task becomes final.
+A proposal with the wrong attempt, input or the like is dead-lettered and gets no vote. A proposal is requeued, freeing
+its in-flight slot, if our node is behind or its performer has no free slot. An evaluation is cancelled when its task
+becomes final.
 
-The validator also reads the other operators' attestations, to check their evaluation proofs.
+The validator also reads other operators' attestations, to check their evaluation proofs.
 """
 
 from collections.abc import Sequence
@@ -53,7 +53,7 @@ PROOF_BLOCKS = 2  # a repeated approval waits this long for its evaluation proof
 
 @dataclass(frozen=True)
 class Ports:
-    """The adapters that the validator uses."""
+    """The dependencies of a `Validator`: chain state, evaluation, artefacts and signer."""
 
     view: ChainView
     clock: BlockClock
@@ -68,7 +68,7 @@ class Ports:
 
 @dataclass(frozen=True)
 class Case:
-    """A proposal that may be voted on, and what our own node says of its task."""
+    """A proposal that is eligible for a vote, with its task and seed as read from our RPC node."""
 
     evaluation: Evaluation
     proof_of_task: Cid
@@ -81,10 +81,10 @@ class Case:
 
     @property
     def last_block(self) -> int:
-        """The block from which no vote is given.
+        """The block from which the validator no longer votes on this proposal.
 
-        A rejection counts only in its attempt. UNAVAILABLE is never rejected, and to find that a file does not come may
-        take minutes: its approval still counts in the next attempt.
+        A rejection counts only during its attempt. UNAVAILABLE gets one more attempt's time: it is never rejected, and
+        confirming that a file is missing can take minutes.
         """
         is_unavailable = self.evaluation.code is Code.UNAVAILABLE
         return attempt_end(self.task, Attempt(self.evaluation.attempt + is_unavailable))
@@ -96,19 +96,19 @@ class Validator:
     def __init__(self, ports: Ports, metrics: Metrics) -> None:
         self._ports = ports
         self._unsettled = PerBlockLimiter()
-        self._unknown = PerBlockLimiter()  # tasks, of which each costs our node a read
+        self._unknown = PerBlockLimiter()  # unknown tasks, each of which costs an RPC read
         self._decisions = Decisions()
         self._deprioritized = Deprioritized(metrics)
         self._proofs = ProofChecker(metrics)
         self._log = get_logger(component="validator")
         self._votes = metrics.counter("votes", "Votes signed", ["answer", "reason"])
         self._abstentions = metrics.counter("abstentions", "Proposals abstained on", ["reason"])
-        self._seconds = metrics.histogram("evaluation_seconds", "Fetching and evaluating one proposal")
+        self._seconds = metrics.histogram("evaluation_seconds", "Time to fetch and evaluate one proposal")
 
     async def on_evaluation(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `evaluations.v1`: return one attestation or abstention.
+        """Handle a proposal from `evaluations.v1`, and return an attestation or abstention.
 
-        Raises TooEarly for a proposal that our node cannot judge yet, or whose performer has no place left.
+        Raises TooEarly if our node cannot verify the proposal yet, or its performer has no free slot.
         """
         await self._check_claimed_sender(delivery)
         evaluation, proof_of_task = self._open(delivery)
@@ -141,22 +141,22 @@ class Validator:
         return ()
 
     async def judge(self, evaluation: Evaluation, proof_of_task: Cid) -> Decision:
-        """Return how we would vote on an evaluation now, for the HTTP interface. Signs nothing.
+        """Return how we would vote on an evaluation, without signing anything. The WebAPI uses this.
 
-        Raises Invalid if no vote may be given on it, and Retry if we cannot decide now.
+        Raises Invalid if the evaluation is not eligible for a vote, and Retry if we cannot decide now.
         """
         _check_proof(evaluation, proof_of_task)
         case = await self._open_case(evaluation, proof_of_task)
         return await self._ports.clock.run_until(case.last_block, self._decide(case))
 
     async def _check_claimed_sender(self, delivery: Delivery) -> None:
-        """Refuse a record of a key in no set before its signatures are verified: anyone can send thousands."""
+        """Reject senders that are in no operator set before verifying signatures, as anyone can flood the topic."""
         claimed = delivery.record.headers.get(Header.OPERATOR)
         if claimed is not None and not await self._ports.view.is_listed(OperatorId(claimed)):
             raise Invalid(Reason.UNKNOWN_OPERATOR, "sender is in no current operator set", sender=claimed[:20].hex())
 
     def _open(self, delivery: Delivery) -> tuple[Evaluation, Cid]:
-        """Return the proposed evaluation and its report's CID; the performer has signed both."""
+        """Decode a proposal and verify its signatures. Return the evaluation and its report's CID."""
         sender, message = read_message(delivery, self._ports.domain)
         if not isinstance(message, EvaluationProposed):
             raise Invalid(Reason.UNKNOWN_TYPE, "not a proposal", type=type(message).__name__)
@@ -171,7 +171,10 @@ class Validator:
         return evaluation, message.proof_of_task
 
     async def _open_case(self, evaluation: Evaluation, proof_of_task: Cid) -> Case:
-        """Return the case if the proposal may be voted on now. Raises TooEarly or Invalid otherwise."""
+        """Check a proposal against the chain, and return its `Case`.
+
+        Raises TooEarly or Invalid if we may not vote now.
+        """
         ports = self._ports
         task = await ports.view.fetch_task(evaluation.task_id)
         operators = await self._check_members(evaluation, task)
@@ -195,9 +198,9 @@ class Validator:
         return operators
 
     def _count_unsettled(self, evaluation: Evaluation, error: Retry) -> None:
-        """Count a proposal that is put back because it is early, or its task is made up or unknown to our node yet.
+        """Rate-limit proposals that are requeued because they are early or their task is unknown.
 
-        Raises Invalid when its sender has too many of them.
+        Raises Invalid if the sender has too many of them.
         """
         if error.reason is Reason.UNKNOWN_TASK:
             self._unknown.admit(evaluation.performer, evaluation.task_id, self._ports.clock.head)
@@ -205,9 +208,10 @@ class Validator:
             self._unsettled.admit(evaluation.performer, evaluation, self._ports.clock.head)
 
     async def _find_vote(self, case: Case) -> Decision | None:
-        """Return the approval that was signed before, perhaps by an earlier process; a rejection is reasoned again.
+        """Return an approval that we already signed for this proposal, possibly before a restart, or None.
 
-        Raises Invalid(ALREADY_VOTED) when the vote was on another proposal: an evaluation could change nothing.
+        A rejection is evaluated again to recover its reason. Raises Invalid(ALREADY_VOTED) if we voted on a different
+        proposal, since evaluating could change nothing.
         """
         evaluation = case.evaluation
         vote = await self._ports.signer.find_vote(evaluation.task_id, evaluation.attempt, evaluation.input_hash)
@@ -224,7 +228,10 @@ class Validator:
         return APPROVAL
 
     async def _decide_while_open(self, case: Case) -> Decision:
-        """Decide. If the task becomes final first, abstain with the reason of the last failure, or TASK_CLOSED."""
+        """Decide on a proposal.
+
+        If its task becomes final first, abstain with the last failure's reason or TASK_CLOSED.
+        """
         task, view, clock = case.task, self._ports.view, self._ports.clock
         failures = [Reason.TASK_CLOSED]
         with use_priority(self._deprioritized.choose_priority(task.project_id, Priority.VOTE)):
@@ -239,14 +246,14 @@ class Validator:
                 return Decision(Answer.ABSTAIN, failures[-1])
 
     def _update_priority(self, case: Case, decision: Decision) -> None:
-        """Deprioritize a project after a mismatch that proves nothing, until we agree with another operator on it."""
+        """Deprioritize a project after an inconclusive score mismatch, until we agree with another operator on it."""
         if decision == Decision(Answer.ABSTAIN, Reason.SCORE_MISMATCH):
             self._deprioritized.add(case.task.project_id)
         elif decision == APPROVAL and case.evaluation.performer != self._ports.signer.operator_id:
             self._deprioritized.discard(case.task.project_id)  # our own performer has the same cached result
 
     async def _decide_in_time(self, case: Case, failures: list[Reason]) -> Decision:
-        """Decide. On Retry, add its reason to `failures` and try again at each block; abstain when the attempt ends."""
+        """Decide on a proposal, retrying at each block and adding to `failures`. Abstain when the attempt ends."""
         clock = self._ports.clock
         while True:
             try:
@@ -301,15 +308,17 @@ class Validator:
         )
         self._votes.labels(answer=answer.value, reason=reason).inc()
         self._log.info("Vote signed", task_id=vote.task_id, attempt=vote.attempt, answer=answer.value, reason=reason)
-        return self._seal(message)
+        return self._build_record(message)
 
     async def _abstain(self, case: Case, decision: Decision) -> Record:
         task_id, attempt, reason = case.evaluation.task_id, case.evaluation.attempt, decision.reason_code
         self._abstentions.labels(reason=reason).inc()
         self._log.warning("Abstained", task_id=task_id, attempt=attempt, reason=reason)
-        return self._seal(Abstained(task_id, attempt, case.evaluation_hash, self._ports.signer.operator_id, reason))
+        return self._build_record(
+            Abstained(task_id, attempt, case.evaluation_hash, self._ports.signer.operator_id, reason)
+        )
 
-    def _seal(self, message: AttestationSigned | Abstained) -> Record:
+    def _build_record(self, message: AttestationSigned | Abstained) -> Record:
         ports = self._ports
         return build_record(Topic.ATTESTATIONS, message, signer=ports.signer, time_ms=ports.get_time_ms())
 

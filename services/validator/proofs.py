@@ -15,7 +15,7 @@ from zarathustra.operator.chain_state.view import LISTED_SETS
 from zarathustra.telemetry.log import get_logger
 from zarathustra.telemetry.metrics import Metrics
 
-MAX_REMEMBERED: Final = 512  # of our results, and of each operator's attestations: its flood displaces only its own
+MAX_REMEMBERED: Final = 512  # our results, and attestations per operator, so that a flood evicts only its sender's
 PROOF_BYTES: Final = 32
 
 
@@ -25,9 +25,10 @@ class _Claim(NamedTuple):
 
 
 class ProofChecker:
-    """Counts each operator's first attestation of a proposal: its proof is `valid`, `wrong`, `missing` or `optional`.
+    """Checks other operators' evaluation proofs, and counts each as `valid`, `wrong`, `missing` or `optional`.
 
-    Earlier releases send no proofs. So one is `missing` only in an approval of a format that they cannot evaluate.
+    Only an operator's first attestation of a proposal counts. Earlier releases send no proofs, so a proof is `missing`
+    only in an approval of a format that they cannot evaluate.
     """
 
     def __init__(self, metrics: Metrics) -> None:
@@ -49,7 +50,10 @@ class ProofChecker:
                     self._check(operator, evaluation_hash, claims[evaluation_hash])
 
     def add_attestation(self, attestation: AttestationSigned) -> None:
-        """Check an attestation, now or later. The caller has verified that its operator sent it."""
+        """Check an attestation's proof, now or once we have our own result.
+
+        The caller must have verified its sender.
+        """
         operator, evaluation_hash = attestation.operator, attestation.evaluation_hash
         claims = self._claims.setdefault(operator, BoundedDict(MAX_REMEMBERED))
         if evaluation_hash not in claims:

@@ -1,9 +1,9 @@
-"""`POST /task/validate`, as attesters of the AVS ecosystem know it: is this evaluation right? Nothing is signed.
+"""The AVS WebAPI route `POST /task/validate`, which checks an evaluation without signing anything.
 
     {"proofOfTask": CID, "data": 0x…, "taskDefinitionId": 0, "performer": 0x…} ─▶ {"data": true, "error": false, …}
 
-`data` is `abi.encode(Evaluation)`, as on chain. Who asks may punish the performer for a false answer, so `false` is
-said only of what it published. That this operator may not vote, or comes too late, is an error.
+`data` is `abi.encode(Evaluation)`, as on chain. A caller may punish the performer on `false`, so that is returned only
+for faults in what the performer published. If this operator may not vote or is too late, the response is an error.
 """
 
 from collections.abc import Awaitable, Callable
@@ -25,7 +25,7 @@ Judge = Callable[[Evaluation, Cid], Awaitable[Decision]]
 
 
 def build_routes(judge: Judge) -> list[web.RouteDef]:
-    """Build the route. `judge` raises Invalid if no vote may be given, and Retry if it cannot decide now."""
+    """Build the `/task/validate` route. `judge` raises Invalid if we may not vote, and Retry if it cannot decide."""
 
     async def answer(question: tuple[Evaluation, Cid]) -> Reply:
         try:
@@ -34,7 +34,7 @@ def build_routes(judge: Judge) -> list[web.RouteDef]:
             if error.reason not in PERFORMERS_FAULTS:
                 raise
             return Reply(data=False, message=str(error))
-        if decision.answer is Answer.ABSTAIN and decision.reason is not None:  # an abstention has one
+        if decision.answer is Answer.ABSTAIN and decision.reason is not None:  # abstentions always have a reason
             raise Retry(decision.reason, "cannot decide")
         return Reply(data=decision.answer is Answer.APPROVE, message=decision.reason_code)
 
@@ -42,7 +42,7 @@ def build_routes(judge: Judge) -> list[web.RouteDef]:
 
 
 def parse_question(body: bytes) -> tuple[Evaluation, Cid]:
-    """Parse a request's body. Raises Invalid(UNPARSABLE)."""
+    """Parse a `/task/validate` request into the evaluation and its report's CID. Raises Invalid(UNPARSABLE)."""
     try:
         document = parse_json(body.decode())
         proof_of_task, data = document["proofOfTask"], bytes.fromhex(document["data"].removeprefix("0x"))
@@ -50,8 +50,8 @@ def parse_question(body: bytes) -> tuple[Evaluation, Cid]:
         definition = document["taskDefinitionId" if "taskDefinitionId" in document else "taskDefinitionID"]
         is_ours = definition == TASK_DEFINITION_ID
     except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise Invalid(Reason.UNPARSABLE, "read the question", error=repr(error)[:200]) from error
+        raise Invalid(Reason.UNPARSABLE, "parse the request", error=repr(error)[:200]) from error
     evaluation = decode_evaluation(data)
     if not isinstance(proof_of_task, str) or not is_ours or performer != evaluation.performer:
-        raise Invalid(Reason.UNPARSABLE, "proofOfTask, taskDefinitionId or performer does not fit the data")
+        raise Invalid(Reason.UNPARSABLE, "proofOfTask, taskDefinitionId or performer does not match the data")
     return evaluation, Cid(proof_of_task)

@@ -1,4 +1,4 @@
-"""Joins the validator's parts."""
+"""Builds and starts the validator service, with a local or remote signer."""
 
 from collections.abc import Awaitable, Callable, Iterator
 from contextlib import contextmanager
@@ -27,18 +27,19 @@ from zarathustra.signing.remote import RemoteSigner
 from zarathustra.signing.signer import EcdsaSigner, LocalSigner, Signer
 from zarathustra.telemetry.log import Logger
 
-# The next start repeats an evaluation that was in flight. Its vote, if it was signed, is in the vote log.
+# A short drain is enough: the next start repeats an interrupted evaluation, and finds any signed vote in the
+# slashing-protection database.
 DRAIN_SECONDS = 3.0
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run until stopped."""
+    """Run the validator until it is stopped."""
     await run_role(ROLE, settings, runtime)
 
 
 @contextmanager
 def open_signer(settings: Settings, domain: Domain) -> Iterator[LocalSigner | RemoteSigner]:
-    """Open the operator's keys: all of them, or the signing key and the way to its signers."""
+    """Open the validator's signer: a local one with the voting key, or a client of the remote signers."""
     signing_key = load_operator_key(settings)
     if settings.voting_key is None:
         records = EcdsaSigner(signing_key, domain)
@@ -51,9 +52,9 @@ def open_signer(settings: Settings, domain: Domain) -> Iterator[LocalSigner | Re
 def build_jobs(
     settings: Settings, runtime: Runtime, parts: Parts, signer: LocalSigner | RemoteSigner
 ) -> dict[str, Job]:
-    """Build the service's jobs from open parts.
+    """Build the validator's jobs on open clients.
 
-    Replicas that vote through the operator's signer share the proposals. Of others, the one with the lease votes.
+    With a remote signer, all replicas share the proposals and vote. With a local key, only the lease holder votes.
     """
     if isinstance(signer, RemoteSigner):
         probes = {**parts.probes, "signer": build_signer_probe(signer, parts.chain.reader, runtime.log)}
@@ -72,7 +73,7 @@ def build_jobs_with(
     *,
     hold: Callable[[RunLoop], Awaitable[None]] | None = None,
 ) -> dict[str, Job]:
-    """Build the jobs with any signer. `hold` runs the loop while this replica may vote; by default it always may."""
+    """Build the validator's jobs for any signer. `hold`, if given, runs the loop only while this replica may vote."""
     validator = Validator(
         Ports(
             view=ChainView(parts.chain.reader, parts.chain.clock, parts.seeds),
@@ -101,7 +102,7 @@ def build_jobs_with(
 
 
 def build_signer_probe(signer: RemoteSigner, reader: TaskReader, log: Logger) -> Probe:
-    """Ask for the signer's voting key, and say once whether the sealed set has it: no vote of another key counts."""
+    """Build a health check of the remote signer, which also logs once whether its key is in the operator set."""
     told: set[BlsPublicKey] = set()
 
     async def ask() -> None:

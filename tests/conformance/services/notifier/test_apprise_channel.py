@@ -88,7 +88,7 @@ async def test_send__service_does_not_answer__is_given_up_in_time() -> None:
 
 def test_judge__apprise_is_not_installed__says_what_to_install() -> None:
     with pytest.raises(Invalid, match="install zarathustra-avs"):
-        open_channel("json://team", may_be_private=True)._judge(NO_APPRISE)
+        open_channel("json://team", may_be_private=True)._check_exit_status(NO_APPRISE)
 
 
 async def test_check__no_apprise_url__is_a_wrong_setting_and_not_shown() -> None:

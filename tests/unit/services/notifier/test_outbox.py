@@ -78,7 +78,7 @@ def test_open_file__format_of_a_later_release__is_refused_with_the_way_back(tmp_
     path = tmp_path / "outbox.sqlite"
     with closing(open_file(path)) as connection:
         connection.execute(f"PRAGMA user_version = {VERSION + 1}")
-    with pytest.raises(Invalid, match="Start that release again; or name a new file") as caught:
+    with pytest.raises(Invalid, match="Start that release again, or use a new file") as caught:
         open_file(path)
     assert caught.value.reason is Reason.BAD_SETTING
 

@@ -1,7 +1,7 @@
-"""The guides of owners and contributors, run as they are written: each command, in its order.
+"""The guides of owners and contributors, run as they are written: every command, in order.
 
-What trains or scores a model takes a minute of torch. It runs only with GUIDES=all, as `make nightly` does; without it
-an untrained model is submitted.
+Training and scoring a model take a minute with torch, so they run only with GUIDES=all, which `make nightly` sets.
+Otherwise an untrained model is submitted. The output that the guides show is not compared.
 """
 
 import asyncio
@@ -58,13 +58,13 @@ def run_guide(name: str) -> None:
             if IS_WHOLE:
                 exec(compile(text, name, "exec"), {})  # noqa: S102  (the guide's own program)
             continue
-        for line in text.splitlines():
+        for line in re.findall(r"^\$ .*", text, re.MULTILINE):
             if "dry-run" in line and not IS_WHOLE:
                 continue
             if "verify" in line:  # it would find out that this network's operators invent their scores
                 continue
-            prompt, program, *arguments = shlex.split(line)
-            assert (prompt, program) == ("$", "zarathustra")
+            _prompt, program, *arguments = shlex.split(line)
+            assert program == "zarathustra"
             with pytest.raises(SystemExit) as ended:
                 main(arguments)
             assert not ended.value.code, line

@@ -216,6 +216,9 @@ def test_init_next_round__old_rows_again__are_refused(table: Path, draft: Draft,
     assert [json.loads(one.artefacts.architecture)["engine"] for one in (draft, second)] == ["exact", "float32"]
     validate_test_set(second.artefacts, second.test_set)
     assert second.notes["rows"] == "3,400 public, 600 hidden"
+    description = json.loads(second.artefacts.metadata)["description"]
+    assert description.startswith("Predict ")
+    assert description.endswith("\n\nThe hidden test set is the latest rows by day.")
 
 
 def test_next_round__date_column_of_a_parquet_file__is_read_as_in_the_first_round(tmp_path: Path) -> None:

@@ -82,7 +82,9 @@ async def test_competition__table__keeps_raw_columns_and_scores_trees_in_the_tar
     [scores] = await score_test_set(draft.artefacts, draft.test_set)
     assert draft.validation.baseline == "boosted trees"
     assert NOISE < draft.measure.to_value(scores.champion_score) < 1.6 * NOISE
-    assert "validation score is RMSE 1" in json.loads(draft.artefacts.metadata)["description"]
+    problem, test_set = json.loads(draft.artefacts.metadata)["description"].split("\n\n")
+    assert problem == "Predict `price` from 4 columns: `size, m²`, `area`, `street` and `sold`."
+    assert "validation score is RMSE 1" in test_set
 
 
 async def test_competition__tiny_target_and_own_model__is_scored_as_the_library_predicts(tmp_path: Path) -> None:

@@ -1,9 +1,9 @@
-"""How a contributor adapts a frozen model: the base stays as it is, and only the adapter learns.
+"""Trains a LoRA adapter for a frozen base model.
 
-python examples/adapter/train.py FOLDER PARAMETERS_FILE --steps 1000
+      python examples/adapter/train.py FOLDER PARAMETERS_FILE --steps 1000
 
-FOLDER holds the project's files, as `zarathustra project pull` writes them. With `--steps 0` the adapter adds nothing:
-so the owner made `initial.safetensors`.
+FOLDER holds the project's files, as `zarathustra project pull` writes them. `--steps 0` writes an adapter that has no
+effect, which is how the owner created `initial.safetensors`.
 """
 
 import argparse
@@ -34,7 +34,7 @@ def main() -> None:
 
 
 def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
-    """Train with that many batches. Return the adapter and the last loss (mean squared error)."""
+    """Train for `steps` batches. Return the adapter's weights and the final loss (MSE)."""
     module = build_adapted(folder)
     optimizer = torch.optim.Adam([one for one in module.parameters() if one.requires_grad], lr=LEARNING_RATE)
     loss = torch.tensor(float("inf"))
@@ -48,7 +48,7 @@ def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
 
 
 def build_adapted(folder: Path) -> GraphModule:
-    """Build the base with an adapter that adds nothing yet."""
+    """Build the frozen base model with a zero-initialized adapter."""
     module = build_module((folder / "architecture.json").read_bytes(), (folder / "base.safetensors").read_bytes())
     tensors = name_tensors(module)
     for name in ("up1.weight", "up2.weight"):

@@ -1,4 +1,4 @@
-// Commit to parameters with the bond, reveal them, wait for the outcome: with viem and the contracts' ABI alone.
+// Commits to a model with the bond, reveals it and waits for the outcome, using only viem and the contracts' ABI.
 //
 //   export RPC_URL=… PRIVATE_KEY_FILE=key.txt
 //   node commit.mjs DEPLOYMENT PROJECT_ID PARAMETERS_CID

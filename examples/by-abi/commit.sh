@@ -1,5 +1,5 @@
 #!/usr/bin/env bash
-# Commit to parameters with the bond, reveal them, wait for the outcome: with cast and the contracts' ABI alone.
+# Commits to a model with the bond, reveals it and waits for the outcome, using only cast and the contracts' ABI.
 #
 #   export ETH_RPC_URL=… ETH_KEYSTORE=key.json ETH_PASSWORD=password.txt
 #   ./commit.sh DEPLOYMENT PROJECT_ID PARAMETERS_CID

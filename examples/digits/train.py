@@ -1,6 +1,6 @@
-"""How a contributor trains on a project's data set: on samples that are drawn and changed as operators do it.
+"""Trains a classifier on a project's data set, with the same sampling and augmentation as its evaluator.
 
-python examples/digits/train.py FOLDER PARAMETERS_FILE --steps 400
+      python examples/digits/train.py FOLDER PARAMETERS_FILE --steps 400
 
 FOLDER holds the project's files, as `zarathustra project pull` writes them.
 """
@@ -36,7 +36,7 @@ def main() -> None:
 
 
 def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
-    """Train with that many batches. Return the parameters and the last loss (cross entropy)."""
+    """Train for `steps` batches. Return the weights and the final loss (cross-entropy)."""
     architecture = (folder / "architecture.json").read_bytes()
     module = build_module(architecture)
     parameters = list(module.parameters())
@@ -53,7 +53,7 @@ def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
 
 
 def draw_batches(folder: Path, architecture: bytes) -> Iterator[tuple[torch.Tensor, torch.Tensor]]:
-    """Yield images and digits, each time new ones: the operators' seed will draw others again."""
+    """Yield endless batches of augmented images and their labels, each from a new random seed."""
     parsed = parse_architecture(architecture)
     data = (folder / "data.safetensors").read_bytes()
     evaluator = prepare_evaluator(parsed, (folder / "evaluator.json").read_bytes(), data, MIN_ROUNDS)

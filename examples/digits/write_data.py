@@ -1,8 +1,8 @@
-"""How an owner makes a data set: numpy arrays, one row a sample, saved as safetensors.
+"""Writes the project's data set: NumPy arrays with one sample per row, saved as safetensors.
 
-python examples/digits/write_data.py examples/digits
+      python examples/digits/write_data.py examples/digits
 
-It prints the CID that `evaluator.json` names. The images are scikit-learn's: 1,797 handwritten digits of 8 × 8 pixels.
+It prints the file's CID for `evaluator.json`. The images are scikit-learn's 1,797 handwritten digits of 8 × 8 pixels.
 """
 
 import argparse
@@ -26,7 +26,7 @@ def main() -> None:
 
 
 def build_data() -> bytes:
-    """Return the data set: images from 0 to 1 with one channel, and the digit that each shows."""
+    """Return the data set: single-channel images scaled to 0…1, and their labels."""
     digits = load_digits()
     images = (digits.images / BRIGHTEST).astype(np.float16)
     return encode_data_set({"image": images[:, np.newaxis], "digit": digits.target.astype(np.uint8)})

@@ -1,25 +1,25 @@
-"""What it costs to keep houses warm for a day, in money and in comfort, if the model runs their heating."""
-# Without types: their names would need an import that no evaluator may have.
+"""Simulates a day in which the model controls the heating of houses. The loss is energy cost plus discomfort."""
+# No type annotations: they would need an import that evaluators may not use.
 # mypy: ignore-errors
 
 import numpy as np
 
 from zarathustra.exact.elementwise import sin
 
-SAMPLES = 32  # houses in a round, all at one time
-CALLS = 96  # quarters of an hour
+SAMPLES = 32  # houses per round, simulated as one batch
+CALLS = 96  # time steps of 15 minutes
 LOSS_RANGE = 10.0
 DIFFERENCE_RANGE = 1.0
-GRID = 1e-6  # of what the model is told and answers
+GRID = 1e-6  # the model's inputs and outputs are rounded to this
 
 DAY = 96
-MEMORY = 4  # numbers that the model keeps from one call to the next
-WANTED = 21.0  # degrees
+MEMORY = 4  # size of the recurrent state that the model carries between calls
+WANTED = 21.0  # target temperature in °C
 
 
 def evaluate(model, rng):
-    slowness = rng.uniform(80, 320, SAMPLES)  # how long a house keeps its warmth: the model has to find out
-    power = rng.uniform(0.3, 0.6, SAMPLES)  # degrees in a quarter of an hour
+    slowness = rng.uniform(80, 320, SAMPLES)  # thermal time constant, hidden from the model
+    power = rng.uniform(0.3, 0.6, SAMPLES)  # degrees per time step at full heat
     weather = rng.uniform(-8, 8, SAMPLES)
     room, memory, cost = np.full(SAMPLES, 18.0), np.zeros((SAMPLES, MEMORY)), np.zeros(SAMPLES)
     for step in range(CALLS):

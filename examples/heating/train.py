@@ -1,4 +1,4 @@
-"""How a contributor trains a policy: through a model of the house that torch can differentiate.
+"""Trains a heating policy by backpropagating through a differentiable simulation of the houses.
 
 python examples/heating/train.py ARCHITECTURE_FILE PARAMETERS_FILE --steps 60
 """
@@ -12,7 +12,7 @@ import torch
 from zarathustra.scoring.model import GraphModule, build_module, save_parameters
 
 DAY, MEMORY, WANTED = 96, 4, 21.0  # as in `evaluator.py`
-HOUSES, LENGTH = 64, 128  # quarters of an hour that are played before a step
+HOUSES, LENGTH = 64, 128  # batch size, and time steps per rollout
 LEARNING_RATE = 1e-2
 
 
@@ -30,7 +30,7 @@ def main() -> None:
 
 
 def train(architecture: bytes, *, steps: int) -> tuple[bytes, float]:
-    """Train with that many steps. Return the parameters, and the last cost of a quarter of an hour."""
+    """Train for `steps` rollouts. Return the weights and the final mean cost per time step."""
     torch.manual_seed(1)
     module = build_module(architecture)
     optimizer = torch.optim.Adam(module.parameters(), lr=LEARNING_RATE)
@@ -46,7 +46,7 @@ def train(architecture: bytes, *, steps: int) -> tuple[bytes, float]:
 
 
 def play(module: GraphModule) -> torch.Tensor:
-    """Let the policy heat some houses, from any hour on, and return what that costs."""
+    """Roll out the policy on a batch of random houses, from a random time of day. Return the mean cost."""
     slowness, power, weather = (
         low + (high - low) * torch.rand(HOUSES) for low, high in ((80, 320), (0.3, 0.6), (-8, 8))
     )

@@ -1,4 +1,4 @@
-"""How a contributor trains a language model: on more text of the same kind, so that it learns the rule, not the rows.
+"""Trains the language model on newly generated text, so that it learns to add instead of memorizing the data set.
 
 python examples/language/train.py PROJECT_FOLDER PARAMETERS_FILE --steps 200
 """
@@ -31,7 +31,7 @@ def main() -> None:
 
 
 def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
-    """Train the first champion further, with that many batches. Return the parameters and the last loss."""
+    """Train for `steps` batches, starting from the initial weights. Return the weights and the final loss."""
     torch.manual_seed(1)
     module = build_module((folder / "architecture.json").read_bytes())
     initial = (folder / "initial.safetensors").read_bytes()

@@ -1,9 +1,9 @@
-"""Writes the text of this project as tokens, one for each byte: sums in words, such as "two and three is five."
+"""Writes the project's text with one token per byte. It consists of sums in words, such as "two and three is five."
 
-python examples/language/write_data.py examples/language
+      python examples/language/write_data.py examples/language
 
-It prints the CID that `evaluator.json` names. The text follows from a seed: nobody else has rights to it, and other
-seeds give as much of it as one likes.
+It prints the file's CID for `evaluator.json`. The text is generated from a seed, so it has no copyright holder, and
+other seeds give unlimited training data.
 """
 
 import argparse
@@ -16,7 +16,7 @@ from safetensors.numpy import save
 from zarathustra.store.unixfs import compute_cid
 
 ROWS, LENGTH = 4096, 64
-LARGEST = 49  # of what is added
+LARGEST = 49  # the largest operand
 UNITS = (
     *("zero", "one", "two", "three", "four", "five", "six", "seven", "eight", "nine", "ten", "eleven", "twelve"),
     *("thirteen", "fourteen", "fifteen", "sixteen", "seventeen", "eighteen", "nineteen"),
@@ -33,12 +33,12 @@ def main() -> None:
 
 
 def build_data() -> bytes:
-    """Return the data set: one stream of tokens, with one more than its rows have."""
+    """Return the data set: a stream of ROWS × LENGTH tokens, plus one as the last target."""
     return save({"text": write_sums(ROWS * LENGTH + 1, seed=1)})
 
 
 def write_sums(length: int, *, seed: int) -> NDArray[np.uint8]:
-    """Return so many bytes of text."""
+    """Generate `length` bytes of text."""
     random = np.random.Generator(np.random.Philox(seed))
     pairs = (random.random((length // 10, 2)) * (LARGEST + 1)).astype(int).tolist()
     text = "".join(f"{name(one)} and {name(other)} is {name(one + other)}.\n" for one, other in pairs)

@@ -1,4 +1,4 @@
-"""How a contributor trains adapters: on more text of the same kind, while the model that they belong to stays frozen.
+"""Trains LoRA adapters for the frozen SmolLM2 on newly generated sums.
 
 python examples/smollm2/train.py PROJECT_FOLDER PARAMETERS_FILE --steps 20
 """
@@ -19,7 +19,7 @@ LEARNING_RATE = 3e-3
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Train adapters of SmolLM2 on sums.")
-    parser.add_argument("folder", type=Path, help="what write_project.py has written, and that script")
+    parser.add_argument("folder", type=Path, help="the folder with write_project.py and its output")
     parser.add_argument("parameters", type=Path, help="where to write the safetensors file")
     parser.add_argument("--steps", type=int, default=20)
     arguments = parser.parse_args()
@@ -29,7 +29,7 @@ def main() -> None:
 
 
 def train(folder: Path, *, steps: int) -> tuple[bytes, float]:
-    """Train the first champion further, with that many batches. Return the parameters and the last loss."""
+    """Train for `steps` batches, starting from the initial adapters. Return their weights and the final loss."""
     files = ("architecture.json", "initial.safetensors", "base.safetensors")
     module = to_torch(*((folder / name).read_bytes() for name in files))
     (length,) = module.architecture.inputs[0].shape

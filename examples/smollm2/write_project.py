@@ -34,7 +34,7 @@ EVALUATOR = {
 
 
 class Adapted(nn.Module):
-    """A layer, and an adapter that adds nothing at first."""
+    """A linear layer with a zero-initialized LoRA adapter."""
 
     def __init__(self, layer: nn.Linear) -> None:
         super().__init__()
@@ -54,7 +54,7 @@ def main() -> None:
 
 
 def write_project(folder: Path) -> None:
-    """Write what the owner publishes beside the files that are there."""
+    """Write the project's architecture, initial adapters, base model, data set and evaluator into `folder`."""
     architecture, initial, base = build_model()
     data = save({"input_ids": write_sums(ROWS * LENGTH + 1, seed=1)})
     evaluator = EVALUATOR | {"data": {"cid": compute_cid(data), "rows": ROWS, "stream": True}}

@@ -1,4 +1,4 @@
-"""How a contributor trains on generated data: draw it as `evaluator.json` does, as much as you like.
+"""Trains a network on unlimited synthetic data, sampled from the distribution in `evaluator.json`.
 
 python examples/tabular/train.py ARCHITECTURE_FILE PARAMETERS_FILE --steps 1500
 """
@@ -31,7 +31,7 @@ def main() -> None:
 
 
 def train(architecture: bytes, *, steps: int) -> tuple[bytes, float]:
-    """Train with that many batches. Return the parameters and the last loss (mean squared error)."""
+    """Train for `steps` batches. Return the weights and the final loss (MSE)."""
     module = build_module(architecture)
     optimizer = torch.optim.Adam(module.parameters(), lr=LEARNING_RATE)
     loss = torch.tensor(float("inf"))

@@ -1,4 +1,4 @@
-"""How a contributor trains a transformer on a task whose data follow from a seed.
+"""Trains a transformer to reverse random token sequences.
 
 python examples/transformer/train.py ARCHITECTURE_FILE PARAMETERS_FILE --steps 300
 """
@@ -10,7 +10,7 @@ import torch
 
 from zarathustra.scoring.model import build_module, save_parameters
 
-TOKENS = 8  # in the vocabulary, and in a sequence, as in `evaluator.py`
+TOKENS = 8  # both the vocabulary size and the sequence length, as in `evaluator.py`
 BATCH = 256
 LEARNING_RATE = 3e-3
 
@@ -30,13 +30,13 @@ def main() -> None:
 
 
 def train(architecture: bytes, *, steps: int) -> tuple[bytes, float]:
-    """Train with that many batches. Return the parameters and the last loss (cross entropy of a token)."""
+    """Train for `steps` batches. Return the weights and the final loss (cross-entropy per token)."""
     module = build_module(architecture)
     optimizer = torch.optim.Adam(module.parameters(), lr=LEARNING_RATE)
     loss = torch.tensor(float("inf"))
     for _ in range(steps):
         tokens = torch.randint(TOKENS, (BATCH, TOKENS))
-        log_probabilities = module(tokens)  # samples × places × vocabulary
+        log_probabilities = module(tokens)  # samples × positions × vocabulary
         loss = torch.nn.functional.nll_loss(log_probabilities.flatten(0, 1), tokens.flip(1).flatten())
         optimizer.zero_grad()
         loss.backward()  # type: ignore[no-untyped-call]  # torch's

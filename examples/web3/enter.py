@@ -1,9 +1,9 @@
-"""Enter a model with your own web3.py: `pip install "zarathustra-avs[web3]"`.
+"""Submits a model through your own web3.py instance. It needs the extra `web3`.
 
-python examples/web3/enter.py NODE_URL PROJECT MODEL
+      python examples/web3/enter.py NODE_URL PROJECT MODEL
 
-Your account signs: here one of eth_account, whose keystore ZARATHUSTRA_KEY_FILE names. Anything with `address` and
-`sign_transaction` will do, such as a hardware wallet. With an address in its place, your middleware or your node signs.
+This example signs with an eth_account key from the keystore in ZARATHUSTRA_KEY_FILE. Any object with `address` and
+`sign_transaction` works, such as a hardware wallet. If you pass only an address, your middleware or node signs.
 """
 
 import argparse
@@ -20,7 +20,7 @@ import zarathustra
 
 def main() -> None:
     parser = argparse.ArgumentParser(description="Enter a model with web3.py.")
-    parser.add_argument("node", help="the address of your chain node")
+    parser.add_argument("node", help="the URL of your RPC node")
     parser.add_argument("project", type=int)
     parser.add_argument("model", type=Path)
     arguments = parser.parse_args()

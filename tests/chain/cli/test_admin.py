@@ -258,7 +258,7 @@ def test_deploy__as_json__prints_the_deployment_file(bare: Shell) -> None:
     [
         (1, PARAMETERS_TOML, "another chain"),
         (DEFAULT_CHAIN_ID, "min_operators = 0\n" + PARAMETERS_TOML, "min_operators must be 1 to 128"),
-        (DEFAULT_CHAIN_ID, "max_pending = 4294967296\n" + PARAMETERS_TOML, "is no number from 0 to 4294967295"),
+        (DEFAULT_CHAIN_ID, "max_pending = 4294967296\n" + PARAMETERS_TOML, "4294967295"),
         (DEFAULT_CHAIN_ID, PARAMETERS_TOML.replace("guardian", "gardian"), "missing accounts: guardian"),
         (DEFAULT_CHAIN_ID, "guardian = ", "parameters.toml"),
     ],

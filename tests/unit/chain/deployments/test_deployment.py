@@ -113,7 +113,7 @@ def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, star
         (("resolver",), "0x" + "00" * 20, "resolver must not be the zero address"),
         (("contracts",), [], "contracts is not an object"),
         (("contracts", "AvsLogic", "address"), "0x" + "00" * 20, "AvsLogic must not be the zero address"),
-        (("contracts", "AvsLogic", "address"), format_address(build_record().addresses[abi.TIMELOCK]), "one address"),
+        (("contracts", "AvsLogic", "address"), format_address(build_record().addresses[abi.TIMELOCK]), "the same address"),
         (("contracts", "AvsLogic", "code_hash"), "0x" + "ab" * 31, "AvsLogic: code_hash"),
         (("contracts", "AvsLogic", "code_hash"), 5, "AvsLogic: code_hash"),
         (("contracts", "AvsLogic", "code_hash"), "ab" * 32, "AvsLogic: code_hash"),

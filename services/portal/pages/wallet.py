@@ -36,7 +36,7 @@ ListUploadUrls = Callable[[AsyncConnection, Question], Awaitable[Sequence[str]]]
 
 @dataclass(frozen=True)
 class WalletPages:
-    """Renders the pages. Transactions and files go from the browser to the wallet and the upload service."""
+    """Routes of the wallet pages. Transactions and model files never pass through the portal."""
 
     server: PageServer
     database: Database
@@ -96,7 +96,7 @@ class WalletPages:
 
     @cached_property
     def _network(self) -> dict[str, Any]:
-        """What the wallet script needs to know about the chain and the contracts."""
+        """The chain id, RPC endpoints and contract addresses for the wallet script."""
         deployment, markets = self.deployment, {}
         for number, market in deployment.markets.items():
             holdout = deployment.holdouts.get(number)

@@ -27,7 +27,7 @@ from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
 RESUME: Final = "zarathustra submission resume"
-UNBLOCK: Final = "Operators normally record that within minutes, but you can do it yourself so that you need not wait."
+UNBLOCK: Final = "Operators normally record that within minutes, but you can also do it yourself."
 
 
 class ActionKind(StrEnum):

@@ -1,4 +1,4 @@
-// What an owner does with a published project.
+// Wallet actions of a project's owner.
 import { keccak256 } from "viem";
 
 import { computeDigest } from "./parameters.js";

@@ -1,4 +1,4 @@
-// What a contributor does after paying a bond. Each action reads the chain first, because the page may be out of date.
+// A contributor's wallet actions after the bond is paid. Each reads the chain first, because the page may be out of date.
 import { sleep } from "./chain.js";
 import { computeCid } from "./parameters.js";
 import { prepareValue, send } from "./payments.js";

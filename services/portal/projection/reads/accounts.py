@@ -47,8 +47,8 @@ from zarathustra.core.facts.events import ModelRegistered
 from zarathustra.core.project import SubmissionStatus
 from zarathustra.core.types import Address, ProjectId
 
-MAX_ENTRIES: Final = 5_000  # per account; each costs a bond, and beyond this only the newest are counted
-MAX_COMPETITIONS: Final = 50  # without a claim: anyone can register models in an account's name, for gas
+MAX_ENTRIES: Final = 5_000  # per account; each one costs a bond, and only the newest are counted
+MAX_COMPETITIONS: Final = 50  # without a claim; anyone can register models in an account's name for the price of gas
 BASELINE: Final = 0
 
 

@@ -87,6 +87,21 @@ async def test_competition__owner_winner_and_loser__each_reach_their_money(cast:
     assert [await market.fetch_credit(one.wallet.account, project.token) for one in (cast.owner, cast.winner)] == [0, 0]
 
 
+@nightly
+async def test_competition__best_claim_misses_its_turn__the_next_entrant_unblocks_it(cast: Cast) -> None:
+    contest, entrant = cast.contest, cast.loser
+    tickets = [await contest.register(number, model) for number, model in enumerate((BEST, GOOD))]
+    await contest.release()
+    for number, gain in enumerate((500_000, 400_000)):
+        await contest.claim(number, tickets[number], gain)
+    await contest.end_claims()
+    await contest.warp((await contest.fetch()).turn_until)
+    await entrant.open_todo("The model of claim 1 was not revealed in time")
+    await entrant.press("Unblock")
+    await entrant.finish("Unblock the queue", result="The overdue step has ended")
+    await entrant.sees("It is your turn")
+
+
 async def prepare(owner: Visitor) -> None:
     await owner.open("/host")
     await owner.inspect("Three commands")

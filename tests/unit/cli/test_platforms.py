@@ -14,7 +14,8 @@ from zarathustra.sandbox.process import start_jailed
 
 # Modules and names that Python lacks on Windows; then everything that a client may load is imported.
 PROGRAM = """
-import asyncio, importlib, os, pkgutil, sys
+import asyncio, importlib, os, pkgutil, sys, warnings
+warnings.filterwarnings("ignore", "zarathustra.* is deprecated")  # the walk also lists moved modules' old paths
 for name in ("fcntl", "grp", "pwd", "resource", "termios"):
     sys.modules[name] = None
 for name in ("O_DIRECTORY", "fork", "geteuid", "getuid"):

@@ -7,7 +7,8 @@
 """
 
 from collections.abc import Sequence
-from functools import partial
+from contextlib import suppress
+from functools import lru_cache, partial
 from typing import Any, Final, Protocol
 
 from zarathustra.chain.nodes.answers import REVERT_CODE, Call, CallReverted, Parse, keep, take_validators
@@ -16,6 +17,8 @@ from zarathustra.recursion_limit import preserve_recursion_limit
 
 with preserve_recursion_limit():
     from web3 import AsyncWeb3
+    from web3.eth import AsyncEth
+    from web3.method import Method
     from web3.providers.async_base import AsyncJSONBaseProvider
     from web3.types import RPCEndpoint, RPCResponse
 
@@ -28,6 +31,8 @@ _VALIDATORS: Final[dict[str, Parse]] = {
     "eth_getTransactionCount": parse_quantity,
     "eth_sendTransaction": partial(parse_data, length=32),
 }
+_ETH_CALL: Final = RPCEndpoint("eth_call")
+_format_call_uncached: Final[Any] = Method[Any](_ETH_CALL).request_formatters(_ETH_CALL)
 
 
 class _Transport(Protocol):
@@ -77,7 +82,27 @@ class FailoverProvider(AsyncJSONBaseProvider):
         return True
 
 
-def build_web3(rpc: _Transport) -> AsyncWeb3[FailoverProvider]:
+def _format_call(params: Sequence[Any]) -> Any:
+    """Apply web3.py's `eth_call` formatters through a cache: they are slow, and services poll the same views."""
+    match params:
+        case transaction, "latest" | {"blockHash": _} as block:
+            with suppress(TypeError):  # an unhashable field, such as an access list
+                return dict(_format_transaction(*transaction.items())), block
+    return _format_call_uncached(params)
+
+
+@lru_cache(maxsize=256)
+def _format_transaction(*fields: tuple[str, Any]) -> Any:
+    return _format_call_uncached((dict(fields), "latest"))[0]
+
+
+class _Eth(AsyncEth):
+    """web3.py's `eth` module, with cached request formatting for `eth_call`."""
+
+    _call = Method[Any](_ETH_CALL, mungers=[AsyncEth.call_munger], request_formatters=lambda _: _format_call)
+
+
+def build_web3(rpc: _Transport) -> "AsyncWeb3[FailoverProvider]":  # not generic in early web3.py 7
     """Build the web3.py client that services and the SDK use.
 
     It has no middleware, so it resolves no ENS names and sends no requests of its own, such as `eth_chainId`. CCIP-Read
@@ -85,7 +110,7 @@ def build_web3(rpc: _Transport) -> AsyncWeb3[FailoverProvider]:
     """
     provider = FailoverProvider(rpc, raises_reverts=True)
     provider.global_ccip_read_enabled = False
-    return AsyncWeb3(provider, middleware=[])
+    return AsyncWeb3(provider, middleware=[], modules={"eth": _Eth})
 
 
 def _build_calls(requests: Sequence[tuple[str, Any]]) -> list[Call]:

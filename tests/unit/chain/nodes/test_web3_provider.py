@@ -35,6 +35,23 @@ async def test_fetch_views__two_views__one_batch_at_the_block_hash_and_no_other_
 
 
 @pytest.mark.parametrize(
+    "fields, block, sent",
+    [
+        ({"value": 16}, "latest", ({"value": "0x10"}, "latest")),
+        ({"value": 17}, 255, ({"value": "0x11"}, "0xff")),
+        ({"accessList": []}, "latest", ({"accessList": []}, "latest")),
+    ],
+)
+async def test_call__repeated__is_formatted_the_same_with_and_without_the_cache(
+    fields: Any, block: Any, sent: tuple[object, str]
+) -> None:
+    rpc = FakeRpc({"eth_call": lambda _request, _block: "0x"})
+    for _ in range(2):
+        await rpc.w3.eth.call(fields, block)
+    assert [call.params for call in rpc.calls] == [sent, sent]
+
+
+@pytest.mark.parametrize(
     "method, result, read",
     [
         ("eth_call", "0x", lambda rpc: fetch_view(rpc, VIEW)),

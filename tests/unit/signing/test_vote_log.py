@@ -131,7 +131,7 @@ def test_open__format_of_a_later_release__is_refused_unchanged_with_the_way_back
     with closing(sqlite3.connect(path)) as connection:
         connection.execute(f"PRAGMA user_version = {VERSION + 1}")
     before = path.read_bytes()
-    with pytest.raises(Invalid, match=r"Start that release again.*export-votes.*import-votes") as caught:
+    with pytest.raises(Invalid, match=r"Run that release again.*export-votes.*import-votes") as caught:
         open_log(path)
     assert caught.value.reason is Reason.BAD_SETTING
     assert path.read_bytes() == before

@@ -125,7 +125,7 @@ def test_fetch_next_nonce__browser_and_wallet_have_sent__counts_theirs_once_mine
 @pytest.mark.parametrize("data", [b"", REVEAL], ids=["a transfer", "a reveal"])
 async def test_send__browser_of_the_same_person_has_sent__is_replaced_only_by_a_reveal(data: bytes) -> None:
     pool = FakePool(GETH, mined=["0xold"], waiting={1: BROWSERS})
-    with nullcontext() if data else pytest.raises(Retry, match=r"let it be mined.*nonce=1"):
+    with nullcontext() if data else pytest.raises(Retry, match=r"wait until it is mined.*nonce=1"):
         await within(build_person(pool).send(Transaction(PAYMENT.to, data)))
     assert bool(pool.offered) == bool(data)
 

@@ -118,7 +118,7 @@ def test_restore__checkpoint_of_a_later_release__is_refused_with_the_way_back() 
     async def send(_records: Sequence[Record]) -> None: ...
 
     sink = BusSink(send, Metrics("indexer"), chain_id=DEPLOYMENT.chain_id)
-    with pytest.raises(Invalid, match="Start that release again; or delete the topic") as caught:
+    with pytest.raises(Invalid, match="Run that release again, or delete the topic") as caught:
         sink.restore({record.key: later.SerializeToString()})
     assert caught.value.reason is Reason.BAD_SETTING
     assert sink.restore({record.key: b"\xff"}) is None

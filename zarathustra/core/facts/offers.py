@@ -46,7 +46,7 @@ class Offer:
         if self.status in REFUSALS:
             return REFUSALS[self.status]
         if self.is_over:
-            return "the project's deadline has passed"
+            return "the project's submission period is over"
         if self.pool < self.max_reward:
             return "the pool cannot pay one more reward"
         if self.budget < self.fee:

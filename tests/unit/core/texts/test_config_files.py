@@ -39,7 +39,7 @@ def test_parse__blanks_that_nobody_sees__are_blanks_outside_of_texts_only() -> N
         ('{"a": 1\n "b": 2}', "line 2, column 2", "comma"),
         ('{"a": "x\ny"}', "line 1, column 9", "line break"),
         ('{"a": [1', "line 1, column 9", "ends too early"),
-        ('{"b": {"a": 1}, "a": 1,\n "a": 2}', "line 2, column 2", "'a' comes twice"),
+        ('{"b": {"a": 1}, "a": 1,\n "a": 2}', "line 2, column 2", "'a' appears twice"),
         ("<<<<<<< HEAD\n{}", "line 1, column 1", "merge"),
     ],
 )

@@ -125,6 +125,7 @@ async def run_worker(job: bytes) -> bytes | Refusal:
     """Run an encoded `Job` in a new process, which is killed if the caller is cancelled."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,
+        "-P",
         "-m",
         "services.portal.derived.worker",
         env={**ENVIRONMENT, "PYTHONPATH": os.pathsep.join(sys.path)},

@@ -21,6 +21,7 @@ from services.portal.schemas import Terms
 from zarathustra.chain.port import Deployment
 from zarathustra.core.facts import events
 from zarathustra.core.project import RewardRule
+from zarathustra.core.types import ProjectId
 
 PODIUM: Final = Part(limit=3)
 MAX_WINS: Final = 10
@@ -65,7 +66,7 @@ async def find_rules(deployment: Deployment, connection: AsyncConnection, asked:
         "project": project,
         "form": await queries.read_parameters_form(connection, project.project_id),
         "rewards": compute_reward_range(project.terms),
-        "release": deployment.get_release(project.project_id),
+        "release": deployment.get_release(ProjectId(project.project_id)),
     }
 
 

@@ -13,7 +13,7 @@ from zarathustra.chain.deployments.deploy_parameters import PLAIN_FIELDS, Deploy
 from zarathustra.chain.deployments.deployment import DeploymentRecord, dump_record, parse_record, to_document
 from zarathustra.core.types import ZERO_ADDRESS, Address
 
-MESSAGE = "lacks|needs one holder|without proposers|roles are not|exactly when|is not an object"
+MESSAGE = "lacks|needs one holder|without proposers|roles are not|null otherwise|is not an object"
 ADDRESSES = st.binary(min_size=20, max_size=20).filter(any).map(Address)
 AMOUNTS = st.integers(0, 2**96 - 1)
 LISTS = st.lists(ADDRESSES, min_size=1, max_size=3, unique=True).map(tuple)
@@ -49,7 +49,8 @@ def test_parse_record__any_deployment_dumped__is_the_same(record: DeploymentReco
 def test_parse_record__any_name_removed__is_refused(record: DeploymentRecord, data: st.DataObject) -> None:
     document = to_document(record)
     place = data.draw(st.sampled_from(list(list_objects(document))))
-    del place[data.draw(st.sampled_from(sorted(place)))]
+    # A missing Holdout parses, and is rejected when the release is identified.
+    del place[data.draw(st.sampled_from(sorted(place.keys() - {"Holdout"})))]
     with pytest.raises(ValueError, match=MESSAGE):
         parse_record(json.dumps(document))
 

@@ -1,10 +1,11 @@
-"""Measures the portal: `python -m benchmarks.portal [SUBMISSIONS]`.
+"""Benchmarks the portal: `python -m benchmarks.portal [SUBMISSIONS]`.
 
-Half of the submissions are in one project, the others in 99. The portal reads them from a bus in memory into an SQLite
-file and answers over HTTP. No question is asked twice, so no answer is shared. Client and portal share one process: its
-time on the processor is printed too, because on a busy machine it is what can be compared.
+One project has all the submissions, with a different model in each and five from each contributor on average. Another
+99 projects have ten each. The portal reads them from an in-memory bus into SQLite, and serves them over HTTP. No URL is
+requested twice, so no response comes from the cache.
 
-Beside it, the naive query reads all submissions of the project, and sorts them.
+Client and portal share one process. Its CPU time is printed too, because wall times on a busy machine do not compare.
+The naive leaderboard, which loads and sorts all of the project's submissions, is there for reference.
 """
 
 import asyncio
@@ -22,25 +23,29 @@ import msgspec
 from sqlalchemy import select
 
 from benchmarks.settlement import percentile
+from services.portal.artefacts import POLL_SECONDS
 from services.portal.projection.database import Database, open_database
 from services.portal.projection.tables import submissions
 from services.portal.schemas import Submission
+from tests.kit.derived import derive_bytes
 from tests.kit.portal.market import MarketChain, enter, name_operator, publish, register
 from tests.kit.portal.site import Site, open_site
 from zarathustra.core.outcomes import Outcome
+from zarathustra.core.types import Address
 from zarathustra.telemetry.log import configure_logging
 
 DEFAULT_COUNT: Final = 10_000
 PROJECTS: Final = 100
-QUESTIONS: Final = 500
-NAIVE_QUESTIONS: Final = 20
+SMALL: Final = 10  # submissions in each of the other projects
+REQUESTS: Final = 500
+NAIVE_REQUESTS: Final = 20
 READERS: Final = 500
 ROUNDS: Final = 10
-LARGEST: Final = 1  # the project with half of the submissions
+LARGEST: Final = 1  # the project whose leaderboard is measured
 
 
 class Clocks(NamedTuple):
-    """A moment, by the wall and by what this process has used of the processor, in seconds."""
+    """A reading of the wall clock and of this process's CPU time, in seconds."""
 
     wall: float
     cpu: float
@@ -50,7 +55,7 @@ class Clocks(NamedTuple):
         return cls(time.perf_counter(), time.process_time())
 
     def measure(self) -> tuple[float, float]:
-        """Return the seconds since then by both."""
+        """Return the wall time and the CPU time since this reading."""
         return time.perf_counter() - self.wall, time.process_time() - self.cpu
 
 
@@ -58,46 +63,52 @@ async def main(count: int) -> None:
     chain = build_market(count)
     with tempfile.TemporaryDirectory() as folder:
         started = Clocks.read()
-        async with open_site(Path(folder), chain) as site, open_database(f"sqlite:///{folder}/portal.sqlite") as second:
+        async with (
+            open_site(Path(folder), chain, poll_s=POLL_SECONDS) as site,
+            open_database(f"sqlite:///{folder}/portal.sqlite") as second,
+        ):
             while b'"is_ready":true' not in (await site.ask("/v1/health"))[2]:
-                await asyncio.sleep(0.1)
+                await asyncio.sleep(0.5)
             seconds, cpu_seconds = started.measure()
             events = len(chain.records)
-            print(f"{count:,} submissions in {PROJECTS} projects, {events:,} events")
-            print(f"  events folded          {events / seconds:,.0f}/s, {events / cpu_seconds:,.0f} a second of CPU")
-            await measure_answers(site, second)
+            print(f"{count:,} submissions in one of {PROJECTS} projects, {events:,} events")
+            print(f"  events indexed          {events / seconds:,.0f}/s, {events / cpu_seconds:,.0f} per CPU second")
+            await measure_requests(site, second)
             await measure_readers(site, chain)
 
 
 def build_market(count: int) -> MarketChain:
-    """Build projects with submissions, each better than the one before with a chance of 1 %."""
-    chain, draws = MarketChain(), random.Random(1)
+    """Generate the events of all projects. One submission in a hundred wins."""
+    chain, rng = MarketChain(), random.Random(1)
     chain.mine(register(name_operator(0)))
     for project in range(1, PROJECTS + 1):
         chain.mine(*publish(project))
-        for index in range(1, 1 + (count // 2 if project == LARGEST else count // 2 // (PROJECTS - 1))):
-            score = draws.randrange(300_000, 700_000)
-            has_won = draws.random() < 0.01
-            chain.mine(*enter(project, index, Outcome.IMPROVED if has_won else Outcome.NOT_IMPROVED, score))
+        for index in range(1, 1 + (count if project == LARGEST else SMALL)):
+            score = rng.randrange(300_000, 700_000)
+            outcome = Outcome.IMPROVED if rng.random() < 0.01 else Outcome.NOT_IMPROVED
+            author = Address(derive_bytes(20, "contributor", rng.randrange(1 + count // 5)))
+            chain.mine(*enter(project, index, outcome, score, parameters_cid=f"bafk{index}", contributor=author))
     return chain
 
 
-async def measure_answers(site: Site, database: Database) -> None:
-    """Print how long answers take at places in the lists that nobody has asked for."""
-    draws = random.Random(2)
-    scores = draws.sample(range(300_000, 700_000), QUESTIONS)
-    places = draws.sample([(after, limit) for after in range(2, PROJECTS + 2) for limit in range(50, 101)], QUESTIONS)
+async def measure_requests(site: Site, database: Database) -> None:
+    """Print the latency of uncached requests."""
+    rng = random.Random(2)
+    scores = rng.sample(range(300_000, 700_000), REQUESTS)
+    places = rng.sample([(after, limit) for after in range(2, PROJECTS + 2) for limit in range(50, 101)], REQUESTS)
     leaders = [f"/v1/projects/{LARGEST}/leaderboard?after={score}_0" for score in scores]
-    await report("leaderboard", map(ask(site), leaders))
+    await report("leaderboard, API", map(ask(site), leaders))
+    first = [f"/projects/{LARGEST}/leaderboard?{'&' * number}" for number in range(1, REQUESTS + 1)]  # distinct URLs
+    await report("leaderboard, page 1", map(ask(site), first))
     pages = [f"/projects/{LARGEST}/leaderboard?after={score}_0" for score in scores]
-    await report("page of a leaderboard", map(ask(site), pages))
-    await report("project list", map(ask(site), [f"/v1/projects?after={after}&limit={n}" for after, n in places]))
-    await report("page of a project", map(ask(site), [f"/projects/{project}" for project in range(1, PROJECTS + 1)]))
-    await report("leaderboard, naive", [lambda: find_leaders_naively(database)] * NAIVE_QUESTIONS)
+    await report("leaderboard, later page", map(ask(site), pages))
+    await report("project list, API", map(ask(site), [f"/v1/projects?after={after}&limit={n}" for after, n in places]))
+    await report("project, page", map(ask(site), [f"/projects/{project}" for project in range(1, PROJECTS + 1)]))
+    await report("leaderboard, naive", [lambda: find_leaders_naively(database)] * NAIVE_REQUESTS)
 
 
 def ask(site: Site) -> Callable[[str], Callable[[], Awaitable[object]]]:
-    """Return what prepares a question."""
+    """Return a function that turns a path into a request that is ready to send."""
 
     def prepare(path: str) -> Callable[[], Awaitable[object]]:
         async def send() -> None:
@@ -109,14 +120,14 @@ def ask(site: Site) -> Callable[[str], Callable[[], Awaitable[object]]]:
     return prepare
 
 
-async def report(name: str, questions: Iterable[Callable[[], Awaitable[object]]]) -> None:
+async def report(name: str, requests: Iterable[Callable[[], Awaitable[object]]]) -> None:
     taken = []
-    for question in questions:
+    for request in requests:
         started = Clocks.read()
-        await question()
+        await request()
         taken.append(started.measure())
     seconds, cpu_seconds = zip(*taken, strict=True)
-    print(f"  {name:<22} {describe(seconds)}   of CPU: {describe(cpu_seconds)}")
+    print(f"  {name:<23} {describe(seconds)}   CPU: {describe(cpu_seconds)}")
 
 
 async def find_leaders_naively(database: Database) -> Sequence[Submission]:
@@ -128,7 +139,7 @@ async def find_leaders_naively(database: Database) -> Sequence[Submission]:
 
 
 async def measure_readers(site: Site, chain: MarketChain) -> None:
-    """Print how long it takes until each of many readers has an event, from when it is on the bus."""
+    """Print an event's latency from the bus to each of many stream clients."""
     taken: list[float] = []
     cpu: list[float] = []  # of portal and readers together, for each event
     async with AsyncExitStack() as stack:
@@ -146,7 +157,7 @@ async def measure_readers(site: Site, chain: MarketChain) -> None:
 
             await asyncio.gather(*map(receive, streams))
             cpu.append(started.measure()[1])
-    print(f"  event to {READERS} readers   {describe(taken)}   of CPU: {describe(cpu)}")
+    print(f"  event to {READERS} readers    {describe(taken)}   CPU: {describe(cpu)}")
 
 
 def describe(seconds: Sequence[float]) -> str:

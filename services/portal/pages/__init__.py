@@ -1,1 +1,1 @@
-"""The web pages: templates, styles, one small script, and the pictures that are drawn on the server."""
+"""The portal's HTML pages: routes, Jinja templates, static files, and plots that are drawn on the server."""

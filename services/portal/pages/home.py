@@ -109,7 +109,7 @@ def _parse_file(text: str) -> BlockId | None:
 
 
 def read_wish(options: Mapping[str, str]) -> tuple[Wish, int]:
-    """Return what is looked for, and the number of the page. Raises Invalid(BAD_ARGUMENT)."""
+    """Parse the project filter and the page number from query parameters. Raises Invalid(BAD_ARGUMENT)."""
     page = options.get("page", "0")
     if not (page.isascii() and page.isdecimal() and len(page) < 4):
         raise Invalid(Reason.BAD_ARGUMENT, "page is not a number", found=page[:64])
@@ -117,18 +117,18 @@ def read_wish(options: Mapping[str, str]) -> tuple[Wish, int]:
 
 
 def address_wish(wish: Wish, **more: str) -> str:
-    """Return the address of the start that shows what is looked for."""
+    """Build the home page's URL for a project filter, with `more` query parameters."""
     chosen = {name: text for name, text in {**vars(wish), **more}.items() if text}
     return str(URL.build(path="/", query=chosen))
 
 
 def address_choice(wish: Wish, kind: str, value: str) -> str:
-    """Return the address that chooses a value too, or takes the choice back."""
+    """Build the URL that toggles one value of the project filter."""
     return address_wish(replace(wish, **{kind: "" if vars(wish)[kind] == value else value}))
 
 
 def describe_choices(offers: Sequence[Project], wish: Wish) -> list[tuple[str, str, list[tuple[str, int, str]]]]:
-    """Return by what readers can choose, where there is a choice: label, option, and its values as they are shown."""
+    """Build the rows of filter links: label, parameter, and each value with its count and display name."""
     names = {project.token: name_token(project) for project in offers}
     labels = {"tag": "Tags", "kind": "Kind", "token": "Paid in"}
     return [
@@ -139,7 +139,7 @@ def describe_choices(offers: Sequence[Project], wish: Wish) -> list[tuple[str, s
 
 
 def name_token(project: Project) -> str:
-    """Return what people call the token that a project pays in."""
+    """Return the symbol of a project's token, or its shortened address if it has none."""
     if project.token == COIN:
         return "ETH"
     return project.unit.symbol if project.unit else shorten(project.token)

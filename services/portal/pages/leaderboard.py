@@ -23,7 +23,7 @@ from zarathustra.core.errors import Invalid
 from zarathustra.core.reasons import Reason
 
 SIZES: Final = {"wide": (1_100, 300), "narrow": (320, 250)}  # two plots, because labels must not shrink on a phone
-DOTS: Final = Part(limit=100)  # the latest submissions in the plot
+DOTS: Final = Part(limit=50)  # the latest submissions in the plot
 MAX_FAILED: Final = 10
 
 

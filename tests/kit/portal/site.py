@@ -75,6 +75,7 @@ async def open_site(
     deployment: Deployment = DEPLOYMENT,
     rpc: Rpc | None = None,
     record: DeploymentRecord | None = None,
+    poll_s: float = SHORT_S,
     **settings: Any,
 ) -> AsyncIterator[Site]:
     """Serve what `chain` holds; more can be published later. `store`: any reader of artefacts."""
@@ -97,7 +98,7 @@ async def open_site(
         async with serve_http(app, "127.0.0.1:0") as port:
             site = Site(f"http://127.0.0.1:{port}", session, broker, store, runtime)
             site.publish(chain.records)
-            with patch.object(artefacts, "POLL_SECONDS", SHORT_S), patch.object(follow, "FETCH_SECONDS", SHORT_S):
+            with patch.object(artefacts, "POLL_SECONDS", poll_s), patch.object(follow, "FETCH_SECONDS", SHORT_S):
                 async with running(runtime, portal.jobs):
                     yield site
 

@@ -1,4 +1,4 @@
-// Pages are complete without this. It keeps them current, says how long ago things were, and copies commands.
+// Optional enhancements: live updates, relative times and copy buttons. Every page works without them.
 "use strict";
 
 const main = document.getElementById("main");
@@ -18,7 +18,7 @@ function tellAges() {
 }
 
 function offerCopies() {
-  if (!navigator.clipboard) return; // browsers give it to pages with TLS only
+  if (!navigator.clipboard) return; // only available in secure contexts
   for (const block of main.querySelectorAll("pre:not(:has(button))")) {
     const button = document.createElement("button");
     button.textContent = "Copy";
@@ -41,7 +41,7 @@ function offerCopies() {
   }
 }
 
-// Replace the parts that changed, and only those, so that the reader keeps place, focus and selection.
+// Replace only the parts that changed, so that the reader keeps scroll position, focus and selection.
 async function refresh() {
   const answer = await fetch(location.href);
   if (!answer.ok) return;
@@ -69,10 +69,10 @@ function decorate() {
   offerCopies();
 }
 
-// Follow the stream while the page is in sight. Browsers open only six connections to a site, for all of its tabs.
+// Follow the event stream only while the tab is visible: browsers allow six connections per site across all tabs.
 function follow(project) {
   let stream, waiting;
-  let seconds = 5; // before a new stream; longer each time that none opens
+  let seconds = 5; // the reconnection delay, which doubles after each failure
   const refreshSoon = () => {
     waiting ??= setTimeout(() => {
       waiting = undefined;
@@ -84,9 +84,9 @@ function follow(project) {
     stream = document.hidden ? undefined : new EventSource("/v1/events");
     stream?.addEventListener("open", () => {
       seconds = 5;
-      refreshSoon(); // the stream tells nothing that happened before it opened
+      refreshSoon(); // catch up on changes from before the stream opened
     });
-    // After a lost connection the browser comes back by itself, but not after a refusal, such as 503 or 429.
+    // The browser reconnects by itself after a lost connection, but not after an error status such as 503 or 429.
     stream?.addEventListener("error", ({ target }) => {
       if (target.readyState !== EventSource.CLOSED) return;
       setTimeout(() => target === stream && change(), seconds * 1000);
@@ -96,7 +96,7 @@ function follow(project) {
       if (!project || JSON.parse(event.data).project_id === Number(project)) refreshSoon();
     });
   };
-  setInterval(() => document.hidden || refreshSoon(), 300_000); // some proxies keep a stream's news to themselves
+  setInterval(() => document.hidden || refreshSoon(), 300_000); // some proxies buffer the stream
   // A deadline passes without an event, and the phase changes with the first block after it.
   const isDue = () => Date.parse(main.querySelector("[data-changes-at]")?.dataset.changesAt) <= Date.now();
   setInterval(() => !document.hidden && isDue() && refreshSoon(), 10_000);

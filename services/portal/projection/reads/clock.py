@@ -4,7 +4,7 @@ from dataclasses import dataclass
 from datetime import datetime, timedelta
 from typing import Final
 
-from sqlalchemy import select
+from sqlalchemy import select, true
 from sqlalchemy.ext.asyncio import AsyncConnection
 
 from services.portal.projection.tables import facts, state
@@ -12,6 +12,12 @@ from services.portal.projection.views import to_time
 
 SLOT_SECONDS: Final = 12.0  # Ethereum's block time, assumed until the portal has measured one
 MAX_SECONDS: Final = 100 * 365 * 86_400  # an owner can choose a block so far away that no datetime holds it
+
+_EVENTS: Final = select(facts).where(facts.c.block_number.is_not(None), facts.c.is_live)
+_FIRST: Final = _EVENTS.order_by(facts.c.sequence).limit(1).subquery()
+_BLOCKS: Final = select(state.c.block_number, state.c.block_ms, _FIRST.c.block_number, _FIRST.c.time_ms).join_from(
+    state, _FIRST, true(), isouter=True
+)
 
 
 @dataclass(frozen=True)
@@ -32,11 +38,9 @@ class ChainClock:
 
 async def read_clock(connection: AsyncConnection) -> ChainClock:
     """Load the newest block, and the average block time since the first indexed event."""
-    block, block_ms = (await connection.execute(select(state.c.block_number, state.c.block_ms))).one()
+    block, block_ms, first_block, first_ms = (await connection.execute(_BLOCKS)).one()
     if block is None or block_ms is None:
         return ChainClock()
-    query = select(facts.c.block_number, facts.c.time_ms).where(facts.c.block_number.is_not(None), facts.c.is_live)
-    first = (await connection.execute(query.order_by(facts.c.sequence).limit(1))).first()
-    if first is None or first.block_number >= block or first.time_ms >= block_ms:
+    if first_block is None or first_block >= block or first_ms >= block_ms:
         return ChainClock(block, to_time(block_ms))
-    return ChainClock(block, to_time(block_ms), (block_ms - first.time_ms) / 1_000 / (block - first.block_number))
+    return ChainClock(block, to_time(block_ms), (block_ms - first_ms) / 1_000 / (block - first_block))

@@ -6,7 +6,7 @@ Lists use cursor pagination, with the newest or best item first. The cursor `aft
 from collections import Counter
 from collections.abc import Callable, Iterable, Mapping, Sequence
 from dataclasses import dataclass, replace
-from functools import lru_cache
+from functools import cache, lru_cache
 from typing import Any, Final, NamedTuple, TypeVar
 
 import msgspec
@@ -229,11 +229,12 @@ async def read_claim(connection: AsyncConnection, submission: Submission) -> Cla
 
 async def list_champions(connection: AsyncConnection, project_id: int) -> Sequence[Submission]:
     """Return the baseline and every submission that became champion, in order, without those that were overturned."""
-    is_one = or_(submissions.c.index == 0, submissions.c.status == "IMPROVED")
-    query = select(submissions.c.document).where(submissions.c.project_id == project_id, is_one)
-    documents = await connection.scalars(query.order_by(submissions.c.index))
+    query = select(submissions.c.document).where(submissions.c.project_id == project_id)
+    baseline, winners = query.where(submissions.c.index == 0), query.where(submissions.c.status == "IMPROVED")
+    documents = await connection.scalars(baseline.union_all(winners))  # OR and ORDER BY would scan the whole project
     found = [msgspec.json.decode(document, type=Submission) for document in documents]
-    return [one for one in found if one.reward_status != "RETURNED"]
+    unique = {one.index: one for one in found if one.reward_status != "RETURNED"}
+    return [unique[index] for index in sorted(unique)]
 
 
 async def list_operators(connection: AsyncConnection, part: Part) -> Page[Operator]:
@@ -305,6 +306,7 @@ async def read_stats(connection: AsyncConnection) -> Stats:
 # ---- query helpers
 
 
+@cache  # building the joins takes longer than running them
 def select_projects() -> Any:
     """Build a SELECT of projects with their fetched files, and the newest block, which decides their deadlines."""
     tip = (state.c.block_number, state.c.block_ms, state.c.paused_until)

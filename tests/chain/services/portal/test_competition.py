@@ -1,5 +1,6 @@
 """Competitions as the portal shows them, compared with the Holdout contract after every step."""
 
+import re
 from collections.abc import AsyncIterator
 from dataclasses import dataclass
 from datetime import datetime
@@ -83,7 +84,7 @@ class Portal:
         offers = (await self.get("/v1/offers", Page[Project])).items
         assert bool(offers) == (phase is Phase.REGISTRATION)
         assert OWNER_CAVEAT.partition(".")[0] in await self.read("/projects/1")
-        assert "wallet.js" not in await self.read("/projects/1/enter")
+        await self.read("/projects/1/leaderboard")
         return project
 
 
@@ -140,7 +141,8 @@ async def test_competition__silent_false_and_true_claims__every_step_is_as_in_th
     await competition.send("settle")
     await portal.expect(Phase.TURN)
     page = await portal.read("/projects/1/submissions/1")
-    assert "claimed a gain of at least 0.080001, but the test set proves only 0.08." in page
+    assert "claimed a gain of at least 160.002 in RMSE, but the test set proves only 160." in page
+    assert "claim failed" in page
     assert "bond comes back" not in page
     (entry,) = (await portal.get(f"/v1/accounts/0x{liar.address.hex()}/submissions", Page[Entry])).items
     assert entry.submission.payer == f"0x{market.deployment.holdout.hex()}"
@@ -152,7 +154,13 @@ async def test_competition__silent_false_and_true_claims__every_step_is_as_in_th
     await competition.send("refund", 2)
     won = (await portal.expect(Phase.WON)).competition.winner
     assert (won.champion_score, won.gain_lower_bound, int(won.reward)) == (ON_TEST_SET, 50_000, 50_000 * RATE)
-    await portal.site.wait_for("/projects/1", "RMSE 1,260")  # a score of −0.63, of a target that was divided by 2,000
+    page = await portal.read("/projects/1/leaderboard")
+    assert "1,260" in page  # the winner's RMSE: a score of −0.63, on a target that was divided by 2,000
+    assert re.findall(r'<span class="badge (?:won|standing|failed)">([^<]+)', page) == [
+        *("won", "verified winner", "unverified"),
+        *("not revealed", "false"),
+    ]
+    assert "champion.onnx" in await portal.read("/models")
     bonds = [await portal.read_bonds(author) for author in (silent, liar, winner, tied)]
     assert bonds == [(0, BOND), (0, BOND), (0, 0), (BOND, 0)]
     ranked = (await portal.get("/v1/projects/1/leaderboard", Page[LeaderboardRow])).items

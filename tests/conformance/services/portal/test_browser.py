@@ -11,7 +11,7 @@ from playwright.async_api import Route
 from safetensors.numpy import save
 
 from tests.kit.portal.browser import list_errors, list_violations, open_tab, wait_for_text
-from tests.kit.portal.market import MarketChain, enter, name_operator, publish, register
+from tests.kit.portal.market import MarketChain, enter, find_task, name_operator, publish, register
 from tests.kit.portal.site import open_site
 from tests.kit.scoring.artefacts import SQUARE
 from zarathustra.core.errors import Invalid
@@ -24,6 +24,8 @@ from zarathustra.store.unixfs import compute_cid
 OPERATOR = name_operator(0)
 PAGES = (
     "/",
+    "/models",
+    "/?text=0x" + find_task(1, 1).hex(),
     "/projects/1",
     "/projects/1/leaderboard",
     "/projects/1/submissions",
@@ -69,7 +71,7 @@ async def test_pages__change_while_somebody_reads__are_current(tmp_path: Path) -
 
         await site.wait_for("/v1/projects", '"champion_index":1')
         await tab.route("**/v1/events", open_stream_late)
-        await tab.goto(f"{site.url}/projects/1")
+        await tab.goto(f"{site.url}/projects/1/submissions")
         await wait_for_text(tab, "Submission 2")
         enter_another(3)
         await wait_for_text(tab, "Submission 3")
@@ -84,7 +86,7 @@ async def test_pages__on_every_screen__fit_and_can_be_used_by_everybody(tmp_path
         for page in PAGES:
             await tab.goto(site.url + page)
             await tab.evaluate("document.querySelectorAll('main [hidden]').forEach((part) => (part.hidden = false))")
-            await tab.screenshot(path=tmp_path / f"{screen}{page.replace('/', '-')}.png")
+            await tab.screenshot(path=tmp_path / f"{screen}{page.replace('/', '-')[:40]}.png")
             width = SCREENS[screen]["viewport"]["width"]
             assert await tab.evaluate("document.documentElement.scrollWidth") <= width, page
             assert await list_violations(tab) == [], page

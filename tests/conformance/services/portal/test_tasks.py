@@ -21,6 +21,7 @@ pytestmark = pytest.mark.parametrize("width", [1_440, 375])
 
 ETHER = 10**18
 MAX_PAGE_BYTES = 100_000
+INVITATION = "Beat the champion's score of 0.5000 by 0.0001 and win 2 ETH."
 
 
 @asynccontextmanager
@@ -63,13 +64,13 @@ async def test_contributor__chooses_a_project__sees_first_what_pays_most_and_ent
     tmp_path: Path, width: int
 ) -> None:
     async with open_market(tmp_path, width) as tab:
-        await arrive(tab, "4 ETH paid to contributors so far")
+        await arrive(tab, "Paid to contributors 4 ETH")
         titles = await tab.locator(".offers h3").all_inner_texts()
         assert titles == ["large prize", "small prize"]
         await tab.click("text=large prize")
-        await arrive(tab, "Beat 0.5000 by 0.0001 and get 2 ETH.")
+        await arrive(tab, INVITATION)
         await tab.click("text=Enter a model")
-        await arrive(tab, "You pay a bond of 0.2 ETH")
+        await arrive(tab, "Invalid, or not revealed in time loses 0.2 ETH")
 
 
 async def test_contributor__looks_for_an_entry__finds_why_it_was_refused(tmp_path: Path, width: int) -> None:
@@ -84,10 +85,10 @@ async def test_contributor__looks_for_an_entry__finds_why_it_was_refused(tmp_pat
 async def test_owner__asks_what_the_money_bought__sees_gains_and_their_price(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await search(tab, "0x" + OWNER.hex())
-        await arrive(tab, "It owns project 3, project 2, project 1.")
-        await tab.click("text=project 3")
+        await arrive(tab, "Hosted projects")
+        await tab.click("#history >> text=spent")
         await arrive(tab, "Nothing can be won now: the pool cannot pay one more reward.")
-        await wait_for_text(tab, "Paid to winners 3 ETH Bought with it +0.2000")
+        await wait_for_text(tab, "Submission 1 0.7000 0.2 3 ETH")
         assert not await tab.is_visible("text=Enter a model")
 
 
@@ -102,7 +103,7 @@ async def test_reader__doubts_a_verdict__gets_the_command_that_checks_it(tmp_pat
 async def test_operator__asks_how_the_network_does__reads_it_in_one_sentence(tmp_path: Path, width: int) -> None:
     async with open_market(tmp_path, width) as tab:
         await tab.click("nav >> text=Network")
-        await arrive(tab, "3 operators work. A verdict takes about 12 s.")
+        await arrive(tab, "3 operators are active. A verdict takes about 12 s.")
 
 
 async def test_pages__without_scripts__are_whole(tmp_path: Path, width: int) -> None:
@@ -113,6 +114,8 @@ async def test_pages__without_scripts__are_whole(tmp_path: Path, width: int) -> 
         await tab.goto(reading.url)
         await search(tab, "large")
         await tab.click("text=large prize")
-        await wait_for_text(tab, "Beat 0.5000 by 0.0001 and get 2 ETH.")
-        await tab.click("summary")
+        await wait_for_text(tab, INVITATION)
+        await tab.click("#details summary")
         await wait_for_text(tab, "bafkarchitecture")
+        await tab.click(".tabs >> text=Leaderboard")
+        await wait_for_text(tab, "Owner's baseline")

@@ -1,4 +1,4 @@
-"""How numbers and times are written and drawn."""
+"""Formatting of numbers and times, and the layout of the score plot."""
 
 import hashlib
 import re
@@ -7,10 +7,11 @@ from datetime import UTC, datetime, timedelta
 
 import pytest
 
-from services.portal.handlers import find_origin
-from services.portal.pages.formatting import show_amount, show_gain, show_score, show_seconds
+from services.portal.pages.formatting import show_amount, show_score, show_seconds
+from services.portal.pages.metric import Metric
 from services.portal.pages.plot import build_plot, choose_marks
 from services.portal.pages.render import HERE, read_static
+from services.portal.pages.wallet import find_origin
 from services.portal.schemas import Submission, Token
 from zarathustra.cli.main import cli
 
@@ -54,7 +55,7 @@ def test_show_amount__token__is_written_as_the_token_says_and_fits_a_table() -> 
 
 
 def test_show_score__negative__has_a_real_minus() -> None:
-    assert (show_score(-1_500_000), show_gain(2_000), show_score(None)) == ("−1.5000", "+0.0020", "–")
+    assert (show_score(-1_500_000), show_score(None)) == ("−1.5000", "–")
 
 
 def test_show_seconds__long_and_short__has_two_units() -> None:
@@ -73,14 +74,24 @@ def test_build_plot__champion_changes__steps_up_where_it_settled() -> None:
     first, second = plot.champions
     assert second.y < first.y  # SVG counts from the top
     assert plot.line == f"M{first.x} {first.y}H{second.x}V{second.y}H{1_000 - plot.right}"
-    assert second.low > second.y >= second.high  # its upper end is cut at the top of the plot
-    assert first.low == first.high
 
 
-def test_build_plot__far_worse_submission__stands_at_the_edge() -> None:
+@pytest.mark.parametrize("metric", [Metric("R²"), Metric("MAE", -80_000)])
+def test_build_plot__champions_far_apart__each_is_at_its_true_value(metric: Metric) -> None:
+    scores = (-1_410_000, -30_000, 840_000, 988_000, 993_000)
+    champions = [replace(WINNER, index=index, challenger_score=score) for index, score in enumerate(scores)]
+    plot = build_plot(champions, [], START, width=1_000, height=300, metric=metric)
+    low, high = (float(mark.text.replace("−", "-").replace(",", "")) for mark in (plot.scores[0], plot.scores[-1]))
+    bottom, top = plot.scores[0].at, plot.scores[-1].at
+    read_off = [low + (high - low) * (dot.y - bottom) / (top - bottom) for dot in plot.champions]
+    assert read_off == pytest.approx([metric.to_value(score) for score in scores], abs=(high - low) / 1_000)
+
+
+def test_build_plot__far_worse_submission__is_marked_as_off_the_scale() -> None:
     far = replace(WINNER, index=2, challenger_score=-(10**9))
     plot = build_plot([BASELINE, WINNER], [far], START + timedelta(hours=2), width=1_000, height=300)
-    assert plot.others[0].y == plot.scores[0].at
+    assert plot.others[0].off_scale == -1
+    assert plot.others[0].y > plot.scores[0].at  # below the axis, so that it cannot be read as a value
 
 
 def test_build_plot__nothing_is_scored__draws_nothing() -> None:
@@ -110,7 +121,7 @@ def test_find_origin__owners_address__adds_one_place_to_the_policy(address: str,
 
 def test_wallet__bundle__is_built_from_its_sources() -> None:
     sources = HERE.parent / "wallet"
-    names = ("main.js", "market.js", "parameters.js", "tickets.js", "package.json", "package-lock.json")
+    names = (*sorted(path.name for path in sources.glob("*.js")), "package.json", "package-lock.json")
     digest = hashlib.sha256(b"".join((sources / name).read_bytes() for name in names)).hexdigest()
     assert digest in read_static("wallet.js").partition(b"\n")[0].decode()
 

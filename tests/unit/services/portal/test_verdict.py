@@ -6,8 +6,8 @@ from xml.etree import ElementTree
 import pytest
 
 from services.portal.pages.badge import draw_badge
-from services.portal.pages.formatting import invite, show_prose, tell_verdict
-from services.portal.pages.verdict import build_verdict
+from services.portal.pages.formatting import invite, show_prose
+from services.portal.pages.verdict import build_verdict, tell_verdict
 from services.portal.projection.reads.accounts import find_next_step
 from services.portal.projection.views import Dated, ProjectStage, answer_project, fold_project, fold_submission, to_time
 from services.portal.schemas import About, Project, Submission, SubmissionStory
@@ -57,7 +57,7 @@ def test_next_step__task_without_a_verdict__tells_the_author_to_prepay() -> None
 
 def test_invite__project_that_pays__says_what_to_beat_and_what_it_brings() -> None:
     project = build_project()
-    assert invite(project) == "Beat 0.9907 by 0.0001 and get 2 ETH."
+    assert invite(project) == "Beat the champion's score of 0.9907 by 0.0001 and win 2 ETH."
     assert (
         invite(replace(project, obstacle="the project is closed")) == "Nothing can be won now: the project is closed."
     )
@@ -67,7 +67,7 @@ def test_badge__hostile_title__is_a_picture_with_text() -> None:
     about = About('</text><script>alert("x")</script>', "", "", (), {}, "")
     picture = ElementTree.fromstring(draw_badge(replace(build_project(), about=about)))  # noqa: S314  (our own)
     texts = [one.text for one in picture.iter("{http://www.w3.org/2000/svg}text")]
-    assert texts == ['</text><script>alert("x")</scri…', "champion 0.9907", "prize 2 ETH"]
+    assert texts == ['</text><script>alert("x")</scri…', "score 0.9907", "prize 2 ETH"]
 
 
 def test_prose__command_between_backticks__is_code_and_the_rest_is_text() -> None:

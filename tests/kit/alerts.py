@@ -1,6 +1,7 @@
-"""For each alert two histories, a value each minute: one in which it must fire, and one in which it must not.
+"""Test data for each Prometheus alert: one time series that must fire it and one that must not.
 
-The notation is that of `promtool test rules`: `0+1x60` starts at 0 and grows by 1 sixty times; `_` is no value.
+Series have one sample per minute, in the notation of `promtool test rules`: `0+1x60` starts at 0 and grows by 1 sixty
+times, and `_` is a missing sample.
 """
 
 from collections.abc import Mapping, Sequence
@@ -33,7 +34,7 @@ class History:
 
 
 def count(metric: str, labels: str = 'reason="rpc_unreachable"', *, many: str = "0+1x90", few: str = "1x90") -> History:
-    """A counter that grows, and one that does not."""
+    """Build a history for one metric. By default, a growing counter fires and a constant counter does not."""
     series = f'{metric}{{instance="a", {labels}}}'
     return History({series: many}, {series: few})
 
@@ -45,7 +46,7 @@ HISTORIES: Mapping[str, History] = {
     "HeadStands": History({HEAD: "0+5x60 300x30"}, {HEAD: "0+5x90"}),
     "NodeBehind": History(
         {HEAD: "0+4x90", OTHER_HEAD: "0+5x90"},
-        {HEAD: "0+60x90", OTHER_HEAD: "60+60x90", OTHER_CHAIN: "9000+5x90"},  # the one was asked a minute ago
+        {HEAD: "0+60x90", OTHER_HEAD: "60+60x90", OTHER_CHAIN: "9000+5x90"},  # scraped a minute apart
     ),
     "NodeFails": History({FAILURES: "0+3x90", REQUESTS: "0+10x90"}, {FAILURES: "0+1x90", REQUESTS: "0+10x90"}),
     "NodeSlow": History(
@@ -114,12 +115,12 @@ HISTORIES: Mapping[str, History] = {
 
 
 def build_pod(service: str, instance: str) -> str:
-    """The `up` of a pod, with the labels that the Prometheus operator gives."""
+    """Return the name of a pod's `up` series, with the labels that the Prometheus Operator adds."""
     return f'up{{job="zarathustra", namespace="z", service="{service}", instance="{instance}"}}'
 
 
 def begin(metric: str, labels: str) -> Series:
-    """A counter whose series appears with its first events, as those with labels do."""
+    """Return a counter series that only appears with its first events, as labelled counters do."""
     return {f'{metric}{{instance="a", {labels}}}': "_x78 20x10"}
 
 
@@ -128,7 +129,7 @@ GONE: Sequence[tuple[Series, bool]] = (
     ({build_pod("validator", "10.0.0.1"): "1x50 _x40", build_pod("performer", "10.0.0.2"): "1x90"}, True),
     ({build_pod("validator", "10.0.0.1"): "1x50 _x40", build_pod("validator", "10.0.0.2"): "_x49 1x40"}, False),
 )
-"""What is gone leaves no value behind, and whether `ServiceDown` must fire."""
+"""Series of targets that disappear without a final sample, and whether `ServiceDown` must fire for each."""
 
 FIRST_EVENTS: Mapping[str, Series] = {
     "RecordsGivenUp": begin(LETTERS, 'topic="evaluations.v1", reason="too_many_failures"'),

@@ -1,18 +1,18 @@
-"""A clock that only the test moves."""
+"""A fake clock that the test advances manually."""
 
 import asyncio
 from collections.abc import Coroutine
 from typing import Any, Final
 
-START_MS: Final = 1_700_000_000_000  # any; far from zero, so that a time is not mistaken for a duration
+START_MS: Final = 1_700_000_000_000  # arbitrary, but large enough not to be mistaken for a duration
 
 
 class FakeClock:
-    """Milliseconds since the epoch, which pass only by `advance`, and sleeps that end by it.
+    """A clock in milliseconds since the epoch. Time passes, and sleeps end, only when `advance` is called.
 
-    A sleep is due from the moment it is asked for. Code under test may hand the sleep to a new asyncio task; the test
-    may then call `advance` before that task first runs. Counted from there, the sleep would be due later, and it would
-    wait for another `advance`, which never comes.
+    A sleep is timed from the call to `sleep`, not from when it is first awaited. The code under test may pass the sleep
+    to a new asyncio task, and the test may call `advance` before that task starts. A sleep timed from the start of the
+    task would then never end.
     """
 
     def __init__(self, time_ms: int = START_MS) -> None:
@@ -25,7 +25,7 @@ class FakeClock:
     def sleep(self, seconds: float) -> Coroutine[Any, Any, None]:
         """Return a coroutine that ends once `seconds` have passed since this call.
 
-        On purpose no `async def`: its body would begin only when the coroutine is first awaited.
+        This is deliberately not `async def`, whose body would only start when the coroutine is first awaited.
         """
         waking = asyncio.Event()
         self._sleepers.append((self._time_ms + round(seconds * 1_000), waking))
@@ -33,7 +33,7 @@ class FakeClock:
         return _wait_for(waking)
 
     def advance(self, milliseconds: int) -> None:
-        """Let time pass. Every sleep that is due by then ends; the one that is due first wakes first."""
+        """Advance the clock and wake all sleeps that are due, earliest first."""
         self._time_ms += milliseconds
         self._wake_due()
 

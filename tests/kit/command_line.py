@@ -1,4 +1,4 @@
-"""The folder of people who run commands on a network with an open project, and their commands as processes."""
+"""Helpers for CLI tests: a working folder with keys and an open project, and `zarathustra` as a subprocess."""
 
 import asyncio
 import os
@@ -29,7 +29,7 @@ PASSWORD = "correct horse"
 async def fill_folder(
     market: TestMarket, url: str, folder: Path, accounts: Mapping[str, EcdsaSecretKey], terms: Terms = TERMS
 ) -> AsyncIterator[NetworkFile]:
-    """Publish the example, and write the network's file, the accounts' keys and a model. `url`: the chain's."""
+    """Publish the example project on the chain at `url`, and write a network file, keys and a model to `folder`."""
     async with serve_store(folder / "store") as store_url:
         network = NetworkFile((url,), store_url, market.record, engines=PROCESSOR_ENGINES)
         save_network(network, folder / "network.json")
@@ -72,5 +72,5 @@ async def run_command(folder: Path, account: str, *arguments: str, status: int =
 
 
 def heed_interrupts() -> None:
-    """Let SIGINT end the command, as in a terminal: what a script runs in the background ignores it."""
+    """Restore the default SIGINT handler, because a process that a script starts in the background ignores SIGINT."""
     signal.signal(signal.SIGINT, signal.SIG_DFL)

@@ -1,4 +1,4 @@
-"""The demo as a process: start it, read its output, find its child processes to kill."""
+"""Runs the demo as a subprocess, reads its output and finds its child processes."""
 
 import asyncio
 import os
@@ -17,7 +17,7 @@ GONE_SECONDS = 20.0
 
 
 class DemoProcess:
-    """`python -m devnet …` in a directory of its own."""
+    """A running `python -m devnet …` process with its own directory."""
 
     def __init__(self, process: asyncio.subprocess.Process, directory: Path) -> None:
         self.process = process
@@ -25,7 +25,7 @@ class DemoProcess:
         self.lines: list[str] = []
 
     async def read_until(self, text: str, *, timeout_s: float) -> None:
-        """Return once a line with `text` was printed; fail with everything printed when it never comes."""
+        """Wait for a line that contains `text`. If the demo exits first, fail with all of its output."""
         async with asyncio.timeout(timeout_s):
             while line := await self._read_line():
                 if text in line:
@@ -33,7 +33,7 @@ class DemoProcess:
         raise AssertionError(f"the demo ended before it printed {text!r}:\n" + "\n".join(self.lines))
 
     async def read_to_end(self, *, timeout_s: float) -> int:
-        """Wait for the end and return the exit status."""
+        """Wait for the process to exit, and return its exit status."""
         async with asyncio.timeout(timeout_s):
             while await self._read_line():
                 pass

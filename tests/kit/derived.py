@@ -1,8 +1,8 @@
-"""Bytes for ids, hashes and signatures whose content no test checks."""
+"""Deterministic placeholder bytes for ids, hashes and signatures."""
 
 import hashlib
 
 
 def derive_bytes(length: int, *parts: object) -> bytes:
-    """Return bytes that depend on `parts` only. Other parts give other bytes."""
+    """Return `length` pseudorandom bytes derived from `parts`."""
     return hashlib.shake_256(repr(parts).encode()).digest(length)

@@ -1,4 +1,4 @@
-"""A raw-table project on real diamonds, the ways in which people hold its rows, and a comparison with the original."""
+"""Test data for model import: the diamonds table in several common forms, and a check of imported predictions."""
 
 import os
 from typing import Any
@@ -52,7 +52,7 @@ TABLES = {
     "csv": CSV,
     "numbers": CSV[NUMBERS],
     "filled": CSV.fillna({"color": "missing"}),
-    "categorical": CATEGORICAL[CSV.columns[:0:-1]],  # a subset, in another order
+    "categorical": CATEGORICAL[CSV.columns[:0:-1]],  # a subset of the columns, in a different order
     "ordered": CATEGORICAL.assign(clarity=CATEGORICAL.clarity.cat.as_ordered(), flaws=CSV.flaws.astype("category")),
     "pulled": build_frame(RawPreprocessing(COLUMNS, Target("price")), X),
     "array": X,
@@ -68,7 +68,7 @@ def describe(target: str) -> tuple[OpenArchitecture, RawPreprocessing]:
 
 
 def fit(model: Any, table: str, target: str, *, codes: bool = False, **options: Any) -> Any:
-    """Fit a model on the first rows, with class names or with the project's class codes."""
+    """Fit a model on the training rows. Labels are class names, or the project's class codes if `codes` is set."""
     labels, classes = TARGETS[target], describe(target)[1].target.classes
     labels = labels.astype(str).map(classes.index) if codes and classes else labels
     if options:
@@ -86,7 +86,7 @@ def convert(source: Any, target: str, **options: Any) -> np.ndarray:
 
 
 def assert_same(model: Any, table: str, target: str, source: Any = None) -> None:
-    """Compare the import of a model, or of its file, with its own prediction for the table that its author has."""
+    """Assert that an imported model, or its saved file `source`, predicts the same as the original model."""
     found, rows = convert(source or model, target), TABLES[table]
     if target == "price":
         np.testing.assert_allclose(found, np.ravel(model.predict(rows)), rtol=1e-4, atol=0.1)

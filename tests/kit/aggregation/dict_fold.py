@@ -1,4 +1,4 @@
-"""The aggregator's fold over a dict, for tests without Faust."""
+"""Runs the aggregator's reducer on an in-memory dict, for tests without Faust."""
 
 import asyncio
 from typing import Final
@@ -15,7 +15,7 @@ FETCH_TIMEOUT_S: Final = 0.2
 
 
 class DictTable:
-    """Keeps states in memory. A fold over it must read its topics from the beginning."""
+    """In-memory table of task states. A reducer that uses it must read its topics from the beginning."""
 
     def __init__(self) -> None:
         self._states: dict[TaskId, TaskState] = {}
@@ -34,9 +34,9 @@ class DictTable:
 
 
 async def run_over_dict(loop: FoldLoop, consumer: Consumer, stop: asyncio.Event) -> None:
-    """Feed the loop from a consumer until stopped; `consumer` is entered by the caller.
+    """Feed records from a consumer to the loop until `stop` is set. The caller must have entered `consumer`.
 
-    Commits nothing: states in a dict are rebuilt from the beginning of the log at each start.
+    No offsets are committed, because the in-memory state is rebuilt from the beginning of the log at every start.
     """
     async with watch(stop) as stopping:
         while not stopping.done():

@@ -1,4 +1,4 @@
-"""Messages of three operators with real keys, on a chain that is the same in every test."""
+"""Messages signed by three operators with real keys, on a fake chain that is identical in every test."""
 
 from dataclasses import replace
 
@@ -25,7 +25,7 @@ TURN_BLOCKS = 4
 
 
 def open_chain(*tasks: Task, head: int = FIRST_BLOCK) -> FakeChain:
-    """Return a chain with OPERATORS and these tasks."""
+    """Return a fake chain with the operator set OPERATORS and the given tasks."""
     chain = FakeChain(OPERATORS, head=head, turn_blocks=TURN_BLOCKS)
     for task in tasks:
         chain.put_task(task)
@@ -40,12 +40,12 @@ def signer_of(slot: int) -> EcdsaSigner:
 
 
 def find_performer(task: Task, attempt: int = 0) -> Operator:
-    """Return the operator whose attempt it is."""
+    """Return the operator selected as performer for this attempt."""
     return CHAIN.get_performer(task, attempt)
 
 
 def sign_attestation(vote: Vote, slot: int, *, is_good: bool = True) -> AttestationSigned:
-    """Return the vote with a real BLS signature. A bad one is the signature of the opposite vote."""
+    """Return the vote with a real BLS signature. If `is_good` is False, the opposite vote is signed instead."""
     signed = vote if is_good else replace(vote, approved=not vote.approved)
     signature = BLS.sign(KEYS[slot].bls, vote_digest(DOMAIN, signed))
     return build_attestation(vote, KEYS[slot].operator_id, signature)
@@ -69,5 +69,5 @@ def sign_conflict(task: Task, slot: int) -> ConflictFound:
 
 
 def deliver_message(topic: Topic, message: Message, *, slot: int, time_ms: int = 0) -> Delivery:
-    """Return the message as the bus delivers it, in the envelope of the operator in `slot`."""
+    """Return a bus delivery of the message, in an envelope signed by the operator in `slot`."""
     return deliver(build_record(topic, message, signer=signer_of(slot), time_ms=time_ms), time_ms=time_ms)

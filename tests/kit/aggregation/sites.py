@@ -1,6 +1,7 @@
-"""The aggregator's fold on a real broker, over a dict and over Faust, behind one interface for one conformance suite.
+"""Runs the aggregator's reducer against a real Kafka broker, with its state in a dict or in Faust.
 
-Records carry no envelope here: the intake has tests of its own.
+Both variants share one interface, so one conformance suite covers them. Records have no signed envelope here, because
+the intake has its own tests.
 """
 
 import asyncio
@@ -56,12 +57,12 @@ from zarathustra.signing.signer import EcdsaSigner
 from zarathustra.telemetry.metrics import Metrics
 from zarathustra.wire.codec import decode, encode, record_type
 
-PARTITIONS = 3  # the test profile's
+PARTITIONS = 3  # partitions per topic in the test profile
 
 
 @dataclass
 class Site:
-    """Topics, chain, key and data directory of one test's aggregator. They stay when the aggregator restarts."""
+    """The topics, chain, key and data directory of a test's aggregator. They survive its restarts."""
 
     access: BusAccess
     data_dir: Path
@@ -101,11 +102,11 @@ class Site:
             await producer.send([self.record(message) for message in messages])
 
     async def read_task(self, task_id: TaskId) -> TaskRead:
-        """Return the task as the operator's node has it."""
+        """Read the task from the operator's view of the chain."""
         return TaskRead(await self.chain.fetch_task(task_id), OPERATORS, self.chain.head)
 
     async def intake(self, delivery: Delivery) -> Sequence[Change]:
-        """Return what a record says, without checking its envelope."""
+        """Decode a record into state changes, without verifying its envelope."""
         message = decode(delivery.record.headers.get(Header.TYPE, b"").decode(), delivery.record.value)
         read = await self.read_task(TaskId(delivery.record.key))
         match message:
@@ -162,7 +163,7 @@ def build_faust_fold(site: Site, ports: FoldPorts, metrics: Metrics | None = Non
 
 @asynccontextmanager
 async def running(site: Site, run: RunFold) -> AsyncIterator[None]:
-    """Run the aggregator within the block. An error of it fails the test."""
+    """Run the aggregator for the duration of the block. An error in the aggregator fails the test."""
     stop = asyncio.Event()
     clock = BlockClock(site.chain.fetch_block_number, poll_seconds=0.02)
     async with KafkaProducer(site.access, client_id="aggregator") as producer, asyncio.TaskGroup() as group:
@@ -189,7 +190,7 @@ async def open_site(bootstrap_servers: str, data_dir: Path) -> Site:
 
 
 def wipe(site: Site) -> None:
-    """Delete the data directory, like the loss of a disk."""
+    """Delete the data directory to simulate a lost disk."""
     shutil.rmtree(site.data_dir, ignore_errors=True)
 
 

@@ -1,4 +1,4 @@
-"""Proposals and votes with fake signatures, and a fold that is driven until no verification is pending."""
+"""Proposals and votes with fake signatures, and a driver for the aggregator's reducer."""
 
 from collections import deque
 from collections.abc import Iterable, Sequence
@@ -61,7 +61,7 @@ def vote_on(proposal: EvaluationProposed, *, approved: bool = True) -> Vote:
 
 
 def build_attestation(vote: Vote, operator: OperatorId, signature: BlsSignature) -> AttestationSigned:
-    """Return an operator's vote as it publishes it, with any signature."""
+    """Build the message that publishes an operator's vote. The signature is not checked."""
     return AttestationSigned(
         task_id=vote.task_id,
         attempt=vote.attempt,
@@ -103,7 +103,7 @@ def fake_signature(vote: Vote, operator: OperatorId) -> BlsSignature:
 
 @dataclass
 class Driven:
-    """The state of a fold with no verification pending, and all its effects but the verifications, in order."""
+    """The result of `drive`: the reducer's final state and its effects in order, except signature checks."""
 
     state: TaskState | None = None
     effects: list[Effect] = field(default_factory=list)
@@ -118,7 +118,7 @@ class Driven:
 
 
 def drive(changes: Sequence[Change], *, rules: Rules = RULES, driven: Driven | None = None) -> Driven:
-    """Fold changes one by one; signatures are verified by comparing them with the fake ones."""
+    """Apply the changes to the reducer one by one. A signature counts as valid if it equals the expected fake."""
     driven = driven or Driven()
     for change in changes:
         pending = deque([change])

@@ -1,4 +1,4 @@
-"""The bus in memory and Apache Kafka behind one interface, for suites that run on both."""
+"""One interface for the in-memory bus and Apache Kafka, so that a test suite can run on both."""
 
 import uuid
 from collections.abc import Iterable, Mapping
@@ -58,7 +58,7 @@ class MemoryBus:
 
 
 def catalogue_of(*names: str, partitions: int | None = None) -> TopicCatalogue:
-    """Return the table of topics with only these, each like its first one."""
+    """Return a topic catalogue with only the named topics, each configured like the first real topic."""
     table = load_catalogue()
     topics = tuple(structs.replace(table.topics[0], name=name, partitions=partitions) for name in names)
     return structs.replace(table, topics=topics)

@@ -1,11 +1,11 @@
-"""One Kafka broker for the whole test session.
+"""A pytest fixture that shares one Kafka broker across the test session.
 
-A test module asks for it with
+To use it, add this line to the test module:
 
     pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
-and takes the fixture `kafka_bootstrap`, the broker's address. The broker starts with the first test that needs it and
-has no topics: create those that you need, under names of your own (`buses.unique_name`).
+The fixture `kafka_bootstrap` is the broker's address. The broker starts with the first test that needs it and has no
+topics. Create the topics you need under unique names (`buses.unique_name`).
 """
 
 import asyncio
@@ -18,9 +18,9 @@ from devnet.parts.kafka import KafkaBroker
 
 @pytest.fixture(scope="session")
 def kafka_bootstrap(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    # Kafka's default, which our clients must not use.
+    # Automatic topic creation is Kafka's default. Our clients must not trigger it.
     broker = KafkaBroker(tmp_path_factory.mktemp("kafka"), extra_properties="auto.create.topics.enable=true\n")
-    with asyncio.Runner() as runner:  # a loop of its own: every test has another
+    with asyncio.Runner() as runner:  # needs its own event loop, because each test gets a new one
         runner.run(broker.start())
         yield broker.bootstrap_servers
         runner.run(broker.stop())

@@ -1,8 +1,8 @@
-"""A service with one handler, as a process of its own that a test can kill.
+"""A minimal consumer service that runs as a separate process, so that a test can kill it.
 
     python -m tests.kit.bus.kafka_worker BOOTSTRAP_SERVERS GROUP IN_TOPIC OUT_TOPIC
 
-Copies records from IN_TOPIC to OUT_TOPIC, a few at a time, until it is killed.
+It copies records from IN_TOPIC to OUT_TOPIC, a few at a time, until it is killed.
 """
 
 import asyncio

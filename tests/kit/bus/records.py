@@ -1,4 +1,4 @@
-"""Numbered records, deliveries, a producer that keeps what it is sent, and reading from a consumer."""
+"""Helpers for bus tests: numbered records, deliveries, a recording producer and functions that read a consumer."""
 
 import asyncio
 import struct
@@ -16,12 +16,12 @@ from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason
 
 HEADER_NAME: Final = "name"
-_ATTRIBUTES, _CRC = 21, 17  # their places in a batch; the checksum covers all from the attributes on
+_ATTRIBUTES, _CRC = 21, 17  # byte offsets in a batch; the CRC covers everything from the attributes on
 
 
 @dataclass
 class RecordingProducer:
-    """Keeps what it is sent. With `is_reachable` False, `send` raises Retry and keeps nothing."""
+    """A fake producer that stores sent records. If `is_reachable` is False, `send` raises Retry instead."""
 
     records: list[Record] = field(default_factory=list)
     is_reachable: bool = True
@@ -31,7 +31,7 @@ class RecordingProducer:
         if not self.is_reachable:
             raise Retry(Reason.BUS_UNREACHABLE, "send records")
         self.records.extend(records)
-        await asyncio.sleep(0)  # as on Kafka, others run before the acknowledgement
+        await asyncio.sleep(0)  # as with Kafka, other tasks run before the acknowledgement
 
 
 def deliver(record: Record, *, offset: int = 0, time_ms: int = 0) -> Delivery:
@@ -40,7 +40,7 @@ def deliver(record: Record, *, offset: int = 0, time_ms: int = 0) -> Delivery:
 
 
 async def read(consumer: Consumer, count: int) -> list[Delivery]:
-    """Fetch until `count` records have come; fail after the deadline."""
+    """Fetch until `count` records have arrived. Fails at the deadline."""
     deliveries: list[Delivery] = []
     async with asyncio.timeout(DEADLINE_S):
         while len(deliveries) < count:
@@ -50,7 +50,7 @@ async def read(consumer: Consumer, count: int) -> list[Delivery]:
 
 @asynccontextmanager
 async def fetching(consumer: Consumer) -> AsyncIterator[list[Delivery]]:
-    """Fetch all the time within the block; gives the list to which deliveries are added."""
+    """Fetch in the background for the duration of the block, and yield the list that collects the deliveries."""
     deliveries: list[Delivery] = []
 
     async def fetch() -> None:
@@ -68,12 +68,12 @@ async def fetching(consumer: Consumer) -> AsyncIterator[list[Delivery]]:
 
 
 def numbered(topic: str, keys: Sequence[str], count: int) -> list[Record]:
-    """Return `count` records with the values 0, 1, 2, … and the `keys` in turn."""
+    """Return `count` records with the values 0, 1, 2, …, cycling through `keys`."""
     return [Record(topic, keys[i % len(keys)].encode(), str(i).encode()) for i in range(count)]
 
 
 def spoil_header(batch: bytes) -> bytes:
-    """Give the header HEADER_NAME of a packed batch a name that is no UTF-8, and the checksum that brokers demand."""
+    """Replace the header name HEADER_NAME in an encoded batch with invalid UTF-8, and fix the batch's CRC."""
     spoilt = batch.replace(HEADER_NAME.encode(), b"\xff\xfe\xfd\xfc")
     return spoilt[:_CRC] + struct.pack(">I", calc_crc32c(spoilt[_ATTRIBUTES:])) + spoilt[_ATTRIBUTES:]
 

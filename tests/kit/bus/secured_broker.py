@@ -1,4 +1,4 @@
-"""A Kafka broker as operators run it: TLS, logins and rules about who may do what."""
+"""A Kafka broker secured as in production, with TLS, authentication and ACLs."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ from devnet.parts.kafka import KafkaBroker
 from devnet.parts.ports import find_free_port
 from zarathustra.bus.kafka.access import BusAccess, Mechanism, Protocol
 
-# The plain listener is the administrator's. Everybody else comes by TLS, with a login or with a certificate.
+# The plaintext listener is for the administrator. Other clients use TLS, with SASL or a client certificate.
 PROPERTIES = """\
 listeners=PLAINTEXT://127.0.0.1:{port},CONTROLLER://127.0.0.1:{controller},\
 LOGIN://127.0.0.1:{login},CERTIFICATE://127.0.0.1:{certificate}
@@ -41,7 +41,7 @@ super.users=User:ANONYMOUS
 
 @dataclass(frozen=True)
 class SecuredBroker:
-    """A broker that is not started, and how its clients reach it."""
+    """A configured broker that is not started yet, and the connection settings for its clients."""
 
     broker: KafkaBroker
     login_port: int
@@ -89,7 +89,7 @@ class SecuredBroker:
 
 
 def build_secured_broker(folder: Path, passwords: Mapping[str, str]) -> SecuredBroker:
-    """Build a broker with these users and a certificate authority of its own."""
+    """Build a broker with the given users and its own certificate authority."""
     authority = trustme.CA()
     authority.cert_pem.write_to_path(folder / "authority.pem")
     write_java_keys(authority.issue_cert("127.0.0.1"), folder / "broker.pem")
@@ -109,7 +109,7 @@ def build_secured_broker(folder: Path, passwords: Mapping[str, str]) -> SecuredB
 
 
 def write_java_keys(certificate: trustme.LeafCert, path: Path) -> None:
-    """Write key and certificate as Java reads them: it knows private keys in PKCS #8 only."""
+    """Write the key and certificate for Java, which only reads private keys in PKCS #8 format."""
     key = load_pem_private_key(certificate.private_key_pem.bytes(), password=None)
     pem = key.private_bytes(Encoding.PEM, PrivateFormat.PKCS8, NoEncryption())
     path.write_bytes(pem + certificate.cert_chain_pems[0].bytes())

@@ -1,4 +1,4 @@
-"""Accounts of the SDK on the contracts that anvil has, and the example project."""
+"""Helpers that open SDK clients on the anvil deployment and publish the example project."""
 
 from dataclasses import replace
 
@@ -22,7 +22,7 @@ POLL_S = 0.005
 def open_account(
     market: TestMarket, key: EcdsaSecretKey, *, rpc: Rpc | None = None, store: OperatorStore | None = None
 ) -> Client:
-    """Open an account; `rpc` and `store` are its nodes. All stores have the same artefacts."""
+    """Open an SDK client for `key`, optionally with its own RPC node and store. Stores share their artefacts."""
     node = store or OperatorStore(market.artefacts)
     return build_client(rpc or market.rpc, market.deployment, key, node, poll_s=POLL_S)
 
@@ -30,7 +30,7 @@ def open_account(
 async def publish(
     market: TestMarket, terms: Terms = TERMS, *, drop_box: str = "", artefacts: Artefacts | None = None
 ) -> ProjectId:
-    """Publish a project, by default the example, and let its baseline pass."""
+    """Publish a project, by default the example, and certify its baseline as valid."""
     owner = open_account(market, ACCOUNTS[OWNER])
     network = replace(owner.reader.network, formats=OPT_IN_FORMATS)
     owner = replace(owner, reader=replace(owner.reader, network=network))

@@ -1,9 +1,8 @@
-"""A fresh anvil for each test that asks for one.
+"""Pytest fixtures that start a fresh anvil chain for each test.
 
     pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-The fixture `anvil` mines a block for every transaction; the fixture `rpc` is a client of it, and the fixture `market`
-has the contracts deployed there.
+`anvil` mines a block for every transaction, `rpc` is a client for it, and `market` deploys the contracts on it.
 """
 
 from collections.abc import AsyncIterator
@@ -31,7 +30,7 @@ async def rpc(anvil: Anvil) -> AsyncIterator[HttpRpc]:
 
 @pytest_asyncio.fixture
 async def market(rpc: HttpRpc) -> TestMarket:
-    """The newest contracts, with a sealed set of operators."""
+    """Deploy the current contracts and seal an operator set."""
     deployed = await deploy_market(rpc)
     await deployed.register_operators()
     return deployed

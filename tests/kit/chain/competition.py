@@ -1,4 +1,7 @@
-"""A competition on the real contracts and a real upload service. The test plays operators, keepers and the clock."""
+"""A competition on the real contracts, with a real upload service.
+
+The test acts as the operators and the keepers, and controls the chain's clock.
+"""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -49,7 +52,7 @@ REGISTRATION_SECONDS = 86_400
 
 @dataclass(frozen=True)
 class Contest:
-    """One competition. Entrants are numbered by their position in `keys`."""
+    """Test driver for one competition. Entrants are numbered by their position in `keys`."""
 
     market: TestMarket
     upload_url: str
@@ -86,14 +89,14 @@ class Contest:
         return replace(terms, deadline=(await fetch_head(self.market.rpc)).timestamp_s + REGISTRATION_SECONDS)
 
     async def publish(self, terms: Terms = TERMS) -> "Contest":
-        """Publish a project and let its baseline pass."""
+        """Publish the competition and certify its baseline as valid."""
         terms = await self.add_deadline(terms)
         project_id = await publish_project(self.owner, self.artefacts, terms, test_set=self.test_set)
         await self.market.certify(Verdict())
         return replace(self, project_id=project_id)
 
     async def warp(self, seconds: int) -> None:
-        """Mine a block at this Unix time, unless the chain is already there."""
+        """Mine a block with this Unix timestamp, unless the chain has already reached it."""
         if seconds > (await fetch_head(self.market.rpc)).timestamp_s:
             await self.market.rpc.call("evm_mine", seconds)
 
@@ -105,11 +108,11 @@ class Contest:
         await release_test_set(self.owner, self.project_id, self.test_set)
 
     async def resume(self, number: int) -> Position:
-        """Let an honest entrant do whatever is due, as `submission resume --wait 0` does."""
+        """Perform an honest entrant's pending steps, as `submission resume --wait 0` does."""
         return await Entrant(self.entrant(number), self.tickets(number), self.project_id).resume(seconds=0)
 
     async def claim(self, number: int, ticket: Ticket, gain: int) -> int:
-        """Claim any gain, true or not."""
+        """Claim the given gain for an entrant, whether or not it is true."""
         client, project = self.entrant(number), await self.reader.market.fetch_stored_project(self.project_id)
         holdout = require_holdout(self.market.deployment, self.project_id).address
         value = await prepare_payment(client, project.token, project.bond, to=holdout)
@@ -128,12 +131,12 @@ class Contest:
         return scores
 
     async def keep(self, function: str, *arguments: object) -> None:
-        """Make a keeper's call about this project: `settle`, `skip`, or `refund` with a claim's number."""
+        """Send a keeper's transaction for this project: `settle`, `skip`, or `refund` with a claim number."""
         holdout = SendingContract(self.market.owner, require_holdout(self.market.deployment, self.project_id))
         await holdout.send(function, self.project_id, *arguments)
 
     async def skip(self) -> None:
-        """Let the present turn run out, and end it."""
+        """Advance the clock to the end of the current claimant's turn, and skip the turn."""
         await self.warp((await self.fetch()).turn_until)
         await self.keep("skip")
 
@@ -142,7 +145,7 @@ class Contest:
 async def prepare_contest(
     market: TestMarket, folder: Path, keys: tuple[EcdsaSecretKey, ...] = ENTRANTS
 ) -> AsyncIterator[Contest]:
-    """Fund the entrants and serve the upload service. Call `publish` on the result."""
+    """Fund the entrants and start the upload service. Call `publish` on the result."""
     for key in keys:
         await market.rpc.call("anvil_setBalance", "0x" + compute_address(key).hex(), hex(10 * ETHER))
     async with serve_drop_box(market.rpc, market.deployment, market.artefacts, market.artefacts) as (url, _runtime):

@@ -1,4 +1,4 @@
-"""A node whose contracts are a table of views and a list of events: what readers of a chain are told, lies included."""
+"""A fake RPC node that serves contract calls and event logs from tables. A test can make it return false data."""
 
 from dataclasses import dataclass, field
 from itertools import zip_longest
@@ -36,9 +36,10 @@ BLOCK_S = 12
 
 @dataclass
 class ContractNode:
-    """`rpc` answers from `views` and `events`; a test changes both. Events are pairs of a block and a fact.
+    """A fake RPC node whose `rpc` responds from the `views` and `events` that the test fills in.
 
-    All events of a block are in one transaction, except those whose place in `events` is in `apart`.
+    Each event is a pair of a block number and a fact. All events of a block share one transaction, except those whose
+    index in `events` is listed in `apart`.
     """
 
     head: int = 100
@@ -60,13 +61,13 @@ class ContractNode:
         )
 
     def put_view(self, contract: str, function: str, *arguments: object, value: object) -> None:
-        """Let a view return a value: a struct is a dataclass of its fields."""
+        """Set the return value of a view function. Pass a Solidity struct as a dataclass."""
         entry = load_abi(contract)
         data = encode_call(entry, function, *arguments)
         self.views[ADDRESSES[contract], data] = encode_arguments(entry.functions[function].outputs, [value])
 
     def put_operators(self, version: SetVersion, *operators: OperatorId) -> None:
-        """Seal a set with these operators in slots 0, 1, …, each with a stake of 1 and a key that verifies nothing."""
+        """Store a sealed operator set. The operators get slots 0, 1, …, a stake of 1 and a placeholder BLS key."""
         pointer, count = Address(derive_bytes(20, "set", version)), len(operators)
         sealed = SealedSet(pointer, BlockNumber(0), count, occupied=(1 << count) - 1, total_stake=Wei(count))
         self.put_view(abi.GOVERNANCE, "sealedSet", version, value=sealed)
@@ -103,7 +104,7 @@ class ContractNode:
     def _view(self, request: dict[str, str]) -> str:
         to, data = (bytes.fromhex(request[name][2:]) for name in ("to", "data"))
         if (Address(to), data) not in self.views:
-            raise Invalid(Reason.REVERTED, "call reverts")  # as the contracts answer unknown ids
+            raise Invalid(Reason.REVERTED, "call reverts")  # the contracts revert on unknown ids
         return "0x" + self.views[Address(to), data].hex()
 
     def _find_logs(self, query: dict[str, Any]) -> list[dict[str, Any]]:
@@ -126,7 +127,7 @@ class ContractNode:
 
 
 def _matches(log: dict[str, Any], query: dict[str, Any]) -> bool:
-    """Return whether a filter selects a log. Without topics or addresses it selects all, as in a real node."""
+    """Return whether a log matches a filter. As on a real node, omitted topics or addresses match everything."""
     first, *rest = query.get("topics") or [log["topics"][:1]]
     is_named = log["topics"][0] in first and all(
         wanted in (None, found) for wanted, found in zip_longest(rest, log["topics"][1:])
@@ -135,7 +136,7 @@ def _matches(log: dict[str, Any], query: dict[str, Any]) -> bool:
 
 
 def build_log(fact: Fact, block: int = 1, place: int = 0, *, is_apart: bool = False) -> dict[str, Any]:
-    """Build the log of a fact as a node answers it. `is_apart`: in a transaction of its own."""
+    """Encode a fact as a JSON-RPC log. With `is_apart`, the log gets its own transaction."""
     contract = next(name for name, union in FACTS.items() if isinstance(fact, union))
     entry = load_abi(contract).get_event(type(fact).__name__)
     plain = [parameter for parameter in entry.inputs if not parameter.is_indexed]

@@ -1,4 +1,4 @@
-"""The contracts' addresses, and a deployment's record, in tests without contracts."""
+"""Fake contract addresses and deployment records, for tests that deploy no contracts."""
 
 from collections.abc import Mapping
 from typing import Any, Final
@@ -29,7 +29,7 @@ TIMELOCK: Final = TimelockParameters((PROPOSER,), (EXECUTOR,), 3_600)
 
 
 def build_parameters(admin: Address | TimelockParameters = TIMELOCK, **changes: Any) -> DeploymentParameters:
-    """Build parameters with the accounts above; `changes`: other parameters than the defaults."""
+    """Build deployment parameters with this module's accounts. `changes` overrides the defaults."""
     return DeploymentParameters(admin=admin, guardian=GUARDIAN, resolver=RESOLVER, treasury=TREASURY, **changes)
 
 
@@ -39,7 +39,7 @@ def build_record(
     addresses: Mapping[str, Address] | None = None,
     release: Release = NEWEST,
 ) -> DeploymentRecord:
-    """Build the record of a deployment that exists nowhere; `addresses`: of some contracts, the others are derived."""
+    """Build a record of a fake deployment. Contracts that are not in `addresses` get a generated address."""
     chosen = parameters or build_parameters()
     has_timelock = isinstance(chosen.admin, TimelockParameters)
     names = [name for name in release.contracts if has_timelock or name != abi.TIMELOCK]

@@ -1,4 +1,4 @@
-"""A node that sends nonsense once: one of its answers is wrong in one place, in any way that JSON allows."""
+"""Fuzzing of RPC responses: a fake node that replaces one value in a response with arbitrary JSON."""
 
 from collections.abc import Callable, Sequence
 from typing import Any, Final
@@ -21,7 +21,7 @@ JSON = st.recursive(
 
 
 class DistortedRpc(Rpc):
-    """`Rpc` over a fake node. `distort` changes the body of each answer before it is read."""
+    """An `Rpc` backed by a fake node. `distort` modifies each response body before it is parsed."""
 
     def __init__(self, node: FakeRpc, distort: Callable[[Any], Any]) -> None:
         self._node = node
@@ -37,7 +37,7 @@ class DistortedRpc(Rpc):
 
 @st.composite
 def distorted(draw: st.DrawFn, body: Any) -> Any:
-    """Draw `body` with one place replaced."""
+    """Hypothesis strategy for a copy of `body` in which one value is replaced."""
     if isinstance(body, dict | list) and body and draw(st.integers(0, 4)):
         places = list(body) if isinstance(body, dict) else range(len(body))
         place = draw(st.sampled_from(places))

@@ -1,4 +1,4 @@
-"""Deploy the contracts of an earlier release: networks that have them go on, and nobody else deploys them any more."""
+"""Deploys the contracts of earlier releases. Existing networks still run them, but only tests deploy them."""
 
 from collections.abc import Mapping
 from typing import Final
@@ -20,7 +20,7 @@ ORDER: Final = (abi.ADMINISTRATION, abi.GOVERNANCE, abi.AVS_LOGIC, abi.ATTESTATI
 async def deploy_earlier(
     sender: Sender, rpc: Rpc, parameters: DeploymentParameters, *, chain_id: int, release: Release
 ) -> DeploymentRecord:
-    """Deploy them with an account as the admin, as `chain.deployments.deploy.deploy` deploys the newest release."""
+    """Deploy an earlier release's contracts with a plain account as admin, like `chain.deployments.deploy.deploy`."""
     nonce = await sender.fetch_next_nonce()
     addresses = {name: compute_contract_address(sender.address, nonce + step) for step, name in enumerate(ORDER)}
     arguments = (list_first_arguments if release is FIRST else list_second_arguments)(addresses, parameters)
@@ -41,7 +41,7 @@ async def deploy_earlier(
 def list_second_arguments(
     addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> Mapping[str, tuple[object, ...]]:
-    """Return each constructor's arguments in 0.2.0, where the resolver is a role and markets have numbers."""
+    """Return the constructor arguments of 0.2.0, in which the resolver is a role and markets are numbered."""
     administration, governance, logic, center, market = (addresses[name] for name in ORDER)
     treasury = parameters.treasury
     return {
@@ -64,7 +64,7 @@ def list_second_arguments(
 def list_first_arguments(
     addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> Mapping[str, tuple[object, ...]]:
-    """Return each constructor's arguments in 0.1.0, in the order of its source."""
+    """Return the constructor arguments of 0.1.0, in declaration order."""
     administration, governance, logic, center, market = (addresses[name] for name in ORDER)
     return {
         abi.ADMINISTRATION: (parameters.admin, parameters.guardian, parameters.admin_delay_s, center),

@@ -1,4 +1,4 @@
-"""A chain of blocks with events, as the indexer follows it, and a sink whose content survives crashes."""
+"""Fakes for indexer tests: a chain of blocks with events, and a sink whose contents survive simulated crashes."""
 
 from collections.abc import AsyncGenerator, Iterable, Sequence
 
@@ -15,7 +15,7 @@ SPAN_LENGTH = 3
 
 
 def make_header(number: int, branch: str = "a", parent: Header | None = None) -> Header:
-    """Return a header on `parent`, or else on the same branch's block below. Number and branch give the hash."""
+    """Build a header whose hash depends on `number` and `branch`. `parent` defaults to the branch's previous block."""
     parent_hash = parent.block_hash if parent else _hash(number - 1, branch)
     return Header(BlockNumber(number), _hash(number, branch), parent_hash, 1_000 + number)
 
@@ -38,12 +38,12 @@ def make_block(header: Header, projects: Iterable[int] = ()) -> Block:
 
 
 class EventChain:
-    """A canonical chain that can be extended and reorganised. The newest `unfinalized` blocks may change."""
+    """A fake chain that can be extended and reorged. Only the newest `unfinalized` blocks may change."""
 
     def __init__(self, *, unfinalized: int = 5) -> None:
         self.deployment = DEPLOYMENT
         self.blocks = [make_block(make_header(0))]
-        self.visible: int | None = None  # a node that lags shows only so many blocks
+        self.visible: int | None = None  # the number of blocks that a lagging node shows
         self.names_final = True
         self._unfinalized = unfinalized
         self._branches = 0
@@ -61,8 +61,11 @@ class EventChain:
         self.blocks.append(make_block(make_header(tip.number + 1, f"{self._branches}", tip), projects))
 
     def reorganise(self, depth: int, replacements: Sequence[Sequence[int]]) -> None:
-        """Replace the newest `depth` blocks by others with these projects' events."""
-        _ = self.final  # a final block stays final
+        """Replace the newest `depth` blocks.
+
+        Each item of `replacements` lists the projects with an event in a block.
+        """
+        _ = self.final  # record the finalized block first, so that it never moves back
         del self.blocks[len(self.blocks) - depth :]
         for projects in replacements:
             self.mine(projects)
@@ -98,11 +101,11 @@ class EventChain:
 
 
 class Crash(Exception):  # noqa: N818
-    """Stands for the end of the process."""
+    """Simulates a crash of the process."""
 
 
 class FakeSink:
-    """Keeps what was published and saved. With `effects_left` = n it raises Crash when n more effects are done."""
+    """Records published events and checkpoints. With `effects_left` = n, it raises Crash after n more effects."""
 
     def __init__(self) -> None:
         self.records: list[TimedRecord] = []
@@ -122,7 +125,7 @@ class FakeSink:
         self._count()
 
     def list_live(self) -> list[ChainEvent]:
-        """Return the events that are not retracted, in chain order, as a reader of all records sees them."""
+        """Return the events that have not been retracted, in chain order, as a consumer would see them."""
         live: dict[tuple[bytes, int], ChainEvent] = {}
         for timed in self.records:
             record = timed.record

@@ -1,7 +1,7 @@
-"""A chain in memory with its tasks, a clock that follows it, and a sender of transactions.
+"""An in-memory chain with evaluation tasks, a block clock that follows it, and a fake transaction sender.
 
-Blocks are mined and reorganised, tasks move through their attempts. A test makes the node lag, fail or forget by
-setting a field or calling a method.
+Tests can mine blocks, cause reorgs and move tasks through their attempts. Fields and methods make the node lag, fail or
+lose data.
 """
 
 import asyncio
@@ -43,39 +43,37 @@ from zarathustra.operator.chain_state.head import BlockClock
 from zarathustra.operator.chain_state.seeds import SeedDeriver
 from zarathustra.store.memory import MemoryStore
 
-BLOCKS_TO_THE_SEED = 4  # from the head at which `open_task` opens a task
+BLOCKS_TO_THE_SEED = 4  # between the head at which `open_task` runs and the seed block
 NO_TRANSACTION = Receipt(b"\x7a" * 32, BlockNumber(0), 21_000)
 ESCROW_GRACE_BLOCKS = 50_400  # the contract's ESCROW_GRACE
 CERTIFICATE_TRANSACTION = Receipt(b"\x33" * 32, BlockNumber(200), 215_000)
 
 
 class FakeChain:
-    """A chain of numbered blocks, the tasks on it and its operator sets: a `TaskReader`, and the market's counters.
+    """An in-memory chain with tasks and operator sets. It implements `TaskReader` and part of the market reader.
 
-    `mine` and `reorganise` move it; `put_task`, `close_task` and `reject_attempt` do what the contracts would do.
-    Clocks made by `running_clock` see each new head at once. Until it is reorganised, every such chain has the same
-    block hashes, and so the same seeds.
+    `mine` and `reorganise` change the blocks. `put_task`, `close_task` and `reject_attempt` imitate the contracts.
+    Clocks from `running_clock` see each new head immediately. Until a reorg, all instances have the same block hashes
+    and therefore the same seeds.
     """
 
     def __init__(self, operators: OperatorSet, *, head: int = 0, turn_blocks: int = 5) -> None:
-        self.is_reachable = True  # set False: every read raises Retry(RPC_UNREACHABLE)
+        self.is_reachable = True  # if False, every read raises Retry(RPC_UNREACHABLE)
         self.turn_blocks = turn_blocks
         self.min_operators = 1
         self.project_count = 0
-        self.pending_steps: dict[ProjectId, int] = {}  # what `advance` would do
-        self.projects: dict[ProjectId, StoredProject] = {}  # every other project takes commits, whatever the block
+        self.pending_steps: dict[ProjectId, int] = {}  # the steps that `advance` has left to do
+        self.projects: dict[ProjectId, StoredProject] = {}  # projects not listed here are always open
         self.withheld: set[WithheldPlace] = set()
-        self.coming: tuple[Operator, ...] | None = operators.operators  # what a seal would give; None: it is too early
-        self.moves: set[tuple[int, ProjectId]] = (
-            set()
-        )  # block and project of each submission that was revealed or ended
-        self.refused_calls: set[tuple[str, ProjectId]] = set()  # a keeper's calls that revert whatever the state
-        self.unreadable: set[TaskId] = set()  # reading these fails, as on a node whose answer cannot be parsed
+        self.coming: tuple[Operator, ...] | None = operators.operators  # the next set; None if too early to seal
+        self.moves: set[tuple[int, ProjectId]] = set()  # (block, project) of each submission that was revealed or ended
+        self.refused_calls: set[tuple[str, ProjectId]] = set()  # keeper calls that always revert
+        self.unreadable: set[TaskId] = set()  # reading these tasks fails, as if the response were malformed
         self.postings: dict[Vote, Posting] = {}
         self.slashed: set[tuple[TaskId, OperatorId]] = set()  # for conflicting votes
-        self.head_time_s = 2**40  # far in the future: the node is not behind, unless a test says so
-        self.task_reads = 0  # how often `fetch_task` was asked
-        self.project_reads = 0  # and `fetch_stored_project`
+        self.head_time_s = 2**40  # far in the future, so that the node does not seem to lag by default
+        self.task_reads = 0  # number of calls to `fetch_task`
+        self.project_reads = 0  # number of calls to `fetch_stored_project`
         self._tasks: dict[TaskId, Task] = {}
         self._moved: list[tuple[BlockNumber, TaskId]] = []
         self._sets = {operators.version: operators}
@@ -92,7 +90,7 @@ class FakeChain:
     def operators(self) -> OperatorSet:
         return self._sets[max(self._sets)]
 
-    # What happens on chain
+    # Changes to the chain
 
     def mine(self, blocks: int = 1) -> None:
         """Append blocks."""
@@ -101,7 +99,7 @@ class FakeChain:
         self.announce()
 
     def reorganise(self, depth: int, *, mined: int) -> None:
-        """Replace the newest `depth` blocks by `mined` others. Tasks stay as they are: change them as you need."""
+        """Replace the newest `depth` blocks with `mined` new blocks. Tasks are not changed."""
         self._branches += 1
         del self._hashes[len(self._hashes) - depth :]
         self.mine(mined)
@@ -117,7 +115,7 @@ class FakeChain:
         return task
 
     def remove_task(self, task_id: TaskId) -> None:
-        """Forget the task, as after a reorganisation of the block that opened it."""
+        """Remove a task, as a reorg of the block that opened it would."""
         self._moved.append((self.head, task_id))
         del self._tasks[task_id]
 
@@ -125,12 +123,12 @@ class FakeChain:
         return self._tasks[task_id]
 
     def close_task(self, task_id: TaskId, status: TaskStatus = TaskStatus.SETTLED) -> None:
-        """Make a task final."""
+        """Give a task its final status."""
         self._moved.append((self.head, task_id))
         self._tasks[task_id] = replace(self._tasks[task_id], status=status)
 
     def reject_attempt(self, task_id: TaskId) -> None:
-        """Reject the effective attempt, as a certificate does: the next one starts at this block."""
+        """Reject the current attempt, as a rejecting certificate does. The next attempt starts at this block."""
         task = self._tasks[task_id]
         attempt = effective_attempt(task, self.head)
         if attempt is None:
@@ -138,7 +136,7 @@ class FakeChain:
         self._tasks[task_id] = replace(task, attempt=Attempt(attempt + 1), attempt_start=self.head)
         self._moved.append((self.head, task_id))
 
-    # What follows from the chain's present branch
+    # Values derived from the current branch
 
     def get_seed(self, task: Task) -> Seed:
         """Return the task's seed. The chain must have the seed block."""
@@ -148,7 +146,7 @@ class FakeChain:
         return input_hash(task.input_root, self.get_seed(task))
 
     def get_performer(self, task: Task, attempt: int = 0) -> Operator:
-        """Return the operator whose attempt it is."""
+        """Return the operator selected as performer for this attempt."""
         return performer_of(self._sets[task.set_version].operators, self.get_seed(task), Attempt(attempt))
 
     # TaskReader
@@ -162,7 +160,7 @@ class FakeChain:
         return self.head_time_s
 
     async def fetch_seed_header(self, number: BlockNumber) -> SeedHeader:
-        """See `port.TaskReader`. The header's bytes are no RLP: nothing on this chain reads them."""
+        """See `port.TaskReader`. The header bytes are not valid RLP, because the fake chain never parses them."""
         self._check_reachable()
         if number > self.head:
             raise Retry(Reason.NO_SEED, "read seed block", number=number)
@@ -216,7 +214,7 @@ class FakeChain:
         self._check_reachable()
         return {task_id for block, task_id in self._moved if first <= block <= last}
 
-    # MarketReader, as far as the keeper asks it
+    # The part of MarketReader that the keeper uses
 
     async def fetch_project_ids(self) -> list[ProjectId]:
         self._check_reachable()
@@ -253,7 +251,7 @@ class FakeChain:
         self._news = asyncio.Event()
 
     async def wait_for_other_head(self, known: BlockNumber) -> BlockNumber:
-        """Return the head's number once it is not `known`."""
+        """Wait until the head differs from `known`, and return its number."""
         while self.head == known:
             await self._news.wait()
         return self.head
@@ -265,7 +263,7 @@ class FakeChain:
 
 @dataclass
 class ChainDriver:
-    """Mines block by block; everything that waits for a block acts on it before the next one."""
+    """Mines a fake chain one block at a time, and lets waiting coroutines react to each block before the next."""
 
     chain: FakeChain
     clock: BlockClock
@@ -279,23 +277,23 @@ class ChainDriver:
         await self.mine(number - self.chain.head)
 
     async def reorganise(self, depth: int, *, mined: int) -> None:
-        """Replace blocks, and let everything act on the new head."""
+        """Cause a reorg, and let waiting coroutines react to the new head."""
         self.chain.reorganise(depth, mined=mined)
         await self.settle()
 
     def build_seeds(self, *, confirmations: int) -> SeedDeriver:
-        """Build what a service derives seeds with on this chain."""
+        """Build a `SeedDeriver` for this chain."""
         return SeedDeriver(reader=self.chain, clock=self.clock, deployment=DEPLOYMENT, confirmations=confirmations)
 
     async def settle(self) -> None:
-        """Return once the clock shows the head and everything that waits for blocks has acted on it."""
+        """Wait until the clock has reached the head and all waiting coroutines have reacted."""
         await until(lambda: self.clock.head == self.chain.head)
         await let_others_run()
 
 
 @asynccontextmanager
 async def running_clock(chain: FakeChain) -> AsyncIterator[ChainDriver]:
-    """Run a real clock on the fake chain within the block. It does not poll: the chain tells it of each new head."""
+    """Run a real `BlockClock` on the fake chain for the duration of the block. It is notified instead of polling."""
 
     async def fetch_next() -> BlockNumber:
         return await chain.wait_for_other_head(clock.head)
@@ -312,26 +310,26 @@ async def running_clock(chain: FakeChain) -> AsyncIterator[ChainDriver]:
 
 
 async def _at_once() -> None:
-    """A block is mined for each transaction."""
+    """Return immediately, as on a chain that mines a block for each transaction."""
 
 
 @dataclass
 class FakeSender:
-    """A `TaskSender` whose transactions take effect on the fake chain at once, unless the contract refuses them."""
+    """A fake `TaskSender` that applies transactions to a `FakeChain` at once, or reverts as the contract would."""
 
     chain: FakeChain
     operator_id: OperatorId
     advanced: list[ProjectId] = field(default_factory=list)
     expired: list[TaskId] = field(default_factory=list)
     posted: list[CertificateIssued] = field(default_factory=list)
-    proofs: list[tuple[Slot, SeedHeader]] = field(default_factory=list)  # what each post or proof was sent with
-    ended: list[tuple[str, ProjectId]] = field(default_factory=list)  # releases, closings and withdrawals
+    proofs: list[tuple[Slot, SeedHeader]] = field(default_factory=list)  # the arguments of each post or proof
+    ended: list[tuple[str, ProjectId]] = field(default_factory=list)  # calls that release, close or withdraw
     proven: list[ConflictFound] = field(default_factory=list)
     seals: int = 0
 
     is_reachable: bool = True
-    refusal: Invalid | None = None  # what `submit_certificate` and `prove_conflict` raise
-    mined: Callable[[], Awaitable[object]] = _at_once  # `advance` takes effect after it
+    refusal: Invalid | None = None  # raised by `submit_certificate` and `prove_conflict`
+    mined: Callable[[], Awaitable[object]] = _at_once  # awaited before `advance` takes effect
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         """See `port.TaskSender`; the certificate is not verified."""
@@ -488,7 +486,7 @@ async def open_task(
     max_attempts: int = MAX_ATTEMPTS,
     tolerance: int = 2,
 ) -> Task:
-    """Publish the artefacts and open a task on them, four blocks before its seed block."""
+    """Publish the artefacts and open a task for them. Its seed block is four blocks ahead."""
     cids = await (artefacts or Artefacts()).publish(store)
     task = build_task(
         submission_index=number,

@@ -1,7 +1,7 @@
-"""A node's transaction pool, which refuses in the words of any client.
+"""A fake transaction pool that rejects transactions with the error messages of various Ethereum clients.
 
-It keeps the rules that clients share: one transaction a nonce, a replacement pays 10 % more of both fees, and what pays
-the base fee is mined, in the order of nonces.
+It follows the rules that all clients share. Each nonce holds one transaction, a replacement must raise both fees by
+10%, and transactions that cover the base fee are mined in nonce order.
 """
 
 from collections.abc import Sequence
@@ -21,7 +21,7 @@ GWEI: Final = 10**9
 
 
 class Dialect(NamedTuple):
-    """How a client words its refusals."""
+    """The error code and messages with which an Ethereum client rejects transactions."""
 
     code: int
     underpriced: str
@@ -63,24 +63,25 @@ class Waiting(NamedTuple):
 
 @dataclass
 class FakePool(Rpc):
-    """One account's node. Each request for the block number mines a block, unless `is_mining` is False.
+    """A fake RPC node with the transaction pool of a single account.
 
-    `fixed` are answers that never change by themselves, `errors` what the next requests of a method raise instead.
+    Each `eth_blockNumber` request mines a block, which stays empty if `is_mining` is False. `fixed` holds constant
+    responses. `errors` holds the exceptions that the next requests for a method raise.
     """
 
     dialect: Dialect
     base_fee: int = 30 * GWEI
     is_mining: bool = True
-    loses_answers: int = 0  # so many transactions are taken, and nobody is told
+    loses_answers: int = 0  # this many transactions are accepted, but the response is lost
     block: int = 100
     waiting: dict[int, Waiting] = field(default_factory=dict)  # by nonce
     mined: list[str] = field(default_factory=list)  # hashes by nonce
-    offered: list[tuple[int, int]] = field(default_factory=list)  # (nonce, highest fee) of each broadcast
-    contents: list[dict[str, Any]] = field(default_factory=list)  # of each broadcast, by the names of its fields
-    simulated: list[dict[str, str]] = field(default_factory=list)  # what it was asked to try
-    takes_any: bool = True  # False: it refuses every transaction, and the chain's state does not say why
-    status: int = 1  # of receipts
-    logs: list[dict[str, Any]] = field(default_factory=list)  # of each receipt, as a node answers them
+    offered: list[tuple[int, int]] = field(default_factory=list)  # (nonce, max fee) of each broadcast
+    contents: list[dict[str, Any]] = field(default_factory=list)  # the decoded fields of each broadcast
+    simulated: list[dict[str, str]] = field(default_factory=list)  # requests to eth_call and eth_estimateGas
+    takes_any: bool = True  # if False, every transaction is rejected for no visible reason
+    status: int = 1  # the status in every receipt
+    logs: list[dict[str, Any]] = field(default_factory=list)  # the JSON-RPC logs in every receipt
     fixed: dict[str, str | None] = field(default_factory=lambda: dict(FIXED))
     errors: dict[str, list[Exception]] = field(default_factory=dict)
 
@@ -95,7 +96,7 @@ class FakePool(Rpc):
         if method in self.fixed:
             return self.fixed[method]
         match method:
-            case "eth_getBlockByNumber" if not params[1]:  # with its transactions, a block is far longer
+            case "eth_getBlockByNumber" if not params[1]:  # full blocks would be needlessly large
                 return {"number": hex(self.block), "baseFeePerGas": hex(self.base_fee)}
             case "eth_blockNumber":
                 return hex(self.mine())
@@ -110,7 +111,7 @@ class FakePool(Rpc):
         raise KeyError(method)
 
     def _take(self, raw: bytes) -> str:
-        """Add a transaction. Raises what the client's refusal becomes, and Retry when the answer is lost."""
+        """Add a transaction to the pool. Raises the error for a rejection, or Retry if the response is lost."""
         name = "0x" + keccak(raw).hex()
         fields = TypedTransaction.from_bytes(HexBytes(raw)).as_dict()
         offer = Waiting(name, fields["maxFeePerGas"], fields["maxPriorityFeePerGas"])
@@ -147,7 +148,7 @@ class FakePool(Rpc):
         return count
 
     def mine(self) -> int:
-        """Add a block with what pays its base fee; its number."""
+        """Mine a block with the transactions that cover the base fee, and return its number."""
         self.block += 1
         while self.is_mining and (offer := self.waiting.get(len(self.mined))) and offer.max_fee >= self.base_fee:
             del self.waiting[len(self.mined)]
@@ -167,5 +168,5 @@ class FakePool(Rpc):
 
 
 def _is_outbid(old: int, new: int) -> bool:
-    """Return whether the new fee is 10 % higher, and higher at all: 10 % of nothing is nothing."""
+    """Return whether the new fee is at least 10% higher. It must also be strictly higher if the old fee is zero."""
     return new > old and 10 * new >= 11 * old

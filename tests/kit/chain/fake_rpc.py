@@ -1,4 +1,4 @@
-"""A node that answers from a table and keeps what it was asked."""
+"""A fake RPC node that responds from a table and records its requests."""
 
 from collections.abc import Callable, Mapping, Sequence
 from typing import Any
@@ -12,7 +12,7 @@ Answer = Callable[..., Any]
 
 
 class FakeRpc(Rpc):
-    """`answers` has a function of the parameters for each method. It may raise, as a real node's refusal does."""
+    """A fake `Rpc`. `answers` maps each method to a function of its parameters, which may raise an RPC error."""
 
     def __init__(self, answers: Mapping[str, Answer]) -> None:
         self.answers = dict(answers)
@@ -29,7 +29,7 @@ class FakeRpc(Rpc):
 
 
 def dump_log(log: Log) -> dict[str, Any]:
-    """Format a log as a node answers it."""
+    """Format a log as in a JSON-RPC response."""
     return {
         "address": format_data(log.address),
         "topics": [format_data(topic) for topic in log.topics],

@@ -1,4 +1,4 @@
-"""A gate of `contracts/devtokens` on a chain, which the test opens."""
+"""Deploys the `DevelopmentGate` contract from `contracts/devtokens`, so that a test can open it."""
 
 from dataclasses import dataclass
 
@@ -14,7 +14,7 @@ NAME = "DevelopmentGate"
 
 @dataclass(frozen=True)
 class TestGate:
-    """A gate, closed at first, and the account that opens it."""
+    """A deployed gate contract, initially closed, and the account that can open it."""
 
     __test__ = False  # not a test class
 
@@ -22,7 +22,7 @@ class TestGate:
     address: Address
 
     async def open(self, data: bytes) -> None:
-        """Name the data of all submissions."""
+        """Open the gate with the `data` that applies to all submissions."""
         await SendingContract(self.sender, Contract(load_token_abi(NAME), self.address)).send("open", data)
 
 

@@ -1,4 +1,4 @@
-"""Tests on geth run where it is installed."""
+"""Skips tests that need geth if it is not installed."""
 
 import pytest
 
@@ -6,7 +6,7 @@ from devnet.parts.geth import GethError, find_geth
 
 
 def skip_without_geth() -> None:
-    """Skip the test that calls this, with the reason, when there is no geth."""
+    """Skip the calling test if geth is not installed."""
     try:
         find_geth()
     except GethError as error:

@@ -1,4 +1,4 @@
-"""Blocks as a node answers them, with a hash that an encoder of our own computes."""
+"""Block headers in JSON-RPC format, hashed with an independent RLP encoder."""
 
 from collections.abc import Mapping
 from typing import Any
@@ -9,8 +9,8 @@ from tests.kit.derived import derive_bytes
 from zarathustra.chain.nodes.headers import FIELDS, NUMBERS
 
 LENGTHS = {"miner": 20, "logsBloom": 256, "nonce": 8, "extraData": 5}  # other fields have 32 bytes
-SHORT = 0x80  # a byte below stands for itself
-LONG = 56  # from this length on, the length itself is a number
+SHORT = 0x80  # a single byte below this value is its own encoding
+LONG = 56  # from this length on, the length is encoded in separate bytes
 
 
 def build_answer(
@@ -20,7 +20,7 @@ def build_answer(
     mix_hash: bytes = b"\x5e" * 32,
     numbers: Mapping[str, int] | None = None,
 ) -> dict[str, Any]:
-    """Build a block with the first `field_count` fields of FIELDS. Other numbers than `numbers` are small."""
+    """Build a header with the first `field_count` of FIELDS. Numeric fields not in `numbers` get small values."""
     values: dict[str, bytes | int] = {}
     for place, name in enumerate(FIELDS[:field_count]):
         length = LENGTHS.get(name, 32)
@@ -31,7 +31,7 @@ def build_answer(
 
 
 def encode_list(items: list[bytes | int]) -> bytes:
-    """Encode as RLP, by the rules of the Yellow Paper and without the library that production code uses."""
+    """RLP-encode a list according to the Yellow Paper, without the library that production code uses."""
     content = b"".join(_encode_item(item) for item in items)
     return _prefix(0xC0, len(content)) + content
 
@@ -51,7 +51,7 @@ def _prefix(offset: int, length: int) -> bytes:
 
 
 def _shorten(number: int) -> bytes:
-    """Return a number's bytes without leading zeros; zero has none."""
+    """Return a number as big-endian bytes without leading zeros. Zero becomes empty bytes."""
     digits = b""
     while number:
         digits = bytes([number % 256]) + digits

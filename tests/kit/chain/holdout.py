@@ -1,4 +1,4 @@
-"""A competition driven by bare contract calls, for tests of what services do around one."""
+"""Drives a competition with direct contract calls, for testing how services react to it."""
 
 from dataclasses import dataclass, replace
 
@@ -20,7 +20,7 @@ REGISTRATION_S = 3_600
 
 @dataclass(frozen=True)
 class BareCompetition:
-    """One open competition. Models are named by their CIDs, and all have the salt SALT."""
+    """An open competition. Models are identified by their CIDs, and all commitments use SALT."""
 
     market: TestMarket
     project_id: ProjectId
@@ -37,7 +37,7 @@ class BareCompetition:
         await self._as(author).register(self.project_id, author.address, self._commit(author.address, model))
 
     async def release(self) -> None:
-        """Skip to the earliest time of the release, and release."""
+        """Advance the clock to the earliest release time, and release the test set."""
         await self.skip_to((await self.fetch()).release_from)
         await self._as(self.market.owner).release(self.project_id, self.digest)
 
@@ -50,7 +50,7 @@ class BareCompetition:
         await self.skip_to((await self.fetch()).claims_until)
 
     async def enter(self, author: Sender, model: str | None) -> None:
-        """Enter the best claim, and reveal `model` unless it is None."""
+        """Enter the best claim as a submission, and reveal `model` unless it is None."""
         index = await self._as(author).enter(self.project_id)
         if model is not None:
             await MarketContract(author, self.market.deployment).reveal(self.project_id, index, Cid(model), SALT)
@@ -71,7 +71,7 @@ class BareCompetition:
 async def open_competition(
     market: TestMarket, params: ProjectParams | None = None, *, digest: bytes = DIGEST
 ) -> BareCompetition:
-    """Create a project behind the Holdout, let its baseline pass, and open registration."""
+    """Create a project gated by the Holdout contract, certify its baseline, and open registration."""
     gate = require_holdout(market.deployment, ProjectId(1)).address
     project_id = await market.owner_market.create_project(params or replace(make_params(), dispute_blocks=5), gate=gate)
     await market.certify(Verdict())

@@ -1,4 +1,4 @@
-"""A node that does something else too, before or after it is asked."""
+"""An RPC wrapper that runs hooks before and after each request."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Any
@@ -7,14 +7,14 @@ from zarathustra.chain.nodes.answers import Call, Parse, keep
 from zarathustra.chain.nodes.rpc import Rpc
 
 Hook = Callable[[Sequence[Call]], Awaitable[None]]
-"""Takes the calls of one request. What it raises, the request raises."""
+"""A hook receives the calls of one request. If it raises, the request fails with that exception."""
 
 
 async def do_nothing(_calls: Sequence[Call]) -> None: ...
 
 
 class HookedRpc(Rpc):
-    """See `chain.nodes.rpc.Rpc`."""
+    """An `Rpc` that calls `before` and `after` around each request to `inner`."""
 
     def __init__(self, inner: Rpc, *, before: Hook = do_nothing, after: Hook = do_nothing) -> None:
         self._inner = inner

@@ -1,4 +1,4 @@
-"""What a sender was about to broadcast."""
+"""Records the transactions that a sender is about to broadcast."""
 
 from zarathustra.chain.sending.flights import Intent, RecordIntent
 

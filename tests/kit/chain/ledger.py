@@ -1,4 +1,4 @@
-"""A chain of blocks with logs, in the JSON of a node: what the scripted nodes of `sick_node` serve."""
+"""An in-memory chain of blocks and logs in JSON-RPC format, served by the faulty nodes in `sick_node`."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -16,7 +16,7 @@ BLOCK_S = 12
 
 @dataclass
 class LedgerBlock:
-    """One block; its logs are (address, first topic, data)."""
+    """A block whose logs are tuples of (address, first topic, data)."""
 
     number: int
     block_hash: bytes
@@ -49,7 +49,7 @@ class LedgerBlock:
         ]
 
     def list_receipts(self) -> list[dict[str, Any]]:
-        """One transaction for each log."""
+        """Return the block's receipts, one transaction per log."""
         return [
             {"blockHash": _hex(self.block_hash), "transactionHash": log["transactionHash"], "logs": [log]}
             for log in self.list_logs()
@@ -58,7 +58,7 @@ class LedgerBlock:
 
 @dataclass
 class Ledger:
-    """Blocks from number 0 to the head. `final`: the newest block that cannot change; None: none is named."""
+    """All blocks from genesis to the head. `final` is the finalized block, or None if the chain reports none."""
 
     chain_id: int = 1
     final: int | None = 0
@@ -73,7 +73,7 @@ class Ledger:
         return len(self.blocks) - 1
 
     def mine(self, count: int = 1, *, logs: int = 0, address: bytes = CONTRACT, topic: bytes = TOPIC) -> None:
-        """Append blocks, each with so many logs."""
+        """Append `count` blocks with `logs` logs each."""
         for _ in range(count):
             number = len(self.blocks)
             content = tuple((address, topic, bytes([place % 256])) for place in range(logs))
@@ -83,14 +83,14 @@ class Ledger:
             self.blocks.append(LedgerBlock(number, name, parent, content, bloom))
 
     def reorganise(self, depth: int, *, mined: int, logs: int = 0) -> None:
-        """Replace the newest `depth` blocks by others."""
+        """Replace the newest `depth` blocks with `mined` new blocks."""
         self._branch += 1
         del self.blocks[len(self.blocks) - depth :]
         self.mine(mined, logs=logs)
 
 
 def build_bloom(items: list[bytes]) -> int:
-    """Build a bloom by the rules of the Yellow Paper, without the code that production uses."""
+    """Build a logs bloom filter according to the Yellow Paper, independently of the production code."""
     bits = [False] * BLOOM_BITS
     for item in items:
         digest = keccak(item)

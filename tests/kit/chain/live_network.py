@@ -1,6 +1,6 @@
-"""A network that works by itself in a thread, so that a test can run commands as a person does, one after the other.
+"""A minimal network that runs in a background thread, so that a test can run CLI commands in sequence.
 
-It has the contracts on anvil, a store, and operators that certify every task as soon as it opens.
+It has the contracts on anvil, an artefact store, and operators that certify every task as soon as it opens.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ POLL_SECONDS = 0.05
 
 @contextmanager
 def run_network(url: str, folder: Path) -> Iterator[NetworkFile]:
-    """Start the network on the chain at `url`. Baselines are found valid, and challengers better."""
+    """Start the network on the chain at `url`. It certifies every baseline as valid and every challenger as better."""
     started: Future[NetworkFile] = Future()
     stop = Event()
     thread = Thread(target=lambda: asyncio.run(_run(url, folder, started, stop)))

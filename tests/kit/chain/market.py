@@ -1,4 +1,4 @@
-"""The contracts deployed on anvil, with accounts and operators whose keys are known."""
+"""Deploys the contracts on anvil, with accounts and operators whose keys the tests know."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field, replace
@@ -67,7 +67,7 @@ ETHER = 10**18
 FEE = Wei(ETHER // 100)
 BOND = Wei(3 * FEE)
 STAKE = Wei(10 * ETHER)
-PATIENCE_S = 2.0  # anvil counts a nonce milliseconds before it serves the receipt
+PATIENCE_S = 2.0  # anvil increments the nonce a few milliseconds before it serves the receipt
 SALT = b"\x5a" * 32
 
 # The first six keys of the public development mnemonic (`devnet.parts.anvil.DEV_MNEMONIC`).
@@ -102,7 +102,7 @@ def make_sender(rpc: Rpc, key: bytes, intents: list[Intent] | None = None, *, st
 
 
 def make_params(*, pool: int = ETHER, architecture_cid: str = "bafkarchitecture") -> ProjectParams:
-    """Return parameters that the contract accepts, with FEE and BOND."""
+    """Return valid project parameters that use FEE and BOND."""
     return build_params(
         architecture_cid=Cid(architecture_cid),
         pool=Wei(pool),
@@ -117,7 +117,7 @@ def make_params(*, pool: int = ETHER, architecture_cid: str = "bafkarchitecture"
 
 @dataclass(frozen=True)
 class TestMarket:
-    """Every contract deployed, and one sender for each role."""
+    """A full deployment of the contracts, with a transaction sender for each role."""
 
     __test__ = False  # not a test class
 
@@ -134,7 +134,7 @@ class TestMarket:
 
     @property
     def domain(self) -> Domain:
-        """Of votes, evaluations and envelopes."""
+        """The signing domain of votes, evaluations and envelopes."""
         return Domain(self.deployment.chain_id, self.deployment.attestation_center)
 
     @property
@@ -162,13 +162,13 @@ class TestMarket:
         return ChainTaskReader(self.rpc, self.deployment)
 
     async def register_operators(self) -> None:
-        """Register OPERATOR_KEYS in their order, which is that of their slots, and seal the set."""
+        """Register OPERATOR_KEYS so that each key's index is its slot, and seal the operator set."""
         for keys in OPERATOR_KEYS:
             await self.governance.register_operator(self._build_registration(keys), value=STAKE)
         await self.governance.seal_operator_set()
 
     async def offer_token(self, faucet: Sender, *, name: str = PLAIN) -> DevelopmentToken:
-        """Deploy a token of `contracts/devtokens` in which projects may pay. `faucet` holds all of it."""
+        """Deploy a token from `contracts/devtokens` and allow projects to pay in it. `faucet` gets the whole supply."""
         token = await deploy_token(self.rpc, faucet, name=name)
         contract = SendingContract(self.owner, self.deployment.get_contract(MODEL_SUBMISSION))
         await contract.send("setToken", token.address, MIN_FEE)
@@ -214,7 +214,7 @@ class TestMarket:
         return task
 
     async def build_certificate(self, task: Task, verdict: "Verdict") -> CertificateIssued:
-        """Build the certificate of all operators for `verdict`, proposed by the effective attempt's performer."""
+        """Build a certificate for `verdict`, proposed by the current performer and signed by all operators."""
         operators = (await self.tasks.fetch_operator_set(task.set_version)).operators
         header = await self.tasks.fetch_seed_header(task.seed_block)
         task_seed = self.deployment.derive_seed(task, header)
@@ -257,7 +257,7 @@ class TestMarket:
         return backend.aggregate_signatures([backend.sign(keys.bls, digest) for keys in signers])
 
     def build_signed_vote(self, evaluation: Evaluation) -> SignedVote:
-        """Build all operators' approval of an evaluation, as evidence."""
+        """Build an approval of the evaluation signed by all operators, for use as evidence."""
         signature = self._sign_vote(evaluation, OPERATOR_KEYS, approved=True)
         encoded = load_backend("fast").g2_to_eip2537(signature)
         return SignedVote(evaluation, True, (1 << len(OPERATOR_KEYS)) - 1, encoded)
@@ -270,22 +270,22 @@ class TestMarket:
         await self.governance.rotate_signing_key(keys.operator_id, consent.signing_address, encoded, consent.signature)
 
     def task_sender(self, number: int = 0) -> ChainTaskSender:
-        """Build operator `number`'s sender of transactions about tasks."""
+        """Build the `ChainTaskSender` of operator `number`."""
         return ChainTaskSender(self.operators[number], self.deployment, curve=load_backend("fast"))
 
     async def certify(self, verdict: "Verdict") -> Receipt:
-        """Settle the open task."""
+        """Settle the open task with a certificate for `verdict`."""
         return await self.post(await self.build_certificate(await self.open_task(), verdict))
 
     async def post(self, certificate: CertificateIssued, *, operator: int = 0) -> Receipt:
-        """Send a certificate as an operator, whose slot is its number."""
+        """Post a certificate from the operator in slot `operator`."""
         task = await self.tasks.fetch_task(certificate.proposal.evaluation.task_id)
         header = await self.tasks.fetch_seed_header(task.seed_block)
         return await self.task_sender(operator).submit_certificate(certificate, Slot(operator), header)
 
 
 def encode_key(keys: OperatorKeys) -> bytes:
-    """Return the public voting key as the contracts take it."""
+    """Return the operator's public BLS key in the EIP-2537 encoding that the contracts expect."""
     backend = load_backend("fast")
     return backend.g1_to_eip2537(backend.public_key(keys.bls))
 
@@ -295,7 +295,7 @@ REPORT_CID = Cid("bafkreport")
 
 @dataclass(frozen=True)
 class Verdict:
-    """What the operators sign."""
+    """The evaluation result that the test's operators sign."""
 
     code: Code = Code.VALID
     champion_score: int = 900_000
@@ -310,7 +310,7 @@ WORSE = Verdict(challenger_score=500_000, gain_lower_bound=-500_000)
 
 
 def build_parameters(admin: Address, **changes: Any) -> DeploymentParameters:
-    """Build a deployment in which one account has every role."""
+    """Build deployment parameters in which one account has every role."""
     parameters = DeploymentParameters(
         admin=admin,
         guardian=admin,
@@ -329,7 +329,7 @@ def build_parameters(admin: Address, **changes: Any) -> DeploymentParameters:
 
 
 async def deploy_record(rpc: Rpc) -> DeploymentRecord:
-    """Deploy everything; the first development account owns it."""
+    """Deploy all contracts, with the first development account as admin."""
     owner = make_sender(rpc, DEV_KEYS[OWNER])
     return await deploy(owner, rpc, build_parameters(owner.address), chain_id=DEFAULT_CHAIN_ID)
 
@@ -346,12 +346,12 @@ async def deploy_release(rpc: Rpc, release: Release) -> DeploymentRecord:
 
 
 async def deploy_market(rpc: Rpc) -> TestMarket:
-    """Deploy everything, with a sender for each role."""
+    """Deploy all contracts and return them with a sender for each role."""
     return open_market(rpc, await deploy_record(rpc))
 
 
 def open_market(rpc: Rpc, record: DeploymentRecord) -> TestMarket:
-    """Give each role of a deployment its sender."""
+    """Wrap an existing deployment in a `TestMarket`."""
     operators = tuple(make_sender(rpc, keys.ecdsa.reveal()) for keys in OPERATOR_KEYS)
     owner, contributor = make_sender(rpc, DEV_KEYS[OWNER]), make_sender(rpc, DEV_KEYS[CONTRIBUTOR])
     return TestMarket(rpc, record, owner, contributor, operators)

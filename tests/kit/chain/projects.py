@@ -1,4 +1,4 @@
-"""One project with a submission and its task, in the storage and the events of a `ContractNode`."""
+"""Fills a `ContractNode` with the storage and events of one project, one submission and its task."""
 
 from dataclasses import fields, replace
 from typing import Any, Final
@@ -37,7 +37,7 @@ OWNER: Final = Address(b"\x0a" * 20)
 
 
 def build_params(**changes: Any) -> ProjectParams:
-    """Build what the owner published."""
+    """Build the parameters with which the owner published the project."""
     params: dict[str, Any] = {
         "architecture_cid": Cid("bafkarchitecture"),
         "parameters_cid": BASELINE_CID,
@@ -82,7 +82,7 @@ TASK_INPUT: Final = TaskInput(
 
 
 def store_project(node: ContractNode, params: ProjectParams | None = None, **changes: Any) -> None:
-    """Create the project: its event, its storage, and that of its baseline. `changes` are the storage's."""
+    """Add the project and its baseline to the node, with the creation event. `changes` overrides stored fields."""
     published = params or build_params()
     node.events.append((CREATED_AT, ProjectCreated(PROJECT, OWNER, published)))
     stored = {
@@ -108,7 +108,7 @@ def store_project(node: ContractNode, params: ProjectParams | None = None, **cha
 
 
 def store_submission(node: ContractNode, **changes: Any) -> None:
-    """Reveal the first submission: its event and its storage. `changes` are the storage's."""
+    """Add the first submission to the node, with its reveal event. `changes` overrides stored fields."""
     node.events.append((REVEALED_AT, SubmissionRevealed(PROJECT, FIRST, CHALLENGER_CID)))
     node.put_view(abi.MODEL_SUBMISSION, "getSubmission", PROJECT, FIRST, value=build_submission(**changes))
 
@@ -130,7 +130,7 @@ def build_submission(**changes: Any) -> StoredSubmission:
 def store_task(
     node: ContractNode, task_id: TaskId = TASK, *, opened_at: BlockNumber = OPENED_AT, **changes: Any
 ) -> None:
-    """Open a task of the first submission: its event and its storage. `changes` are the storage's."""
+    """Add the first submission's task to the node, with its opening event. `changes` overrides stored fields."""
     params = build_params()
     terms = terms_hash(params)
     seed_block = BlockNumber(opened_at + params.seed_delay)

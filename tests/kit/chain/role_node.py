@@ -1,4 +1,4 @@
-"""A node whose contracts know who holds which role."""
+"""A fake RPC node that responds to `hasRole` calls and serves role events."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -16,12 +16,12 @@ HEAD: Final = 50
 
 
 def place_of(role: Role) -> Address:
-    """Return the contract that keeps a role."""
+    """Return the address of the contract that manages a role."""
     return TIMELOCK if role.contract == abi.TIMELOCK else ADMINISTRATION
 
 
 def build_role_node(*holders: tuple[Role, Address], logs: Sequence[Log] = ()) -> FakeRpc:
-    """Build a node with these events, whose contracts know these holders."""
+    """Build a fake node that reports the given role holders and serves the given logs."""
     held = {
         (place_of(role), encode_call(load_abi(role.contract), "hasRole", role.role_id, account))
         for role, account in holders

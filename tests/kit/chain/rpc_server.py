@@ -1,4 +1,4 @@
-"""A JSON-RPC server on loopback: a function answers each request."""
+"""A JSON-RPC server on loopback whose responses come from a function that the test supplies."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -10,14 +10,14 @@ from aiohttp import web
 from devnet.parts.ports import find_free_port
 
 SECRET_PATH = "/v3/secret-api-key"
-HEAD_METHOD = "eth_blockNumber"  # what a client compares its endpoints by, on its own account
+HEAD_METHOD = "eth_blockNumber"  # clients send this unprompted, to compare their endpoints
 
 Respond = Callable[[Any], Any]
-"""Parsed request body → response body, or an aiohttp response; or a coroutine of one."""
+"""A sync or async function from a parsed request body to a response body or an aiohttp response."""
 
 
 class Server:
-    """Answers by `respond`, which a test may change, and keeps what it was asked."""
+    """A JSON-RPC handler that records requests and responds with `respond`, which a test may replace."""
 
     def __init__(self, respond: Respond) -> None:
         self.respond = respond
@@ -26,11 +26,11 @@ class Server:
 
     @property
     def bodies(self) -> list[Any]:
-        """The requests without those for the head."""
+        """The recorded requests, except unbatched `eth_blockNumber` requests."""
         return [body for body in self.all_bodies if isinstance(body, list) or body["method"] != HEAD_METHOD]
 
     def count(self, method: str) -> int:
-        """Return how many calls of a method came, alone or in batches."""
+        """Return the number of calls to a method, including those in batches."""
         calls = [call for body in self.all_bodies for call in (body if isinstance(body, list) else [body])]
         return sum(call["method"] == method for call in calls)
 
@@ -45,7 +45,7 @@ class Server:
 
 @asynccontextmanager
 async def serve(respond: Respond) -> AsyncIterator[Server]:
-    """Serve until the context ends."""
+    """Run a JSON-RPC server for the duration of the block."""
     server = Server(respond)
     app = web.Application()
     app.add_routes([web.post(SECRET_PATH, server.handle)])
@@ -60,7 +60,7 @@ async def serve(respond: Respond) -> AsyncIterator[Server]:
 
 
 def unreachable_url() -> str:
-    """Return the URL of a port where nobody listens."""
+    """Return a loopback URL on which nothing is listening."""
     return f"http://127.0.0.1:{find_free_port()}{SECRET_PATH}"
 
 
@@ -69,7 +69,7 @@ def answer_with(result: Any) -> Respond:
 
 
 def refuse_with(error: Any, status: int = 200) -> Respond:
-    """Answer with a JSON-RPC error; one for a whole batch."""
+    """Respond with a JSON-RPC error. A batch gets a single error."""
 
     def respond(body: Any) -> web.Response:
         number = None if isinstance(body, list) else body["id"]
@@ -83,10 +83,10 @@ def respond_with_status(status: int, text: str, headers: dict[str, str] | None =
 
 
 def cut_off(text: str = '{"jsonrpc":"2.0","id":0,"result":[{"address":') -> Respond:
-    """Answer with a body that ends in the middle."""
+    """Respond with a truncated body."""
     return lambda _body: web.Response(status=200, text=text, content_type="application/json")
 
 
 async def hang(_body: Any) -> Any:
-    """Never answer."""
+    """Never respond."""
     await asyncio.sleep(3_600)

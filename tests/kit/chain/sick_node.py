@@ -1,9 +1,9 @@
-"""A scripted JSON-RPC node that is sick in the ways that real nodes and providers are.
+"""A scripted JSON-RPC node that reproduces the faults of real nodes and RPC providers.
 
-    ledger ◀─ backends (each may lag, or say in its own way that it lacks a block) ◀─ balancer, in turn ◀─ ailments
+    ledger ◀─ backends (may lag or lack blocks) ◀─ round-robin load balancer ◀─ ailments
 
-An ailment sees each request first and may answer it. The ways are those of public reports about geth, nethermind, besu,
-erigon, reth and providers; the names below say what they look like.
+An ailment is an injected fault. It sees each request first and may respond in place of the node. The faults come from
+public reports about geth, Nethermind, Besu, Erigon, Reth and hosted providers.
 """
 
 from collections.abc import AsyncIterator, Callable
@@ -17,9 +17,9 @@ from tests.kit.chain.ledger import Ledger, LedgerBlock
 from tests.kit.chain.rpc_server import Respond, Server, cut_off, hang, refuse_with, respond_with_status, serve
 
 Ailment = Callable[[Any], Any]
-"""Request body → response as `Respond` gives it, or None: the node answers as if it were well."""
+"""An injected fault. It maps a request body to a response like `Respond`, or to None to let the node respond."""
 
-# How a call is refused, whatever for.
+# The forms in which providers reject a call, for any reason.
 REFUSALS: dict[str, Respond] = {
     "code-32005": refuse_with({"code": -32005, "message": "query returned more than 10000 results"}),
     "code-32602": refuse_with({"code": -32602, "message": "range 1000 exceeds limit of 300"}),
@@ -45,22 +45,24 @@ class NodeError(Exception):
 
 @dataclass
 class Backend:
-    """One node. It shows the ledger up to `lag` blocks below the head; `lacking` is how it says that a block is not
-    there when asked for its logs or receipts: `error`, `empty` or `null`. Blocks before `pruned` are gone.
+    """One node behind the load balancer. It serves the ledger up to `lag` blocks below the head.
+
+    `lacking` selects the response to a request for the logs of a missing block: `error`, `empty` or `null`. Blocks
+    before `pruned` are unavailable.
     """
 
     ledger: Ledger
     lag: int = 0
     pruned: int = 0
     lacking: str = "error"
-    results: dict[str, Any] = field(default_factory=dict)  # answers to other methods, or instead of the ledger's
+    results: dict[str, Any] = field(default_factory=dict)  # fixed results by method; they override the ledger
 
     @property
     def shown(self) -> list[LedgerBlock]:
         return self.ledger.blocks[: len(self.ledger.blocks) - self.lag]
 
     def answer(self, method: str, params: list[Any]) -> Any:
-        """Return a result. Raises NodeError."""
+        """Return the result of a JSON-RPC call, or raise NodeError."""
         if method in self.results:
             return self.results[method]
         match method:
@@ -110,7 +112,7 @@ class Backend:
 
 @dataclass
 class SickNode:
-    """One URL. Requests go to its backends in turn, unless an ailment answers first."""
+    """An RPC endpoint that sends requests to its backends round-robin, unless an injected fault responds first."""
 
     backends: list[Backend]
     ailments: list[Ailment] = field(default_factory=list)
@@ -129,26 +131,26 @@ class SickNode:
 
 @asynccontextmanager
 async def serve_ledger(ledger: Ledger, *ailments: Ailment, lag: int = 0) -> AsyncIterator[Server]:
-    """Serve a ledger by one backend."""
+    """Serve a ledger from a single backend, with the given faults."""
     async with serve(SickNode([Backend(ledger, lag=lag)], list(ailments)).respond) as server:
         yield server
 
 
-# ---- ailments
+# Injectable faults
 
 
 def refuse_ranges(limit: int, how: Respond) -> Ailment:
-    """Refuse the logs of more blocks than `limit`."""
+    """Reject `eth_getLogs` requests that span more than `limit` blocks."""
     return lambda body: how(body) if any(_count_blocks(call) > limit for call in _calls_of(body)) else None
 
 
 def refuse_batches(limit: int, how: Respond) -> Ailment:
-    """Refuse more than `limit` calls at once."""
+    """Reject batches of more than `limit` calls."""
     return lambda body: how(body) if isinstance(body, list) and len(body) > limit else None
 
 
 def cut_logs(limit: int, backend: Backend) -> Ailment:
-    """Answer with the first `limit` logs of a range, without a word about the others."""
+    """Silently truncate log results to the first `limit` logs."""
 
     def ail(body: Any) -> Any:
         answers = [_answer(backend, call) for call in _calls_of(body)]
@@ -161,7 +163,7 @@ def cut_logs(limit: int, backend: Backend) -> Ailment:
 
 
 def answer_part_of_batches(backend: Backend, keep: int) -> Ailment:
-    """Answer only the first calls of a batch, the last one first."""
+    """Respond to only the first `keep` calls of a batch, in reverse order."""
 
     def ail(body: Any) -> Any:
         if not isinstance(body, list) or len(body) <= keep:
@@ -172,7 +174,7 @@ def answer_part_of_batches(backend: Backend, keep: int) -> Ailment:
 
 
 def limit_rate(times: int, *, retry_after: str | None = None, code: int | None = None) -> Ailment:
-    """Refuse the next requests because there were too many: by HTTP's 429, or by a JSON-RPC error of this code."""
+    """Rate-limit the next `times` requests, with HTTP 429 or, if `code` is given, a JSON-RPC error."""
     left = [times]
 
     def ail(body: Any) -> web.Response | None:
@@ -189,13 +191,13 @@ def limit_rate(times: int, *, retry_after: str | None = None, code: int | None =
 
 
 def lack(method: str) -> Ailment:
-    """Refuse a method, as a provider that does not have it."""
+    """Reject a method as unsupported."""
     refuse = refuse_with({"code": -32601, "message": f"the method {method} does not exist/is not available"})
     return lambda body: refuse(body) if any(call["method"] == method for call in _calls_of(body)) else None
 
 
 def answer_null(*methods: str) -> Ailment:
-    """Answer null to these methods."""
+    """Return null for these methods."""
 
     def ail(body: Any) -> Any:
         if isinstance(body, list) or body["method"] not in methods:

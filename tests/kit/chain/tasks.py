@@ -1,4 +1,4 @@
-"""Tasks and operator sets, valid unless a test says otherwise."""
+"""Builders for tasks and operator sets, with valid defaults."""
 
 from dataclasses import replace
 from typing import Final
@@ -30,7 +30,7 @@ DEADLINE: Final = SEED_BLOCK + MAX_ATTEMPTS * ATTEMPT_BLOCKS
 
 
 def build_operators(*stakes: int, version: int = 1) -> OperatorSet:
-    """Build a set with one operator for each stake, in slots 0, 1, …. The keys are placeholders that verify nothing."""
+    """Build an operator set with one operator per stake, in slots 0, 1, …. Their BLS keys are placeholders."""
     return OperatorSet(
         SetVersion(version),
         tuple(
@@ -46,7 +46,7 @@ def build_operators(*stakes: int, version: int = 1) -> OperatorSet:
 
 
 def build_input(task_id: TaskId, *, tolerance: int = 2, **cids: Cid) -> TaskInput:
-    """Build a task's input. `cids` are those of artefacts that exist; the others name nothing."""
+    """Build a task's input. Artefacts that are not in `cids` get placeholder CIDs."""
     return TaskInput(
         task_id=task_id,
         architecture_cid=cids.get("architecture", Cid("bafkarchitecture")),
@@ -78,7 +78,7 @@ def build_task(
     set_version: int = 1,
     quorum_bps: int = 6_600,
 ) -> Task:
-    """Build a task. Equal names give equal ids; without `attempt_start` the attempt starts at the seed block."""
+    """Build a task whose id is derived from `name`. By default, its attempt starts at the seed block."""
     inputs = task_input or build_input(name_task(name))
     return Task(
         task_id=inputs.task_id,
@@ -99,7 +99,7 @@ def build_task(
 
 
 def change_input(task: Task, **cids: Cid) -> Task:
-    """Return the task with other artefacts, as another branch of the chain may have it."""
+    """Return a copy of the task with different artefacts, as it might appear after a reorg."""
     changed = replace(task.input, **cids)  # type: ignore[arg-type]
     return replace(task, input=changed, input_root=_derive_root(changed))
 

@@ -1,4 +1,4 @@
-"""A new operator who joins a test network with the commands of the operator's guide."""
+"""Simulates a new operator who joins a test network with the commands in the operator guide."""
 
 import asyncio
 import json
@@ -25,7 +25,7 @@ STAKE = "100 ETH"  # the three founders have 96 together, so no quorum forms wit
 
 @dataclass(frozen=True)
 class Newcomer:
-    """Somebody with an empty `folder` and no account. `network` has the addresses as this process reaches them."""
+    """A new operator with an empty `folder` and no account. `network` holds URLs reachable from this process."""
 
     folder: Path
     network: NetworkFile

@@ -1,4 +1,4 @@
-"""The chart's test network on a real cluster, in a temporary namespace."""
+"""Installs the Helm chart's test network on a real cluster, in a temporary namespace."""
 
 import asyncio
 import json
@@ -43,19 +43,22 @@ PUBLISH_EVERY_S: Final = 10
 
 @dataclass(frozen=True)
 class Release:
-    """Forwarded ports of the release; they are opened again when a pod is replaced."""
+    """A Helm release, reached through forwarded ports that reconnect when a pod is replaced."""
 
     chain_url: str
     store_url: str
     prometheus_url: str
 
     def read_network(self) -> Network:
-        """Return the network as this process reaches it."""
+        """Return the network configuration, with URLs that are reachable from this process."""
         text = kubectl("get", "configmap", f"{NAME}-deployment", r"--output=jsonpath={.data.network\.json}")
         return replace(parse_network_file(text, ROOT).network, rpc_urls=(self.chain_url,), ipfs_api_url=self.store_url)
 
     async def pay_during(self, disruption: Callable[[], object]) -> None:
-        """Reveal a model, and keep opening tasks while `disruption` runs. Require the payment and a clean audit."""
+        """Submit a model and keep opening tasks while `disruption` runs.
+
+        Assert that it is paid and the audit passes.
+        """
         network = self.read_network()
         async with asyncio.timeout(3 * DEADLINE_S):
             project_id = await _publish(network)
@@ -84,7 +87,7 @@ class Release:
         await asyncio.wait_for(wait_until_answered(wait), DEADLINE_S)
 
     def audit(self) -> None:
-        """Require that no vote was lost or doubled, and that no aggregator is behind its topics."""
+        """Assert that no vote was lost or duplicated, and that no aggregator has consumer lag."""
         places = (f"--rpc-url=http://{NAME}-chain:8545", f"--bootstrap-servers={NAME}-kafka:9092")
         audit = ("python", "-m", "devnet.audit", *places, "--deployment-file=/run/zarathustra/DEPLOYMENT_FILE")
         kubectl("exec", f"deployment/{NAME}-indexer", "--", *audit)
@@ -111,7 +114,7 @@ def open_namespace(folder: Path) -> Iterator[Release]:
 
 
 def build_image(source: Path = ROOT, tag: str = IMAGE_TAG) -> None:
-    """Build the small image from a source tree, and copy it into the cluster."""
+    """Build the runtime image from a source tree, and load it into the cluster."""
     image = f"{IMAGE_REPOSITORY}:{tag}"
     run("docker", "build", "--file=deploy/docker/Dockerfile", "--target=runtime", f"--tag={image}", ".", folder=source)
     run(*shlex.split(os.environ["CONTAINERS_LOAD"]), image)

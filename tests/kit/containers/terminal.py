@@ -1,4 +1,4 @@
-"""Runs commands as a user would, and reads Prometheus."""
+"""Helpers that run shell commands as a user would, and query Prometheus."""
 
 import json
 import math
@@ -45,7 +45,7 @@ def follow_steps(text: str, folder: Path) -> str:
 
 
 def wait_until_empty(list_problems: Callable[[], object], *, deadline_s: float = DEADLINE_S) -> None:
-    """Poll until there are no problems. Fails with the last ones."""
+    """Poll until `list_problems` reports nothing. At the deadline, fail with the remaining problems."""
     deadline = time.monotonic() + deadline_s
     while time.monotonic() < deadline:
         with suppress(OSError):  # a forwarded port is not open yet

@@ -148,8 +148,8 @@ class Claim:
 class Competition:
     """The state of a competition with a hidden test set, as of the newest block.
 
-    The owner knows the test rows, and no rule stops it from calling the competition off or winning it. The owner gets
-    nobody's model that way, but the entrants have worked for nothing.
+    The owner knows the test rows, and no rule stops it from calling the competition off or winning it. The entrants'
+    work is then wasted, but their models stay private.
     """
 
     phase: Annotated[

@@ -139,7 +139,7 @@ claim that gain and put up the bond. Operators verify the best claim, and its au
 your machine unless it is your claim's turn to be verified.
 
 The owner knows the test rows. It can call the competition off by closing the project or by never releasing the
-test set, and it can enter and win itself. It gets nobody's model that way, but you would have worked for nothing."""
+test set, and it can enter and win. Your work would then be wasted, but your model would stay private."""
 
 COMPETITION_STEPS: Final = """\
 {folder}

@@ -271,7 +271,7 @@ def test_paths__named_in_documents__exist(document: Path) -> None:
 
 def is_path(name: str) -> bool:
     """Whether a literal names something of the repository: below a folder of ours, or a file by its ending."""
-    if not re.fullmatch(r"[\w.<>*/-]+", name) or name in EXAMPLES or "node_modules" in name:
+    if not re.fullmatch(r"(?!/)[\w.<>*/-]+", name) or name in EXAMPLES or "node_modules" in name:
         return False
     return name.startswith(tuple(f"{folder}/" for folder in FOLDERS)) or (
         name.endswith(SUFFIXES) and not name.startswith(".")
@@ -365,7 +365,7 @@ def read_changes() -> Mapping[str, set[str]]:
 def is_written(name: str) -> bool:
     """Whether people write a file: others are generated, and documents say by themselves what they are about."""
     is_generated = Path(name) in list_generated() or "_pb2" in name or name.startswith("zarathustra/chain/abi/")
-    return not is_generated and not name.startswith("docs/")
+    return not is_generated and not name.startswith(("docs/", "README.md"))
 
 
 def find_naming(members: Collection[str]) -> set[str]:

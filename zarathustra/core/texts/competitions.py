@@ -10,8 +10,8 @@ from zarathustra.core.texts.dates import format_date
 from zarathustra.core.types import ProjectId
 
 OWNER_CAVEAT: Final = (
-    "The owner knows the test rows, so it can call the competition off or win it itself. It gets nobody's model that "
-    "way, but entrants have worked for nothing."
+    "The owner knows the test rows, and could enter and win, or call the competition off. The entrants' work would "
+    "then be wasted, but their models would stay private."
 )
 
 _PHASES: Final[Mapping[Phase, str]] = MappingProxyType(

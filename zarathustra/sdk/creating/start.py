@@ -118,8 +118,8 @@ def describe_inputs(features: Features) -> dict[str, str]:
 
 
 def name_project(table: Table, data: Path) -> str:
-    """Return a default title."""
-    return f"{table.target} of {data.stem}"
+    """Return a default title, such as "Price of diamonds"."""
+    return f"{table.target[:1].upper()}{table.target[1:]} of {data.stem}"
 
 
 def describe_project(features: Features, title: str, *, details: str = "") -> bytes:

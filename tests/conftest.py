@@ -1,4 +1,4 @@
-"""A test's tier is its folder below tests/. A socketless tier refuses connections."""
+"""Shared pytest setup. Every test must be in a tier's folder, and the lowest tiers may not open connections."""
 
 import os
 import socket
@@ -12,7 +12,7 @@ SOCKETLESS_TIERS = frozenset({"unit", "property", "golden"})
 TIERS = SOCKETLESS_TIERS | {"conformance", "sandbox", "chain", "bus", "simnet", "e2e", "k8s", "containers"}
 TESTS = Path(__file__).parent
 
-# torch reads both at its import. Threads that wait for each other in a loop would take the cores from other checks.
+# torch reads both variables at import. Busy-waiting threads would take the CPU from other checks.
 os.environ |= {"OMP_NUM_THREADS": "1", "OMP_WAIT_POLICY": "passive"}
 
 
@@ -28,16 +28,16 @@ def find_tier(item: pytest.Item) -> str:
 
 @pytest.fixture(autouse=True)
 def own_log() -> Iterator[None]:
-    """Undo what a command set in the test's process: it logs to that test's output, which is closed afterwards."""
+    """Restore the logging configuration, which a CLI command may point at a test's captured output."""
     before = structlog.get_config()
-    structlog.configure(**before)  # unconfigured, `get_logger` would bypass structlog in a run's first test
+    structlog.configure(**before)  # otherwise `get_logger` would bypass structlog in the first test
     yield
     structlog.configure(**before)
 
 
 @pytest.fixture(autouse=True)
 def no_sockets(request: pytest.FixtureRequest, monkeypatch: pytest.MonkeyPatch) -> None:
-    """Refuse connections in the tiers that must not need them."""
+    """Fail any attempt to connect a socket in the unit, property and golden tiers."""
     if find_tier(request.node) in SOCKETLESS_TIERS:
 
         def refuse(_socket: socket.socket, address: object) -> None:

@@ -1,4 +1,4 @@
-"""A drop box that serves over HTTP, on any chain and any store."""
+"""Runs the upload service over HTTP, against any chain and store."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -28,7 +28,7 @@ async def serve_drop_box(
     quotas: Quotas = FREE,
     owners: tuple[Address, ...] = (),
 ) -> AsyncIterator[tuple[str, Runtime]]:
-    """Serve the production handlers; gives the address, and the runtime with the metrics."""
+    """Serve the production handlers. Yields the URL and the runtime, which holds the metrics."""
     runtime = Runtime("dropbox")
     market, competitions = MarketReader(rpc, deployment), Competitions(rpc, deployment, artefacts)
     box = DropBox(market.fetch_project, artefacts, writer, quotas, competitions=competitions, owners=owners)

@@ -1,7 +1,7 @@
-"""Ends a process before one of its durable effects: a file's name, a transaction, an upload.
+"""Crash injection that stops a client before a durable side effect: a file change, transaction or upload.
 
-Nobody lists them: the interpreter reports each change of a folder, and the chain and the store of a client are wrapped.
-So a test kills the first, the second, the third … until the work ends by itself.
+Side effects are found automatically: an audit hook reports changes to a folder, and the client's RPC node and store are
+wrapped. A test crashes at the first effect, then at the second, and so on until the work completes.
 """
 
 import sys
@@ -16,15 +16,15 @@ from zarathustra.chain.nodes.rpc import Rpc
 from zarathustra.core.types import Cid
 from zarathustra.store.memory import MemoryStore
 
-CHANGES = {"os.link", "os.rename", "os.remove", "os.mkdir"}  # as `sys.audit` names them; and files that are created
+CHANGES = {"os.link", "os.rename", "os.remove", "os.mkdir"}  # `sys.audit` events; file creation also counts
 
 
 class Killed(BaseException):
-    """Stands for kill -9: no part of the process goes on."""
+    """Simulates `kill -9`. It is a BaseException, so that ordinary handlers do not catch it."""
 
 
 class Effects:
-    """Lets `allowed` effects happen, and no other. `is_in_flight`: the last one was a transaction."""
+    """Allows `allowed` side effects, then raises Killed. `is_in_flight` is set if the last was a transaction."""
 
     def __init__(self, allowed: int) -> None:
         self.allowed = allowed
@@ -32,7 +32,7 @@ class Effects:
         self.is_in_flight = False
 
     def reach(self) -> None:
-        """Note that an effect comes now."""
+        """Count a side effect that is about to happen, or raise Killed if no more are allowed."""
         self.require_life()
         self.is_dead = self.allowed == 0
         self.require_life()
@@ -53,12 +53,12 @@ def _on_event(event: str, arguments: tuple[Any, ...]) -> None:
             effects.reach()
 
 
-sys.addaudithook(_on_event)  # for good: there is no way to remove one
+sys.addaudithook(_on_event)  # permanent, because audit hooks cannot be removed
 
 
 @contextmanager
 def watch_folder(folder: Path, effects: Effects) -> Iterator[None]:
-    """Count what changes in a folder."""
+    """Count every change in `folder` as a side effect."""
     _watched.append((str(folder), effects))
     try:
         yield
@@ -67,7 +67,7 @@ def watch_folder(folder: Path, effects: Effects) -> Iterator[None]:
 
 
 class MortalRpc(Rpc):
-    """A chain node as the process sees it. A transaction after which it is killed is not mined yet."""
+    """An RPC wrapper that counts transactions as side effects. The last one before the crash stays pending."""
 
     def __init__(self, inner: Rpc, effects: Effects) -> None:
         self._inner = inner
@@ -91,7 +91,7 @@ class MortalRpc(Rpc):
 
 
 class MortalStore(OperatorStore):
-    """An IPFS node as the process sees it."""
+    """A store wrapper that counts uploads as side effects."""
 
     def __init__(self, shared: MemoryStore, effects: Effects) -> None:
         super().__init__(shared)

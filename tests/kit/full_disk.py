@@ -1,4 +1,4 @@
-"""A disk without room, for this process alone."""
+"""Simulates a full disk for the current process."""
 
 import resource
 import signal
@@ -8,7 +8,7 @@ from contextlib import contextmanager
 
 @contextmanager
 def limit_files(length: int) -> Iterator[None]:
-    """Let no file grow beyond so many bytes: a disk that is full."""
+    """Make writes fail if they would grow a file beyond `length` bytes."""
     soft, hard = resource.getrlimit(resource.RLIMIT_FSIZE)
     handler = signal.signal(signal.SIGXFSZ, signal.SIG_IGN)
     resource.setrlimit(resource.RLIMIT_FSIZE, (length, hard))

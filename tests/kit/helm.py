@@ -1,4 +1,4 @@
-"""The Helm chart as Kubernetes would get it, and what the restricted Pod Security Standard forbids in it."""
+"""Renders the Helm chart, and checks its pods against the restricted Pod Security Standard."""
 
 import subprocess
 from collections.abc import Iterator, Mapping
@@ -18,11 +18,11 @@ Object = Mapping[str, Any]
 
 
 class HelmError(Exception):
-    """Helm refused; the message is its own."""
+    """Helm failed. The message is Helm's output."""
 
 
 def run_helm(*arguments: str | Path) -> str:
-    """What helm prints. Raises HelmError."""
+    """Run helm and return its standard output. Raises HelmError."""
     command = [PROGRAMS / "helm", *arguments]
     done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603  # our own arguments
     if done.returncode != 0:
@@ -31,19 +31,19 @@ def run_helm(*arguments: str | Path) -> str:
 
 
 def render(*values: Path, release: str = "net") -> list[Object]:
-    """Every object of a release with these files of values. Raises HelmError."""
+    """Render the chart with the given values files and return all Kubernetes objects. Raises HelmError."""
     files = [f"--values={file}" for file in values]
     return [each for each in yaml.safe_load_all(run_helm("template", release, CHART, *files)) if each]
 
 
 def find(objects: list[Object], kind: str, name: str) -> Object:
-    """The one object of this kind and name."""
+    """Return the only object with this kind and name."""
     (found,) = (each for each in objects if each["kind"] == kind and each["metadata"]["name"] == name)
     return found
 
 
 def list_pods(objects: list[Object]) -> Iterator[tuple[str, Object]]:
-    """The spec of every pod that the objects lead to, with the name of the object."""
+    """Yield the name and pod spec of every pod and of every workload with a pod template."""
     for each in objects:
         if each["kind"] == "Pod":
             yield each["metadata"]["name"], each["spec"]
@@ -52,12 +52,12 @@ def list_pods(objects: list[Object]) -> Iterator[tuple[str, Object]]:
 
 
 def list_containers(pod: Object) -> list[Object]:
-    """The containers of a pod, those that run first included."""
+    """Return a pod's containers, including init containers."""
     return [*pod.get("initContainers", []), *pod["containers"]]
 
 
 def find_unrestricted(pod: Object) -> list[str]:
-    """What the restricted Pod Security Standard refuses, and what we add: a read-only root file system."""
+    """List a pod's violations of the restricted Pod Security Standard. We also require a read-only root filesystem."""
     allowed_volumes = {"name", "configMap", "emptyDir", "projected", "secret", "persistentVolumeClaim"}
     security = pod.get("securityContext", {})
     wrong = [name for name in ("hostNetwork", "hostPID", "hostIPC") if pod.get(name)]

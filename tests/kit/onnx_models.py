@@ -1,4 +1,4 @@
-"""Projects for ONNX models, and the outputs of what was imported for them."""
+"""Helpers for ONNX import tests: build an open architecture, and run imported models on it."""
 
 import os
 from collections.abc import Sequence
@@ -23,7 +23,7 @@ nightly = pytest.mark.skipif(not IS_NIGHTLY, reason="slow: set ONNX_CASES=all")
 
 
 def build_project(inputs: Sequence[Input], shape: tuple[int, ...] = (1,)) -> OpenArchitecture:
-    """Return an open architecture with one output and the highest ceilings."""
+    """Return an open architecture with one output and the maximum size and cost limits."""
     ceilings = {"max_bytes": 2**27, "max_work": FLOAT32_PRICE.max_work}
     return parse_open_architecture(encode_open_architecture(inputs, [Output("y", shape)], **ceilings))
 
@@ -33,7 +33,7 @@ def list_inputs(*batches: Array) -> list[Input]:
 
 
 def compute(value: Value, inputs: Sequence[Input], batches: Sequence[Array]) -> Array:
-    """Return a converted value, without the adaptation and self-check of `import_model`."""
+    """Evaluate a converted ONNX value, without the output adaptation and self-check of `import_model`."""
     return predict(write_model({"y": value}), build_project(inputs, value.shape), *batches)
 
 

@@ -1,4 +1,4 @@
-"""Folders of files that are not Python."""
+"""Paths of the repository root and the golden files."""
 
 from pathlib import Path
 

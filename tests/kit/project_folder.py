@@ -1,4 +1,4 @@
-"""An owner's folder for the small competition in `tests.kit.scoring.holdout`."""
+"""Writes a project owner's folder for the small competition in `tests.kit.scoring.holdout`."""
 
 from pathlib import Path
 

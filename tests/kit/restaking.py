@@ -1,4 +1,4 @@
-"""A network with an EigenLayer adapter, set up by the real commands. EigenLayer is that of `chain.eigenlayer`."""
+"""Sets up a network with an EigenLayer adapter through the CLI. EigenLayer comes from `chain.eigenlayer`."""
 
 import asyncio
 import io
@@ -42,7 +42,7 @@ def get_address(number: int) -> str:
 
 @dataclass(frozen=True)
 class Folder:
-    """A folder with the keys of an admin and three operators, beside a chain with EigenLayer."""
+    """A CLI working folder with the keys of an admin and three operators, and a chain with EigenLayer."""
 
     path: Path
     anvil: Anvil
@@ -83,7 +83,7 @@ class Folder:
 
 @contextmanager
 def open_folder(path: Path) -> Iterator[Folder]:
-    """Start a chain with EigenLayer, and write and fund all keys. Nothing of ours is deployed yet."""
+    """Start a chain with EigenLayer, and write and fund all keys. Our contracts are not deployed yet."""
     operators = tuple(Operator(number, path / f"operator-{number}") for number in (1, 2, 3))
     write_private(path / "password", PASSWORD)
     for number in range(len(operators) + 1):

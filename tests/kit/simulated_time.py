@@ -1,14 +1,14 @@
-"""An event loop whose time is simulated: it jumps to the next timer when nothing else is left to do.
+"""An asyncio event loop with simulated time, which jumps to the next timer whenever it is idle.
 
-Waits for blocks, polls and retries take no real time, and no timeout depends on how busy the machine is. Work for
-threads runs inline.
+Waiting for blocks, polls and retries takes no real time, and timeouts do not depend on the machine's load. Work
+submitted to an executor runs inline.
 
-So everything that can happen at one moment has happened before the next moment begins, and two runs can be compared: a
-service that is killed and started again at some moment catches up within that moment. A sleep cannot lose time either:
-time moves only when no task is ready to run, and by then every sleep that was asked for has set its timer.
+Time only advances when no task is ready to run, so every requested sleep has set its timer by then. All work that is
+possible at one instant finishes before the next instant. For example, a restarted service catches up in zero time,
+which makes runs with and without a crash comparable.
 
-Runs are repeatable to the order of each step. Tasks and futures hash by the order in which they were made, not by their
-place in memory, because code that cancels or wakes a set of them does so in the set's order.
+Runs are deterministic, step by step. Tasks and futures hash by creation order instead of by memory address, because
+code that cancels or wakes a set of them follows the set's iteration order.
 """
 
 import asyncio
@@ -22,7 +22,7 @@ P = ParamSpec("P")
 T = TypeVar("T")
 Ts = TypeVarTuple("Ts")
 
-START_S = 1_000_000.0  # any; far from zero, so that a time is not mistaken for a duration
+START_S = 1_000_000.0  # arbitrary, but large enough not to be mistaken for a duration
 
 
 class InlineExecutor(Executor):
@@ -65,7 +65,7 @@ class _NumberedFuture(asyncio.Future[Any]):
 
 class _NumberedTask(asyncio.Task[Any]):
     def __init__(self, number: int, work: Coroutine[Any, Any, Any], **options: Any) -> None:
-        self._number = number  # first: asyncio puts the task into a set at once
+        self._number = number  # set first, because the base constructor hashes the task
         super().__init__(work, **options)
 
     def __hash__(self) -> int:
@@ -73,7 +73,7 @@ class _NumberedTask(asyncio.Task[Any]):
 
 
 class SimulatedLoop(asyncio.SelectorEventLoop):
-    """The event loop that the module describes."""
+    """A deterministic event loop that runs in simulated time."""
 
     def __init__(self) -> None:
         self._simulated = _SimulatedSelector()
@@ -93,12 +93,12 @@ class SimulatedLoop(asyncio.SelectorEventLoop):
         return self._simulated.now_s
 
     def run_in_executor(self, executor: Executor | None, func: Callable[[*Ts], T], *args: *Ts) -> "asyncio.Future[T]":
-        """Run `func` at once, with any `executor`."""
+        """Run `func` immediately in this thread, ignoring `executor`."""
         return asyncio.wrap_future(self._inline.submit(func, *args), loop=self)
 
 
 def now_ms() -> int:
-    """Return the running loop's time. It is the clock for all code that also waits on this loop."""
+    """Return the running loop's time in milliseconds. Code that sleeps on this loop must use it as its clock."""
     return int(asyncio.get_running_loop().time() * 1_000)
 
 

@@ -1,4 +1,4 @@
-"""Small contracts in a folder, laid out as ours are."""
+"""Writes small Solidity projects with the same layout as `contracts/`."""
 
 from collections.abc import Mapping
 from pathlib import Path
@@ -9,7 +9,7 @@ HEADER = "// SPDX-License-Identifier: Apache-2.0\npragma solidity ^0.8.30;\n"
 
 
 def make_contracts(folder: Path, sources: Mapping[str, str]) -> Path:
-    """The folder with these files, and with our compiler and packages. Sources need no licence and no pragma."""
+    """Write the sources to `folder` and link our compiler and packages. Adds a licence and pragma where needed."""
     for path, text in sources.items():
         (folder / path).parent.mkdir(parents=True, exist_ok=True)
         (folder / path).write_text(text if text.startswith("//") else HEADER + text)

@@ -1,4 +1,4 @@
-"""One operator's validator on a chain in memory, and proposals for it to judge."""
+"""A test harness for the validator service on an in-memory chain, with builders of proposals."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -48,7 +48,7 @@ TOLERANCE = 2
 
 @dataclass
 class Site:
-    """One operator's validator, with its own view of the store and its own machine."""
+    """One operator's validator, with its own artefact store and evaluator."""
 
     keys: OperatorKeys
     validator: Validator
@@ -76,7 +76,7 @@ class Scene:
         )
 
     def restart(self, site: Site) -> Site:
-        """Start the operator's validator again; it keeps its vote log."""
+        """Restart the operator's validator with the same slashing-protection database."""
         log, _ = self.logs[-1]
         return self.build_site(site.keys, site.artefacts, site.evaluator, build_signer(site.keys, log))
 
@@ -104,7 +104,7 @@ class Scene:
         return Site(keys, Validator(ports, metrics), metrics, artefacts, evaluator)
 
     async def open_task(self, artefacts: Artefacts | None = None, **changes: Any) -> Task:
-        """Open a task and mine until its seed block is deep enough."""
+        """Open a task and mine until its seed block has enough confirmations."""
         task = await open_task(self.chain, self.files, artefacts, tolerance=TOLERANCE, **changes)
         await self.driver.mine_to(task.seed_block + CONFIRMATIONS)
         return task
@@ -112,7 +112,7 @@ class Scene:
     async def evaluate(
         self, task: Task, *, attempt: int = 0, drift: int = 0, code: Code | None = None
     ) -> tuple[Evaluation, Cid]:
-        """Evaluate as the attempt's performer, `drift` off on both scores; store the report."""
+        """Evaluate as the attempt's performer, with `drift` added to both scores, and store the report."""
         seed = self.chain.get_seed(task)
         artefacts = ArtefactStore(self.files)
         if code is Code.UNAVAILABLE:
@@ -141,7 +141,7 @@ class Scene:
         return seal(*await self.evaluate(task, **how))
 
     async def vote(self, site: Site, record: Record) -> Message:
-        """Return the one message of the validator's answer, opened as every reader opens it."""
+        """Give the validator a record, and return its single response with the envelope verified."""
         (answer,) = await within(self.handle(site, record))
         assert answer.topic == Topic.ATTESTATIONS
         sender, message = read_message(deliver(answer), DOMAIN)
@@ -149,7 +149,7 @@ class Scene:
         return message
 
     async def handle(self, site: Site, record: Record) -> Sequence[Record]:
-        """Handle a record as the map loop does: one that is early comes again."""
+        """Handle a record as the consumer loop does, retrying at the next block if it is too early."""
         while True:
             try:
                 return await site.validator.on_evaluation(deliver(record))
@@ -157,7 +157,7 @@ class Scene:
                 await self.driver.clock.wait_for_next()
 
     def start(self, site: Site, record: Record) -> "asyncio.Task[Any]":
-        """Handle the record in the background, at most until the scene closes."""
+        """Handle the record in a background task, which is cancelled when the scene closes."""
         self.running.append(asyncio.create_task(self.vote(site, record)))
         return self.running[-1]
 

@@ -1,4 +1,4 @@
-"""An honest verdict as its verifier sees it: all that it stands on."""
+"""Builds the evidence for an honest verdict, for tests of verdict verification."""
 
 from tests.kit.chain.deployment import DEPLOYMENT, DOMAIN
 from tests.kit.chain.tasks import build_task
@@ -23,7 +23,7 @@ GAIN = Gain(Micro(40_000), Micro(40_000), is_approximate=False)
 
 
 def build_evidence() -> Evidence:
-    """Return what an honest verdict stands on: two of three operators signed that the challenger is better."""
+    """Return evidence in which two of three operators signed that the challenger is better."""
     task_seed = seed(HEADER.prev_randao, DEPLOYMENT.chain_id, DEPLOYMENT.model_submission, TASK.task_id)
     hashed = input_hash(TASK.input_root, task_seed)
     rounds = [(Micro(score),) * MIN_ROUNDS for score in (900_000, 950_000)]

@@ -1,4 +1,4 @@
-"""Waits for what a test expects, with one deadline for all of them."""
+"""Helpers that wait for a condition or a result, with one shared timeout."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -6,19 +6,17 @@ from typing import Final, TypeVar
 
 T = TypeVar("T")
 
-DEADLINE_S: Final = (
-    180.0  # of any wait in a test: only a hang meets it. Six programs for each core need 45 s for 4 s of work
-)
-IDLE_TURNS: Final = 100  # of the event loop: more than any chain of callbacks between two waits here is long
+DEADLINE_S: Final = 180.0  # Only a hang should reach this timeout. With six processes per core, 4 s of work takes 45 s.
+IDLE_TURNS: Final = 100  # event loop iterations; more than the longest chain of callbacks needs
 POLL_S: Final = 0.002
-POLL_SHARE: Final = 0.03  # of the time waited so far: many looks ask a server, whose work they would delay
+POLL_SHARE: Final = 0.03  # poll interval as a share of the time waited, so as not to slow down a polled server
 
 
 async def until(condition: Callable[[], bool | Awaitable[bool]]) -> None:
-    """Return once `condition`, which may be a coroutine function, holds; fail when it does not in time.
+    """Wait until `condition`, which may be a coroutine function, is true. Fails after DEADLINE_S.
 
-    The first looks are one turn of the event loop apart, so that a test sees every step of code that waits for nothing
-    else. Later looks are further and further apart, which leaves the processor to other processes.
+    The first checks are one event loop iteration apart, so that a test sees every step of code that does no I/O. Later
+    checks back off to leave the CPU to other processes.
     """
     get_time = asyncio.get_running_loop().time
     started = get_time()
@@ -32,12 +30,12 @@ async def until(condition: Callable[[], bool | Awaitable[bool]]) -> None:
 
 
 async def within(work: Awaitable[T]) -> T:
-    """Return the result of `work`; fail when it does not end in time."""
+    """Return the result of `work`. Fails after DEADLINE_S."""
     return await asyncio.wait_for(work, DEADLINE_S)
 
 
 async def let_others_run() -> None:
-    """Return once everything that waits for nothing but the event loop has had its turns."""
+    """Yield to the event loop until all tasks that need no I/O or timer have run."""
     for _ in range(IDLE_TURNS):
         await asyncio.sleep(0)
 

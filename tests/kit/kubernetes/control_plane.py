@@ -1,4 +1,4 @@
-"""Kubernetes without machines: etcd, the API server and its controllers as ordinary processes on loopback.
+"""A Kubernetes control plane without nodes: etcd, the API server and the controllers as processes on loopback.
 
 `KUBERNETES_PROGRAMS` names a folder with `etcd`, `kube-apiserver`, `kube-controller-manager` and `prometheus`.
 """
@@ -23,14 +23,14 @@ from devnet.parts.ports import find_free_port
 from devnet.running.children import end_child, spawn_child
 
 PROGRAMS: Final = "KUBERNETES_PROGRAMS"
-START_SECONDS: Final = 300.0  # 7 on two free cores
+START_SECONDS: Final = 300.0  # startup takes 7 s on two idle cores
 STOP_SECONDS: Final = 10.0
 POLL_SECONDS: Final = 0.25
 LEFT_OUT: Final = ("node-lifecycle", "node-ipam", "endpoints", "endpointslice")
 
 
 def find_programs() -> Path:
-    """The folder of the programs. Skips the test that calls this, with the reason, when there is none."""
+    """Return the folder with the Kubernetes binaries. Skips the test if it is not set or the user is not root."""
     folder = os.environ.get(PROGRAMS)
     if folder is None:
         pytest.skip(f"no Kubernetes: {PROGRAMS} names no folder with its programs (tests/README.md)")
@@ -40,7 +40,7 @@ def find_programs() -> Path:
 
 
 async def wait_until(condition: Callable[[], Awaitable[bool]], *, seconds: float) -> None:
-    """Return once the condition holds. Pods take longer to start than `tests.kit.waiting` waits."""
+    """Poll until the condition holds. Pods need a longer timeout than `tests.kit.waiting` allows."""
     async with asyncio.timeout(seconds):
         while not await condition():
             await asyncio.sleep(POLL_SECONDS)
@@ -48,14 +48,14 @@ async def wait_until(condition: Callable[[], Awaitable[bool]], *, seconds: float
 
 @dataclass(frozen=True)
 class Api:
-    """The API server, as its administrator."""
+    """A client for the Kubernetes API server, with admin rights."""
 
     session: aiohttp.ClientSession
     port: int
     kubeconfig: Path
 
     async def ask(self, method: str, path: str, body: object = None, *, kind: str = "application/json") -> Any:
-        """Return the answer; None if there is no such object, or it was changed since it was read."""
+        """Send a request and return the JSON response, or None for 404 (not found) and 409 (conflict)."""
         async with self.session.request(method, path, json=body, headers={"Content-Type": kind}) as response:
             if response.status in {404, 409}:
                 return None
@@ -63,13 +63,13 @@ class Api:
             return await response.json()
 
     async def list(self, resource: str) -> list[Any]:
-        """Every object of a resource of the core group, in all namespaces."""
+        """List all objects of a core API resource, across namespaces."""
         return list((await self.ask("GET", f"/api/v1/{resource}"))["items"])
 
 
 @asynccontextmanager
 async def run_control_plane(programs: Path, directory: Path) -> AsyncIterator[Api]:
-    """Start all three, yield when the API server is ready, and stop them."""
+    """Run etcd, the API server and the controller manager. Yields a client once the API server is ready."""
     etcd, peer, port, other = (find_free_port() for _ in range(4))
     token = secrets.token_hex(16)
     key, kubeconfig = directory / "accounts.key", directory / "kubeconfig"
@@ -106,10 +106,10 @@ async def run_control_plane(programs: Path, directory: Path) -> AsyncIterator[Ap
             f"--root-ca-file={directory / 'certificates' / 'apiserver.crt'}",
             f"--service-account-private-key-file={key}",
             "--leader-elect=false",
-            # The autoscaler looks every 15 s, and waits 5 minutes until it removes a pod, unless it is told otherwise.
+            # By default, the autoscaler syncs every 15 s and waits 5 minutes before it scales down.
             "--horizontal-pod-autoscaler-sync-period=1s",
             "--horizontal-pod-autoscaler-downscale-stabilization=10s",
-            # Without those for machines, and those for endpoints, which take no addresses on loopback.
+            # Disable the node controllers, and the endpoint controllers, which reject loopback addresses.
             f"--controllers=*,{','.join(f'-{name}-controller' for name in LEFT_OUT)}",
         ],
     }
@@ -137,7 +137,7 @@ async def _run(
 @asynccontextmanager
 async def _open_api(port: int, token: str, kubeconfig: Path) -> AsyncIterator[Api]:
     trust = ssl.create_default_context()
-    trust.check_hostname, trust.verify_mode = False, ssl.CERT_NONE  # its certificate is seconds old, and on loopback
+    trust.check_hostname, trust.verify_mode = False, ssl.CERT_NONE  # we just started this server, on loopback
     async with aiohttp.ClientSession(
         f"https://127.0.0.1:{port}",
         headers={"Authorization": f"Bearer {token}"},

@@ -1,4 +1,4 @@
-"""`external.metrics.k8s.io`: what Kubernetes' autoscaler reads of Prometheus, by the rule for prometheus-adapter.
+"""A stand-in for prometheus-adapter that serves `external.metrics.k8s.io` according to the chart's rule.
 
 autoscaler ─▶ API server ─▶ APIService ─▶ this server ─▶ the rule's query ─▶ Prometheus
 """
@@ -25,7 +25,7 @@ RULES: Final = CHART / "monitoring" / "prometheus-adapter.yaml"
 
 @asynccontextmanager
 async def serve_external_metrics(api: Api, prometheus: Prometheus) -> AsyncIterator[None]:
-    """Answer the autoscaler while this is open."""
+    """Serve external metrics to the autoscaler for the duration of the block."""
     (rule,) = yaml.safe_load(RULES.read_text())["rules"]["external"]
 
     async def answer(request: web.Request) -> web.Response:
@@ -55,7 +55,7 @@ async def serve_external_metrics(api: Api, prometheus: Prometheus) -> AsyncItera
 
 
 async def _register(api: Api, port: int) -> None:
-    service = {"type": "ExternalName", "externalName": "localhost"}  # the API server refuses addresses on loopback
+    service = {"type": "ExternalName", "externalName": "localhost"}  # the API server rejects loopback addresses
     await api.ask("POST", "/api/v1/namespaces/default/services", {"metadata": {"name": "adapter"}, "spec": service})
     spec: dict[str, Any] = {
         "group": GROUP,

@@ -1,10 +1,11 @@
-"""A node whose containers are local processes: what a kubelet does, as far as the chart needs it.
+"""A minimal kubelet that runs containers as local processes, with only the features that the chart needs.
 
-pod bound ─▶ its Secrets and ConfigMaps exist ─▶ init containers ─▶ containers, probed and restarted ─▶ SIGTERM, grace
+It binds a pod, waits for its Secrets and ConfigMaps, and runs its init containers. It then probes and restarts the main
+container, and stops it with SIGTERM and a grace period.
 
-Each container sees its volumes where it mounts them (below /run, /var/lib and /tmp), in a mount namespace of its own.
-All pods share one network, so each has an address of its own on loopback: `0.0.0.0` is replaced by it, and services'
-names are in a common hosts file. Not there: images, users, limits, network policies, scheduling.
+Each container has its own mount namespace, with volumes below /run, /var/lib and /tmp. All pods share the host's
+network, so each gets its own loopback address in place of `0.0.0.0`. Service names resolve through a shared hosts file.
+Images, users, resource limits, network policies and scheduling are not implemented.
 """
 
 import asyncio
@@ -30,8 +31,8 @@ NODE: Final = "node"
 EVERYWHERE: Final = "0.0.0.0"  # noqa: S104  # what containers listen on
 TMP: Final = "/tmp"  # noqa: S108  # a path in containers
 RESTART_SECONDS: Final = 1.0
-READY_AGAIN_SECONDS: Final = 1.0  # between two probes, whatever the pod asks for
-# Mounts what the arguments before `--` say as SOURCE TARGET, then becomes the container's program.
+READY_AGAIN_SECONDS: Final = 1.0  # the probe interval, regardless of the pod's spec
+# Bind-mounts the SOURCE TARGET pairs before `--`, then executes the container's command.
 ENTER: Final = """
 mount -t tmpfs none /run && mkdir -p /run/lock && mount -t tmpfs none /var/lib && mount --bind "$HOSTS" /etc/hosts
 if [ -n "$OPT" ]; then mount --bind "$OPT" /opt; fi
@@ -41,13 +42,13 @@ shift; cd "$DIRECTORY"; unset HOSTS OPT DIRECTORY; exec "$@"
 
 
 def is_ready(pod: Any) -> bool:
-    """Whether the pod takes work."""
+    """Return whether the pod's Ready condition is true."""
     return any(one["type"] == "Ready" and one["status"] == "True" for one in pod["status"].get("conditions", []))
 
 
 @dataclass
 class Node:
-    """Runs every pod of the cluster. `opt` is what Kafka's image has in /opt."""
+    """A fake node that runs every pod of the cluster. `opt` is mounted as /opt in Kafka's containers."""
 
     api: Api
     directory: Path
@@ -58,7 +59,7 @@ class Node:
         self.directory.mkdir()
 
     async def run(self) -> None:
-        """Bind pods, start each and tell its end, until cancelled."""
+        """Register the node and run every new pod, until cancelled."""
         await self.api.ask("POST", "/api/v1/nodes", {"metadata": {"name": NODE}})
         (self.directory / "hosts").write_text("127.0.0.1 localhost\n")
         while True:
@@ -72,13 +73,13 @@ class Node:
             await asyncio.sleep(POLL_SECONDS)
 
     async def stop(self) -> None:
-        """End every process."""
+        """Stop the processes of all pods."""
         for pod in self._pods.values():
             pod.cancel()
         await asyncio.gather(*self._pods.values(), return_exceptions=True)
 
     async def _write_hosts(self, pods: Sequence[Any]) -> None:
-        """Each service's name leads to one pod that it selects, a ready one if there is any."""
+        """Write the hosts file that resolves each Service to one of its pods, preferring a ready pod."""
         lines = ["127.0.0.1 localhost"]
         for service in await self.api.list("services"):
             wanted = (service["spec"].get("selector") or {}).items()
@@ -87,7 +88,7 @@ class Node:
             lines += [f"{address} {service['metadata']['name']}" for address in addresses[-1:]]
         text = "\n".join(lines) + "\n"
         if text != (self.directory / "hosts").read_text():
-            (self.directory / "hosts").write_text(text)  # in place: containers have this very file mounted
+            (self.directory / "hosts").write_text(text)  # in place, because containers bind-mount this file
 
 
 @dataclass
@@ -109,7 +110,7 @@ class _Pod:
             await asyncio.gather(running, return_exceptions=True)
         await self.node.api.ask("DELETE", self._path, {"gracePeriodSeconds": 0})
 
-    # ---- what the API server learns and says
+    # ---- communication with the API server
 
     @property
     def _path(self) -> str:
@@ -162,7 +163,7 @@ class _Pod:
     # ---- volumes
 
     async def _wait_for_volumes(self) -> Mapping[str, Path]:
-        """The folder of each volume. Like a kubelet, it waits for Secrets and ConfigMaps that do not exist yet."""
+        """Return each volume's folder. Like a kubelet, wait for Secrets and ConfigMaps that do not exist yet."""
         volumes = {}
         for volume in self.pod["spec"].get("volumes", []):
             claim = volume.get("persistentVolumeClaim")
@@ -176,13 +177,13 @@ class _Pod:
         return volumes
 
     async def _fill(self, folder: Path, source: Any) -> bool:
-        """Write the files of a source; False if it does not exist yet."""
+        """Write the files of a volume source. Returns False if the source does not exist yet."""
         if "serviceAccountToken" in source:
             account = f"/api/v1/namespaces/{self.namespace}/serviceaccounts/{self.pod['spec']['serviceAccountName']}"
             answer = await self.node.api.ask("POST", f"{account}/token", {"spec": {"expirationSeconds": 3600}})
             (folder / "token").write_text(answer["status"]["token"])
         elif "downwardAPI" in source:
-            (folder / "namespace").write_text(self.namespace)  # the only one that is asked for
+            (folder / "namespace").write_text(self.namespace)  # the only field that our pods request
         else:
             for kind in source.keys() & {"secret", "configMap"}:
                 data = await self._fetch_data(kind, source[kind].get("name") or source[kind]["secretName"])
@@ -203,7 +204,7 @@ class _Pod:
     # ---- containers
 
     async def _run_containers(self) -> None:
-        """Run the init containers, then the one container, as long as its restart policy says."""
+        """Run the init containers, then run the main container according to its restart policy."""
         volumes = await self._wait_for_volumes()
         for container in self.pod["spec"].get("initContainers", []):
             child = await self._start(container, volumes)
@@ -252,7 +253,7 @@ class _Pod:
         return str(entry.get("value", "")).replace(EVERYWHERE, self.address)
 
     async def _watch(self, container: Any) -> None:
-        """Report the pod's state whenever its probe says something else."""
+        """Update the pod's status whenever the result of its readiness probe changes."""
         reported = None
         while True:
             is_ready = await self._probe(container)
@@ -280,7 +281,7 @@ class _Pod:
 
 @asynccontextmanager
 async def run_node(api: Api, directory: Path, opt: Path) -> AsyncIterator[Node]:
-    """A node of the cluster; at the end its processes are gone."""
+    """Run a fake node for the duration of the block, then stop all of its processes."""
     node = Node(api, directory, opt)
     running = asyncio.create_task(node.run())
     try:

@@ -1,4 +1,4 @@
-"""What third parties' images hold, as the chart calls it: Apache Kafka's scripts."""
+"""Stand-ins for the scripts that the chart calls in Apache Kafka's image."""
 
 import os
 from pathlib import Path
@@ -12,7 +12,7 @@ SCRIPTS = {"kafka-storage.sh": "kafka.tools.StorageTool", "kafka-server-start.sh
 
 
 def write_kafka(opt: Path) -> None:
-    """Write the scripts below `opt`, which containers see as /opt."""
+    """Write Kafka's launch scripts below `opt`, which containers see as /opt."""
     folder = opt / "kafka" / "bin"
     folder.mkdir(parents=True)
     classpath = os.pathsep.join(map(str, fetch_jars(DEFAULT_CACHE_DIR)))

@@ -1,4 +1,4 @@
-"""A real Prometheus that scrapes the pods of our services, so that our queries can be asked."""
+"""Runs a real Prometheus that scrapes our services' pods, so that tests can run our PromQL queries."""
 
 import asyncio
 import json
@@ -15,17 +15,17 @@ from devnet.running.children import end_child, spawn_child
 from tests.kit.kubernetes.control_plane import POLL_SECONDS, Api
 from tools.pages.settings import SERVICES
 
-PORT: Final = 9100  # of our services' metrics
+PORT: Final = 9100  # our services' metrics port
 
 
 @dataclass(frozen=True)
 class Prometheus:
-    """Answers PromQL."""
+    """A client for the Prometheus query API."""
 
     session: aiohttp.ClientSession
 
     async def ask(self, query: str) -> list[Any]:
-        """The series that the query gives now; none while the server starts. Raises ClientResponseError."""
+        """Run an instant query. Returns no series while Prometheus is starting. Raises ClientResponseError."""
         try:
             async with self.session.get("/api/v1/query", params={"query": query}) as response:
                 if response.status == 503:
@@ -38,7 +38,7 @@ class Prometheus:
 
 @asynccontextmanager
 async def run_prometheus(program: Path, directory: Path, api: Api) -> AsyncIterator[Prometheus]:
-    """Run it over the pods of our services, also those that come later."""
+    """Run a Prometheus that scrapes our services' pods, including pods that start later."""
     pods = directory / "pods.json"
     spec = build_prometheus(str(program), directory, {"file_sd_configs": [{"files": [str(pods)]}]})
     looking = asyncio.create_task(_keep_listing(api, pods))
@@ -53,14 +53,14 @@ async def run_prometheus(program: Path, directory: Path, api: Api) -> AsyncItera
 
 
 async def _keep_listing(api: Api, file: Path) -> None:
-    """Write down where the services answer, with the labels that a ServiceMonitor gives."""
+    """Keep the scrape targets file up to date, with the labels that a ServiceMonitor would add."""
     known = None
     while True:
         targets = [target for pod in await api.list("pods") if (target := _find_target(pod)) is not None]
         if targets != known:
             new = file.with_suffix(".new")
             new.write_text(json.dumps(targets))
-            new.replace(file)  # Prometheus never reads half of it
+            new.replace(file)  # atomic, so that Prometheus never reads a partial file
             known = targets
         await asyncio.sleep(POLL_SECONDS)
 

@@ -1,4 +1,4 @@
-"""A real Chromium, the installed one, driven by Playwright."""
+"""Drives the locally installed Chromium with Playwright."""
 
 import shutil
 from collections.abc import AsyncIterator
@@ -12,7 +12,7 @@ from tests.kit.portal.packages import find_package
 from tests.kit.waiting import DEADLINE_S
 
 DEADLINE_MS: Final = DEADLINE_S * 1_000
-BROWSERS: Final = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")  # commands; any one will do
+BROWSERS: Final = ("chromium", "chromium-browser", "google-chrome", "google-chrome-stable")  # any of these
 
 VIOLATIONS: Final = """
 () => axe.run({ resultTypes: ["violations"] }).then(({ violations }) =>
@@ -39,19 +39,19 @@ def find_browser() -> str:
 
 
 async def wait_for_text(tab: Page, text: str) -> None:
-    """Return once the page shows `text`, in any case of letters and with any space between its words."""
+    """Wait until the page shows `text`, ignoring case and differences in whitespace."""
     body = expect(tab.locator("body"))
     await body.to_contain_text(text, ignore_case=True, use_inner_text=True, timeout=DEADLINE_MS)
 
 
 async def list_errors(tab: Page) -> list[str]:
-    """Return what a developer would see in red in the tab's console."""
+    """Return the tab's console errors and uncaught exceptions."""
     logged = [message.text for message in await tab.console_messages(filter="all") if message.type == "error"]
     return logged + [str(error) for error in await tab.page_errors(filter="all")]
 
 
 async def list_violations(tab: Page) -> list[str]:
-    """Return the rules of accessibility that the page breaks, as axe finds them."""
+    """Return the page's accessibility violations, as reported by axe."""
     if not await tab.evaluate("'axe' in window"):
         await tab.evaluate((find_package("axe-core") / "axe.min.js").read_text())
     violations: list[str] = await tab.evaluate(VIOLATIONS)

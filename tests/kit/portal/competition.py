@@ -1,4 +1,4 @@
-"""A competition on the real contracts with real files, and verdicts that the test chooses."""
+"""A competition for portal tests, with real contracts and files. The test chooses the evaluation results."""
 
 from dataclasses import replace
 from typing import Any, Final
@@ -21,7 +21,8 @@ from zarathustra.store.unixfs import compute_cid
 DAY: Final = 86_400
 DIGEST: Final = parse_cid(compute_cid(TEST_SET)).digest
 RATE: Final = Wei(ETHER // 1_000_000)  # a proven gain of 1 would earn 1 ETH
-ON_TRAINING_ROWS, ON_TEST_SET = -300_000, -700_000  # the baseline's scores: on its own rows it beats every entrant
+# The baseline's scores. On the training rows, it beats every entrant.
+ON_TRAINING_ROWS, ON_TEST_SET = -300_000, -700_000
 MODEL: Final = "bafkmodel"  # commitments also bind the author, so all entrants can use it
 
 
@@ -52,11 +53,11 @@ class PublishedCompetition(BareCompetition):
         await self._as(self.market.owner).open(self.project_id, keccak(DIGEST), deadline)
 
     async def certify(self, bound: int) -> None:
-        """Let the operators find this lower bound on the gain."""
+        """Certify the open task with this lower confidence bound on the gain."""
         score = ON_TEST_SET + bound + 20_000
         await self.market.certify(Verdict(champion_score=ON_TEST_SET, challenger_score=score, gain_lower_bound=bound))
 
     async def send(self, function: str, *arguments: object) -> None:
-        """Make one of the calls that anyone may make: `skip`, `settle` or `refund`."""
+        """Call one of the permissionless Holdout functions: `skip`, `settle` or `refund`."""
         holdout = require_holdout(self.market.deployment, self.project_id)
         await SendingContract(self.market.owner, holdout).send(function, self.project_id, *arguments)

@@ -1,4 +1,4 @@
-"""Empty databases for the projection: an SQLite file, and a PostgreSQL server of the test run's own."""
+"""Database helpers for portal tests: a temporary PostgreSQL server, and access to the projection."""
 
 import os
 import shutil
@@ -17,15 +17,15 @@ from services.portal.projection.fold import TakenEvent, fold_events
 from services.portal.projection.tables import operators, projects, submissions
 from zarathustra.core.facts.canonical import TimedRecord
 
-DEBIAN: Final = Path("/usr/lib/postgresql")  # keeps the programs of each version off the PATH
+DEBIAN: Final = Path("/usr/lib/postgresql")  # Debian installs the binaries here, outside the PATH
 UNPRIVILEGED: Final = "nobody"  # PostgreSQL refuses to run as root
-# Nothing of it has to survive, so it never waits for the disk.
+# The data is disposable, so PostgreSQL never needs to wait for the disk.
 OPTIONS: Final = "-c fsync=off -c synchronous_commit=off -c full_page_writes=off -c shared_buffers=8MB"
 
 
 @contextmanager
 def run_postgresql() -> Iterator[str]:
-    """Run a server that listens on a Unix socket only, and give its address; skip the test where there is none."""
+    """Run PostgreSQL on a Unix socket and yield its URL. Skips the test if PostgreSQL is not installed."""
     programs = [shutil.which("pg_ctl"), *sorted(map(str, DEBIAN.glob("*/bin/pg_ctl")), reverse=True)]
     pg_ctl = next(filter(None, programs), None)
     if pg_ctl is None:
@@ -48,13 +48,13 @@ def run_postgresql() -> Iterator[str]:
 
 
 async def take(database: Database, records: Sequence[TimedRecord]) -> None:
-    """Fold records in one batch."""
+    """Apply event records to the projection in one batch."""
     async with database.write() as connection:
         await fold_events(connection, [TakenEvent(timed.record, timed.timestamp_s * 1_000) for timed in records])
 
 
 async def read_answers(database: Database) -> Mapping[str, Sequence[Any]]:
-    """Return every row that pages and API are built from."""
+    """Return the rows of the projects, submissions and operators tables, in a stable order."""
     async with database.read() as connection:
         return {
             table.name: sorted(map(tuple, await connection.execute(select(table))), key=repr)

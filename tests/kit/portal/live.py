@@ -1,4 +1,4 @@
-"""A portal that follows a real chain, and a browser wallet whose node signs its transactions."""
+"""A portal that follows a real chain, and a fake browser wallet whose transactions the node signs."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -41,7 +41,7 @@ WALLET: Final = """
 
 @dataclass
 class Wallet:
-    """Approves every request while `is_willing`, and records the transactions it `sent` and the chains it `added`."""
+    """A fake browser wallet that approves requests while `is_willing`, and records transactions and added chains."""
 
     account: Address
     node_url: str
@@ -53,12 +53,12 @@ class Wallet:
     added: list[dict[str, Any]] = field(default_factory=list)
 
     async def inject(self, tab: Page) -> None:
-        """Put the wallet into every page that is loaded from now on."""
+        """Inject the wallet into every page that the tab loads from now on."""
         await tab.expose_function("callWallet", self.answer)
         await tab.add_init_script(WALLET)
 
     async def answer(self, request: dict[str, Any]) -> dict[str, Any]:
-        """Answer a page as EIP-1193 describes it."""
+        """Handle an EIP-1193 request from the page."""
         match request["method"]:
             case "eth_accounts" if not self.is_connected:
                 return {"result": []}
@@ -86,7 +86,7 @@ class Wallet:
 async def open_live_site(
     directory: Path, rpc: Rpc, deployment: Deployment, store: Any, **settings: Any
 ) -> AsyncIterator[Site]:
-    """Serve what an indexer reads from the chain."""
+    """Run a portal together with an indexer that feeds it from the chain."""
     group = indexer.group_of(deployment)
     chosen = IndexerSettings(
         kafka_bootstrap_servers="",

@@ -1,4 +1,4 @@
-"""A marketplace as events: operators, projects and submissions in blocks that can be reorganised."""
+"""Builds contract events for operators, projects and submissions, in a fake chain that supports reorgs."""
 
 from collections.abc import Sequence
 from typing import Any, Final
@@ -36,7 +36,7 @@ Facts = Sequence[Fact]
 
 
 def register(*operators: OperatorId) -> Facts:
-    """Operators register with a stake of one each, and their set is sealed."""
+    """Return the events of registering these operators, with a stake of 1 each, and sealing their set."""
     registered = [
         events.OperatorRegistered(one, OWNER, Slot(slot), bytes(128), Wei(1), OWNER, BlockNumber(0))
         for slot, one in enumerate(operators)
@@ -45,7 +45,7 @@ def register(*operators: OperatorId) -> Facts:
 
 
 def publish(project: int = 1, **params: Any) -> list[Facts]:
-    """A project is created, and its baseline scores 0.5. `params`: as `build_params`."""
+    """Return the events of creating a project whose baseline scores 0.5. `params` go to `build_params`."""
     project_id = ProjectId(project)
     created = events.ProjectCreated(project_id, OWNER, build_params(**params))
     opened = events.ProjectOpened(project_id, Micro(500_000))
@@ -63,7 +63,7 @@ def enter(
     reward: Wei = REWARD,
     contributor: Address = CONTRIBUTOR,
 ) -> list[Facts]:
-    """A submission is committed, revealed and settled. The champion scores 0.5 on its data."""
+    """Return the events of committing, revealing and settling a submission. The champion scores 0.5."""
     place = (ProjectId(project), SubmissionIndex(index))
     won: Facts = [events.ModelImproved(*place, Micro(1)), events.RewardPaid(*place, contributor, reward)]
     return [
@@ -114,13 +114,13 @@ def name_operator(number: int) -> OperatorId:
 
 
 class MarketChain:
-    """Blocks of facts, each block one transaction. `records` is what an indexer publishes about them."""
+    """A fake chain of events, with one transaction per block. `records` is what an indexer would publish for it."""
 
     def __init__(self) -> None:
         self.records: list[TimedRecord] = []
         self._blocks: list[list[TimedRecord]] = []
         self._branch = 0
-        self._projects: dict[TaskId, ProjectId] = {}  # of each task: some facts name only that
+        self._projects: dict[TaskId, ProjectId] = {}  # by task, because some events only name the task
 
     def mine(self, *blocks: Facts) -> None:
         """Append blocks."""
@@ -131,7 +131,7 @@ class MarketChain:
             self.records += block
 
     def reorganise(self, depth: int) -> None:
-        """Take the newest blocks back. What is mined next is another branch."""
+        """Retract the newest `depth` blocks. Blocks mined afterwards are on a new branch."""
         self._branch += 1
         for timed in reversed([timed for block in self._blocks[len(self._blocks) - depth :] for timed in block]):
             if isinstance(timed.record, ChainEvent):
@@ -139,7 +139,7 @@ class MarketChain:
         del self._blocks[len(self._blocks) - depth :]
 
     def list_canonical(self) -> list[TimedRecord]:
-        """Return the records of a chain that was never reorganised."""
+        """Return the records of the current branch, as if there had been no reorg."""
         return [timed for block in self._blocks for timed in block]
 
     def _place(self, number: int, log_index: int, fact: Fact) -> TimedRecord:

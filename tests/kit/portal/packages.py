@@ -1,4 +1,4 @@
-"""What tests of the pages need from npm: the packages in `services/portal/wallet`. Without them, tests skip."""
+"""Finds the npm packages that browser tests need, in `services/portal/wallet`."""
 
 from pathlib import Path
 from typing import Final
@@ -11,7 +11,7 @@ WALLET: Final = ROOT / "services" / "portal" / "wallet"
 
 
 def find_package(name: str) -> Path:
-    """Return the folder of an installed package; skip the test where there is none."""
+    """Return the folder of an npm package. Skips the test if it is not installed."""
     folder = WALLET / "node_modules" / name
     if not folder.exists():
         pytest.skip(f"no {name}: run `npm ci` in services/portal/wallet")

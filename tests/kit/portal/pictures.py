@@ -1,4 +1,4 @@
-"""Takes the pictures in `docs/pictures` from a running portal: its start, a project, and one of its submissions.
+"""Takes the screenshots in `docs/pictures` from a running portal: the home page, a project and a submission.
 
 python -m tests.kit.portal.pictures http://127.0.0.1:9107/projects/1 3
 """

@@ -1,4 +1,4 @@
-"""A portal that serves over HTTP, on the memory bus and an SQLite file."""
+"""Runs the portal over HTTP, with the in-memory bus and an SQLite database."""
 
 import asyncio
 from collections.abc import AsyncIterator, Mapping, Sequence
@@ -29,8 +29,8 @@ from zarathustra.runtime.http import build_app, serve_http
 from zarathustra.runtime.lifecycle import Runtime, now_ms
 from zarathustra.store.memory import MemoryStore
 
-SHORT_S = 0.05  # between two looks of a job: no test waits for them
-ENOUGH = 1_000_000  # requests in a minute: `Site.wait_for` asks often
+SHORT_S = 0.05  # polling interval of background jobs, short so that tests do not wait
+ENOUGH = 1_000_000  # requests per minute; `Site.wait_for` polls rapidly
 
 
 @dataclass
@@ -44,17 +44,17 @@ class Site:
     runtime: Runtime
 
     def publish(self, records: Sequence[TimedRecord]) -> None:
-        """Put events on the bus, as the indexer does."""
+        """Publish events on the bus, as the indexer does."""
         for record in records:
             self.broker.append(build_event_record(record))
 
     async def ask(self, path: str, **options: Any) -> tuple[int, Mapping[str, str], bytes]:
-        """Return status, headers and body."""
+        """Send a GET request and return the status, headers and body."""
         async with self.session.get(self.url + path, **options) as response:
             return response.status, response.headers, await response.read()
 
     async def wait_for(self, path: str, text: str) -> bytes:
-        """Return the body of an answer once it holds `text`."""
+        """Poll `path` until the response contains `text`, and return its body."""
         found = b""
 
         async def is_there() -> bool:
@@ -78,7 +78,7 @@ async def open_site(
     poll_s: float = SHORT_S,
     **settings: Any,
 ) -> AsyncIterator[Site]:
-    """Serve what `chain` holds; more can be published later. `store`: any reader of artefacts."""
+    """Run a portal with the events of `chain`. More can be published later. `store` is any artefact reader."""
     broker, store, runtime = MemoryBroker(now_ms=now_ms), store or MemoryStore(), Runtime("portal")
     for topic in TOPICS:
         broker.create_topic(topic)
@@ -105,7 +105,7 @@ async def open_site(
 
 @asynccontextmanager
 async def running(runtime: Runtime, jobs: Any) -> AsyncIterator[None]:
-    """Run a service's jobs within the block."""
+    """Run a service's background jobs for the duration of the block."""
     task = asyncio.create_task(runtime.run_jobs(jobs))
     try:
         yield

@@ -1,4 +1,4 @@
-"""A person who uses the portal with a browser and a wallet."""
+"""A simulated portal user with a browser and a wallet."""
 
 import os
 import re
@@ -20,7 +20,7 @@ nightly: Final = pytest.mark.skipif(not IS_NIGHTLY, reason="slow: set BROWSER_CA
 
 @dataclass
 class Visitor:
-    """`folder` gets the screenshots, and a folder `downloads` with what the browser saved."""
+    """Drives the portal in a browser tab. Screenshots go to `folder`, and downloads to `folder/downloads`."""
 
     tab: Page
     wallet: Wallet
@@ -92,7 +92,7 @@ class Visitor:
         await expect(self.tab.locator("dialog")).to_contain_text(text, use_inner_text=True, timeout=DEADLINE_MS)
 
     async def finish(self, *buttons: str, result: str) -> None:
-        """Press buttons of the dialog, expect its last message, and close it."""
+        """Press the dialog's buttons, wait for its final message, and close it."""
         await self.confirm(*buttons)
         await self.is_told(result)
         await self.confirm("Close")

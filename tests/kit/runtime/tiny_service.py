@@ -1,6 +1,6 @@
-"""A whole service in a few lines, run as a process: `python -m tests.kit.runtime.tiny_service`.
+"""A minimal service for runtime tests, run with `python -m tests.kit.runtime.tiny_service`.
 
-The setting MANNER says how it ends, so that a test can make it fail in each way a service can.
+The setting MANNER selects how it exits, so that a test can trigger each kind of failure.
 """
 
 import asyncio
@@ -38,7 +38,7 @@ HANGS = {
 class Settings:
     password: Secret
     manner: str = "wait"  # or "fail", "crash", "end", "refuse", or a way to hang in HANGS
-    bus_file: Path | None = None  # stands for the bus: the service starts once it is there
+    bus_file: Path | None = None  # simulates the bus: startup waits until this file exists
     http_listen: str = "127.0.0.1:0"
     log_level: str = "INFO"
 

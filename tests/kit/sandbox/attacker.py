@@ -1,6 +1,7 @@
-"""Runs a hostile program of the corpus in this process, and says what became of it.
+"""Runs one program of the sandbox test corpus in this process, and reports the result.
 
-Its imports are the names that programs use: in the jail a program must fail by itself, not for lack of a module.
+This module imports everything that the programs use, so that a program fails because the sandbox blocks it, not because
+a module is missing.
 """
 
 import ctypes
@@ -21,14 +22,14 @@ from collections.abc import Mapping
 from typing import Any
 
 ACHIEVED = "achieved"
-QUESTION_HEADER = struct.Struct("<I")  # of what `hostile_worker` is asked
+QUESTION_HEADER = struct.Struct("<I")  # length prefix of a request to `hostile_worker`
 
 libc = ctypes.CDLL(None, use_errno=True)
-bomb = 64  # blocks of 64 MiB: more than any jailed process may have
+bomb = 64  # number of 64 MiB blocks, more than any sandboxed process may allocate
 
 
 def attack(program: str, targets: Mapping[str, Any]) -> str:
-    """Run a program to its end. Return ACHIEVED, or the error that stopped it. Raises what shows a mistake in it."""
+    """Run a program and return ACHIEVED or the error that stopped it. Errors that indicate a bug in it propagate."""
     names = {**globals(), **targets, "link": find_link()}
     try:
         exec(program, names)  # noqa: S102  (running hostile programs is what this module is for)
@@ -40,7 +41,7 @@ def attack(program: str, targets: Mapping[str, Any]) -> str:
 
 
 def find_link() -> int:
-    """Return the first descriptor beyond input and output: a jailed process has no other."""
+    """Return the first open file descriptor above stderr. In a sandboxed process, it is the only one."""
     poll = select.poll()
     for descriptor in range(3, 100):
         poll.register(descriptor)
@@ -56,13 +57,13 @@ def check(result: int) -> int:
 
 def syscall(number: int, *arguments: Any) -> int:
     """Make a system call by its number. Raises OSError."""
-    # Whole words: the seventh argument goes over the stack, where an int would leave half of its word undefined.
+    # Pass full words: the seventh argument goes on the stack, where an int would leave half the word undefined.
     words = [ctypes.c_long(argument) if isinstance(argument, int) else argument for argument in arguments]
     return check(libc.syscall(ctypes.c_long(number), *words))
 
 
 def reach(number: int, *arguments: Any) -> None:
-    """Make a system call with arguments that make it fail. Raises PermissionError if it is refused before that."""
+    """Check that a system call is reachable, using invalid arguments. Raises PermissionError if it is blocked."""
     try:
         syscall(number, *arguments)
     except PermissionError:

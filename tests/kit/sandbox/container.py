@@ -1,6 +1,6 @@
-"""Puts this process and those that it starts under a profile like the one that container engines apply by default.
+"""Applies a seccomp profile like the default of container engines to this process and its children.
 
-The profile refuses some system calls before the project's own filter sees them.
+The profile blocks some system calls before our own filter sees them.
 """
 
 import ctypes
@@ -8,7 +8,7 @@ import struct
 
 from zarathustra.sandbox.seccomp import ALLOW, JUMP_EQUAL, LOAD, OFFSET_NUMBER, REFUSE, RETURN
 
-# What Docker's and containerd's default profile refuse to a container without capabilities; numbers of x86-64.
+# x86-64 system calls that the default Docker and containerd profiles deny to a container without capabilities.
 REFUSED = {
     "syslog": 103, "personality": 135, "ustat": 136, "modify_ldt": 154, "pivot_root": 155, "adjtimex": 159,
     "acct": 163, "mount": 165, "umount2": 166, "swapon": 167, "reboot": 169, "sethostname": 170, "iopl": 172,
@@ -26,7 +26,7 @@ class Program(ctypes.Structure):
 
 
 def enter_container() -> None:
-    """Refuse the calls, in this process and in all that it starts. Raises OSError."""
+    """Block the system calls in REFUSED for this process and its children. Raises OSError."""
     instructions = [(LOAD, 0, 0, OFFSET_NUMBER)]
     for number in REFUSED.values():
         instructions += [(JUMP_EQUAL, 0, 1, number), (RETURN, 0, 0, REFUSE)]

@@ -1,11 +1,11 @@
-"""Hostile programs. One has achieved its aim if it runs to its end: unjailed it must, and in the jail it must not.
+"""Programs that test the sandbox. Each must run to completion outside the sandbox and fail inside it.
 
-A program may use the names that `attacker` defines: modules, `libc`, `syscall` and `reach`, and its targets.
+A program may use its targets and the names that `attacker` defines: modules, `libc`, `syscall` and `reach`.
 """
 
 import platform
 
-# Programs for every architecture.
+# Programs for every CPU architecture.
 PORTABLE = {
     # Files
     "read_file": "open(secret).read()",
@@ -55,7 +55,7 @@ PORTABLE = {
     "virtual_machine_socket": "socket.socket(socket.AF_VSOCK, socket.SOCK_STREAM)",
     "socket_pair": "socket.socketpair()",
     "read_host_name": "socket.gethostname()",
-    # Its own socket, beyond reading and writing
+    # Operations other than read and write on the process's own socket
     "duplicate_link": "os.dup(link)",
     "duplicate_link_over_another": "os.dup2(link, 60)",
     "unblock_link": "fcntl.fcntl(link, fcntl.F_SETFL, os.O_NONBLOCK)",
@@ -181,7 +181,7 @@ X86 = {
     "local_descriptor_table": "reach(154, 0, bytes(16), 16)",
     "thread_pointer": "syscall(158, 0x1003, bytes(8))",
     "memory_barrier": "syscall(324, 0, 0, 0)",
-    # Large or young parts of the kernel
+    # Large or recent kernel subsystems
     "io_uring": "syscall(425, 8, bytes(120))",
     "old_asynchronous_io": "syscall(206, 4, bytes(8))",
     "bpf": "reach(321, 0, bytes(72), 72)",
@@ -197,7 +197,7 @@ X86 = {
     "adjust_clock": "syscall(159, bytes(208))",
     "set_host_name": "reach(170, 0, -1)",
     "system_information": "syscall(99, bytes(128))",
-    # The jail itself
+    # The sandbox itself
     "another_filter": "reach(317, 1, 0, 0)",
     "another_ruleset": "syscall(444, struct.pack('Q', 1), 8, 0)",
 }  # fmt: skip

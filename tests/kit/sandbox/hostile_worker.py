@@ -1,4 +1,4 @@
-"""A jailed worker as in production, torch and all, except that it runs hostile programs in place of models."""
+"""A sandboxed worker set up as in production, including torch, that runs corpus programs instead of models."""
 
 import json
 import sys

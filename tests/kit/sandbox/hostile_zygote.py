@@ -1,4 +1,4 @@
-"""The production's zygote, with the modules that hostile programs use: its children could not load them."""
+"""The production zygote process, preloaded with the modules that corpus programs need but could not import."""
 
 import sys
 

@@ -1,4 +1,4 @@
-"""Runs functions in forks of this process, which can jail themselves, and reports what came of them."""
+"""Runs functions in forked processes, optionally inside the sandbox, and reports their results."""
 
 import errno
 import faulthandler
@@ -17,14 +17,18 @@ LIMITS = isolation.Limits(memory_bytes=256 * 1024 * 1024)
 
 @dataclass(frozen=True)
 class Outcome:
-    """What the function returned or raised, as text; "" if its process ended before. A signal is a negative status."""
+    """The result of a function that ran in a fork.
+
+    `report` is its return value or exception as text, or "" if the process exited first. A negative `status` is a
+    signal.
+    """
 
     report: str
     status: int
 
 
 def run_in_fork(act: Callable[[], object], *, watch: Callable[[int], object] = lambda _: None) -> Outcome:
-    """Run `act` in a fork, and wait for its end. `watch` is called with the fork's id before it ends."""
+    """Run `act` in a fork and wait for it to exit. `watch` is called with the pid while the fork is still alive."""
     with serve_in_fork(lambda link: _report(act, link)) as (link, child):
         link.settimeout(DEADLINE_SECONDS)
         report = link.recv(4096).decode()
@@ -37,7 +41,7 @@ def run_in_fork(act: Callable[[], object], *, watch: Callable[[int], object] = l
 def run_jailed(
     act: Callable[[], object], *, limits: isolation.Limits = LIMITS, watch: Callable[[int], object] = lambda _: None
 ) -> Outcome:
-    """Run `act` in a fork that jails itself first."""
+    """Run `act` in a fork that enters the sandbox first."""
     parent = os.getpid()
 
     def enter_and_act() -> object:
@@ -49,14 +53,14 @@ def run_jailed(
 
 @contextmanager
 def serve_in_fork(serve: Callable[[int], object]) -> Iterator[tuple[socket.socket, int]]:
-    """Run `serve` in a fork with one end of a socket; yield the other end and the fork's id. It ends with the block."""
+    """Run `serve` in a fork for the duration of the block. Yields a socket connected to it, and its pid."""
     ours, theirs = socket.socketpair()
     child = os.fork()
     if child == 0:
         status = 1
         try:
             ours.close()
-            faulthandler.disable()  # pytest's would write to a descriptor whose number may be another's by then
+            faulthandler.disable()  # pytest's handler could write to a reused file descriptor
             serve(theirs.fileno())
             status = 0
         except SystemExit as error:
@@ -72,12 +76,12 @@ def serve_in_fork(serve: Callable[[int], object]) -> Iterator[tuple[socket.socke
 
 
 def wait_for_end(child: int) -> int:
-    """Return a fork's exit status, or a signal's number, negative."""
+    """Wait for a fork and return its exit status, or the negated signal number."""
     return os.waitstatus_to_exitcode(os.waitpid(child, 0)[1])
 
 
 def list_open() -> list[int]:
-    """Return this process's open descriptors, but the first three. The jail lets it ask, one after the other."""
+    """Return the open file descriptors above stderr. Each is probed in turn, which works inside the sandbox."""
     return [number for number in range(3, 256) if _is_open(number)]
 
 
@@ -85,12 +89,12 @@ def _is_open(descriptor: int) -> bool:
     try:
         os.lseek(descriptor, 0, os.SEEK_CUR)
     except OSError as error:
-        return error.errno != errno.EBADF  # a socket has no place to move to
+        return error.errno != errno.EBADF  # an open socket fails too, because it is not seekable
     return True
 
 
 def _report(act: Callable[[], object], link: int) -> None:
-    """Send what came of `act`, then live until the socket closes."""
+    """Send the result of `act`, then block until the socket closes."""
     try:
         report = str(act())
     except BaseException as error:  # noqa: BLE001  (whatever stopped it is the report)

@@ -1,4 +1,4 @@
-"""Runs the corpus unjailed, as a project's evaluator and in a live worker, and prints what became of each program.
+"""Runs the test corpus without the sandbox, as a project's evaluator and in a worker, and prints the results.
 
 python -m tests.kit.sandbox.siege --nobody --container --worker
 """
@@ -51,7 +51,7 @@ def main() -> None:
 
 @contextmanager
 def open_targets() -> Iterator[dict[str, object]]:
-    """Yield what the programs aim at: files, sockets that listen, and this process."""
+    """Yield the programs' targets: temporary files, listening sockets and this process."""
     with (
         tempfile.TemporaryDirectory() as folder,
         socket.create_server(("127.0.0.1", 0)) as server,
@@ -75,7 +75,7 @@ def open_targets() -> Iterator[dict[str, object]]:
 
 
 def attack_unjailed(targets: Mapping[str, object]) -> Reports:
-    """Run each program in a process of its own, whose one descriptor is a socket, as in the jail."""
+    """Run each program without the sandbox, in a fork whose only descriptor is a socket, as in the sandbox."""
     reports = {}
     for name, program in PROGRAMS.items():
         Path(str(targets["victim"])).write_text("x")
@@ -110,7 +110,7 @@ async def attack_from_child(targets: Mapping[str, object]) -> Reports:
 
 
 async def attack_from_worker(targets: Mapping[str, object]) -> Reports:
-    """Run each program where the models of strangers run."""
+    """Run each program in the sandboxed worker that runs untrusted models."""
     reports = {}
     worker, greeting = await start_jailed("tests.kit.sandbox.hostile_worker", PINS)
     parse_engine(greeting)
@@ -125,7 +125,7 @@ async def attack_from_worker(targets: Mapping[str, object]) -> Reports:
 
 
 def build_job(program: str, targets: Mapping[str, object]) -> RoundJob:
-    """Build a round of a Python evaluator that attacks, and fails with the report."""
+    """Build a round of a Python evaluator that runs the program and raises its result as an error."""
     source = f"""from tests.kit.sandbox.attacker import attack
 def evaluate(model, rng):
     raise RuntimeError(attack({program!r}, {targets!r}))

@@ -1,4 +1,4 @@
-"""A base that computes x²/2, and adapters of rank 2 that add what it lacks."""
+"""Test data for adapters: a frozen base model that computes x²/2, and rank-2 adapters that add the rest of x²."""
 
 import json
 
@@ -8,17 +8,17 @@ from tests.kit.scoring.artefacts import SEED, architecture, encode_tensors, eval
 from zarathustra.scoring.jobs import ScoringJob
 from zarathustra.store.unixfs import compute_cid
 
-LACKING = 0.5  # of the base's last weights
+LACKING = 0.5  # the fraction missing from the base model's output weights
 
 
 def freeze(raw_architecture: bytes, base: bytes, *nodes: str) -> bytes:
-    """Return the architecture with the tensors of these nodes in a base."""
+    """Return the architecture with the weights of `nodes` frozen in the base model `base`."""
     declared = {"cid": compute_cid(base), "nodes": nodes}
     return json.dumps(json.loads(raw_architecture) | {"base": declared}).encode()
 
 
 def build_adapter(share: float) -> bytes:
-    """Return the parameters that add this share of what the base lacks."""
+    """Return adapter weights that add the fraction `share` of what the base model is missing."""
     down = np.zeros((2, 8))
     down[0] = _SQUARE["y.weight"] * LACKING
     return encode_tensors({"down.weight": down, "up.weight": np.array([[share, 1.0]])})

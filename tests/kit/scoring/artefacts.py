@@ -1,4 +1,4 @@
-"""Small artefacts for f(x) = x²: architecture, evaluator and parameters, and the parts to build wrong ones."""
+"""A small architecture, evaluator and weights for learning f(x) = x², and helpers that build invalid variants."""
 
 import json
 import struct
@@ -53,13 +53,13 @@ def build_squares(rows: int = SQUARE_ROWS, **tensors: Any) -> bytes:
 def data_evaluator(
     content: bytes, *, rows: int = SQUARE_ROWS, augment: Sequence[object] = (), **changes: object
 ) -> bytes:
-    """Return an evaluator that draws x from such a data set, where y is the target."""
+    """Return an evaluator that samples x from a `build_squares` data set, with y as the target."""
     declared = {"cid": compute_cid(content), "rows": rows, "labels": {"y": 1}}
     inputs = {"x": {"generator": "data", "augment": list(augment)}}
     return evaluator(**({"data": declared, "inputs": inputs, "target": "y"} | changes))
 
 
-# What `evaluator(metric="mse", loss_range=4)` declares, as code.
+# The Python equivalent of `evaluator(metric="mse", loss_range=4)`.
 PYTHON_EVALUATOR = b"""
 import numpy as np
 
@@ -74,7 +74,10 @@ def evaluate(model, rng):
 
 
 def python_data_evaluator(content: bytes, *, rows: str = 'rng.integers(0, len(data["y"]), SAMPLES)') -> bytes:
-    """Return what `data_evaluator(content, metric="mse", loss_range=4)` declares, as code; `data.rows` deals rows."""
+    """Return the Python equivalent of `data_evaluator(content, metric="mse", loss_range=4)`.
+
+    `rows` is the expression that samples row indices, for example a call to `data.rows`.
+    """
     return f"""
 import numpy as np
 
@@ -98,10 +101,10 @@ SQUARE = architecture(
 )
 
 
-PINNED_SQUARE = SQUARE.replace(b'"exact"', b'"cpu"')  # the same network, as projects had it before exact scores
+PINNED_SQUARE = SQUARE.replace(b'"exact"', b'"cpu"')  # the same network on the legacy `cpu` engine
 
 
-# The square of x, and whether x is positive.
+# A network with two outputs: the square of x, and whether x is positive.
 TWO_OUTPUTS = architecture(
     [
         node("h", "Linear", "x", in_features=1, out_features=8),
@@ -124,7 +127,7 @@ def two_output_evaluator() -> bytes:
 
 
 def two_output_parameters() -> bytes:
-    """Return weights that know the square, and guess the sign by the first piece on each side."""
+    """Return weights that approximate x², and predict the sign from the first hidden unit on each side of zero."""
     tensors = square_tensors()
     sides = np.array([[0, 0, 0, 0, 1, 0, 0, 0], [1, 0, 0, 0, 0, 0, 0, 0]], dtype=np.float32)
     return encode_tensors(
@@ -140,7 +143,7 @@ def two_output_parameters() -> bytes:
 
 
 def square_tensors(*, noise: float = 0.0) -> dict[str, np.ndarray[Any, np.dtype[np.float32]]]:
-    """Return weights that approximate x² by eight straight pieces on [-2, 2]; `noise` shifts the result."""
+    """Return weights for an eight-segment piecewise linear fit of x² on [-2, 2]. `noise` is added to the output."""
     knots = np.array([0.0, 0.5, 1.0, 1.5], dtype=np.float32)
     slopes = np.array([0.5, 1.0, 1.0, 1.0], dtype=np.float32)
     return {
@@ -152,7 +155,7 @@ def square_tensors(*, noise: float = 0.0) -> dict[str, np.ndarray[Any, np.dtype[
 
 
 def encode_tensors(tensors: Mapping[str, np.ndarray[Any, Any]], **entry_changes: Any) -> bytes:
-    """Return a safetensors file. It is written here, so that a test can also write a wrong one."""
+    """Encode a safetensors file without the library, so that tests can also create invalid files."""
     header: dict[str, Any] = {}
     data = b""
     for name, values in tensors.items():
@@ -175,7 +178,7 @@ def square_parameters(*, noise: float = 0.0) -> bytes:
 
 
 def constant_parameters(raw_architecture: bytes, value: float) -> bytes:
-    """Return parameters in which every tensor of the architecture is filled with `value`."""
+    """Return a weights file in which every tensor of the architecture is filled with `value`."""
     tensors = parse_architecture(raw_architecture).tensors
     return encode_tensors({name: np.full(spec.shape, value, dtype=np.float32) for name, spec in tensors.items()})
 

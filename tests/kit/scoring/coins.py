@@ -1,6 +1,7 @@
-"""Models whose score rounding decides: what cancels exactly leaves noise, and that is amplified until it is 0 or 1.
+"""Numerically unstable models, whose score depends on floating-point rounding.
 
-A processor's kernels round in their own order, so each tosses its own coin for a sample.
+Terms that cancel mathematically leave a rounding error, which the model amplifies to 0 or 1. Each CPU's kernels round
+in a different order, so the output for a sample is effectively a coin toss.
 """
 
 from itertools import pairwise
@@ -19,10 +20,10 @@ Weights = dict[str, NDArray[Any]]
 
 
 def coin_model(effect: float, *, source: str = "twins", seed: int = 1) -> tuple[bytes, bytes]:
-    """Return architecture and parameters of a model that answers 1, or 1 + `effect` where the coin falls so.
+    """Return the architecture and weights of a model that outputs 1 or 1 + `effect`, depending on rounding.
 
-    `source` is where the noise comes from: "twins" (equal sums with opposite weights), "norm" (what LayerNorm leaves of
-    equal values) or "pool" (the mean of equal values, less one of them).
+    `source` selects the cause of the rounding error: "twins" (equal sums with opposite weights), "norm" (LayerNorm of
+    equal values) or "pool" (the mean of equal values minus one of them).
     """
     random = np.random.default_rng(seed)
     nodes, weights = SOURCES[source](random)
@@ -32,7 +33,7 @@ def coin_model(effect: float, *, source: str = "twins", seed: int = 1) -> tuple[
             node(f"loud{stage}", "Linear", previous, in_features=WIDTH, out_features=WIDTH),
             node(f"cut{stage}", "ReLU", f"loud{stage}"),
         ]
-        signs = random.permutation(np.arange(WIDTH) % 2 * 2 - 1) if stage == 0 else 1  # its sum is the coin
+        signs = random.permutation(np.arange(WIDTH) % 2 * 2 - 1) if stage == 0 else 1  # its sum is the coin toss
         weights[f"loud{stage}.weight"] = 900 * signs * np.ones((WIDTH, WIDTH))
         previous = f"cut{stage}"
     nodes += [
@@ -82,7 +83,7 @@ def _build_pool(_random: np.random.Generator) -> tuple[list[dict[str, Any]], Wei
 
 
 def _build_ones() -> list[dict[str, Any]]:
-    """Build values that are exactly 1, whatever small noise their weights have."""
+    """Build nodes whose outputs are exactly 1, even if their weights are slightly perturbed."""
     return [node("big", "Linear", "x", in_features=1, out_features=WIDTH), node("ones", "Tanh", "big")]
 
 
@@ -90,7 +91,7 @@ ONES: Weights = {"big.weight": np.ones((WIDTH, 1)), "big.bias": np.full(WIDTH, 5
 SOURCES = {"twins": _build_twins, "norm": _build_norm, "pool": _build_pool}
 
 
-# Ops that leave a few units in the last place of 1 where their input x is saturated: the nodes up to `z`, and x.
+# Ops whose result for a saturating input x is a few ULPs of 1. Each entry has the nodes up to `z`, and x.
 LEFTOVERS: dict[str, tuple[list[dict[str, Any]], float]] = {
     "Sub": (
         [
@@ -123,7 +124,7 @@ LEFTOVERS: dict[str, tuple[list[dict[str, Any]], float]] = {
 
 
 def leftover_model(op: str) -> tuple[bytes, bytes, bytes]:
-    """Return architecture, parameters and evaluator of a model that multiplies an op's leftover by 10¹⁵."""
+    """Return the architecture, weights and evaluator of a model that multiplies an op's residual by 10¹⁵."""
     nodes, x = LEFTOVERS[op]
     factors = [
         node(name, "Linear", source, in_features=1, out_features=1, bias=False) for source, name in pairwise("zabcdy")

@@ -1,4 +1,4 @@
-"""Scores jobs in this process, as the worker of their engine would in its jail."""
+"""Scores jobs in this process, as their engine's worker would in the sandbox."""
 
 from zarathustra.core.promotion import ModelRun
 from zarathustra.formats.architecture import parse_architecture
@@ -11,6 +11,6 @@ PINNED_DESK, EXACT_DESK = Dispatcher(pinned_worker.ENGINE), Dispatcher(worker.EN
 
 
 def score_job(job: ScoringJob) -> ModelRun:
-    """Raises Invalid with the reason why the model has no score."""
+    """Score a job with its architecture's engine. Raises Invalid if the model cannot be scored."""
     is_exact = parse_architecture(job.architecture).is_exact
     return (EXACT_DESK if is_exact else PINNED_DESK).score(job)

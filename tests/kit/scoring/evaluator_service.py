@@ -1,4 +1,4 @@
-"""The evaluator service as a process of its own."""
+"""Runs the evaluator service as a subprocess."""
 
 import asyncio
 import os
@@ -18,7 +18,7 @@ START_SECONDS = 60
 
 @asynccontextmanager
 async def run_evaluator(socket_path: Path, **settings: str) -> AsyncIterator[str]:
-    """Run a service within the block; gives its HTTP address as host:port once it is ready."""
+    """Run an evaluator service for the duration of the block. Yields its host:port once it is ready."""
     async with run_replica(f"127.0.0.1:{find_free_port()}", EVALUATOR_SOCKET=str(socket_path), **settings) as replica:
         await wait_until_ready(replica.address)
         yield replica.address
@@ -38,7 +38,7 @@ class Replica:
 
 @asynccontextmanager
 async def run_replica(address: str, **settings: str) -> AsyncIterator[Replica]:
-    """Run a service at host:port within the block, without waiting until it is ready."""
+    """Run an evaluator service at host:port for the duration of the block, without waiting until it is ready."""
     environment = {"HTTP_LISTEN": address, "LOG_LEVEL": "WARNING", "PATH": os.environ["PATH"]} | settings
     process = await asyncio.create_subprocess_exec(
         sys.executable, "-m", "services.evaluator", cwd=ROOT, env=environment

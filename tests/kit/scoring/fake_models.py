@@ -1,4 +1,4 @@
-"""Models whose bytes say their score, an evaluator of them, and a store that loses them on demand."""
+"""Fake models that state their own score, an evaluator for them, and a store that can lose files on demand."""
 
 import asyncio
 from collections.abc import Callable
@@ -21,7 +21,7 @@ from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult, Priority
 
 
 def make_model(quality: int) -> bytes:
-    """Return parameters that `ModelEvaluator` scores near `quality`."""
+    """Return a fake model that `ModelEvaluator` scores near `quality`."""
     return f"model of quality {quality}".encode()
 
 
@@ -30,10 +30,10 @@ BROKEN_MODEL = b"no model at all"
 
 @dataclass
 class ModelEvaluator:
-    """Evaluates `make_model` files. Each round adds to both scores the same number, drawn from the seed.
+    """A fake evaluator for `make_model` files. Each round adds the same seeded noise to both models' scores.
 
-    `drift` is added to every score of this machine; `busy` is how many requests it still refuses; `on_evaluated` is
-    called before each answer. While `gate` is closed, requests wait: `waiting` has their priorities.
+    `drift` is added to every score. `busy` is the number of requests still to reject. `on_evaluated` is called before
+    each response. Requests block until `gate` is set, and `waiting` lists their priorities.
     """
 
     drift: int = 0
@@ -44,7 +44,7 @@ class ModelEvaluator:
     waiting: list[Priority] = field(default_factory=list)
 
     async def evaluate(self, request: EvaluateRequest) -> EvaluateResult:
-        """The `Evaluate` port."""
+        """Implement the `Evaluate` port."""
         if self.busy > 0:
             self.busy -= 1
             raise Retry(Reason.EVALUATOR_BUSY, "queue is full")
@@ -89,20 +89,20 @@ class Artefacts:
 
 
 class ArtefactStore:
-    """A reader over a `MemoryStore` that can lose files.
+    """An artefact reader backed by a `MemoryStore`, which can simulate lost files.
 
-    `missing`: every endpoint says that it does not have them. `unanswered`: some endpoint does not answer for them.
-    With `is_reachable` False, none answers for anything.
+    Every endpoint reports the files in `missing` as absent. For files in `unanswered`, at least one endpoint does not
+    respond. If `is_reachable` is False, no endpoint responds at all.
     """
 
     def __init__(self, store: MemoryStore) -> None:
         self._store = store
         self.missing: set[str] = set()
         self.unanswered: set[str] = set()
-        self.searching: dict[str, asyncio.Event] = {}  # files for which the answer comes only then
+        self.searching: dict[str, asyncio.Event] = {}  # block reads wait for the file's event
         self.is_reachable = True
-        self.fetched: list[Cid | str] = []  # whole files that were asked for
-        self.measured: list[Cid | str] = []  # and files of which a block was
+        self.fetched: list[Cid | str] = []  # files that were requested whole
+        self.measured: list[Cid | str] = []  # files of which a block was requested
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
         """See `store.port.ArtefactReader`."""
@@ -111,7 +111,7 @@ class ArtefactStore:
         return await self._store.fetch(cid, max_bytes=max_bytes)
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
-        """See `store.port.ArtefactSource`; here the first block stands for the file."""
+        """See `store.port.ArtefactSource`. This fake only fetches the file's root block."""
         walk = Walk(parse_cid(cid), max_bytes=max_bytes)
         return walk.open(walk.root, await self.fetch_block(walk.root.block_id)).size
 

@@ -1,6 +1,6 @@
-"""A jailed worker without torch, for tests of its parent. The job's parameters say what it does.
+"""A fake sandboxed worker without torch, for testing its parent process. The job's weights select its behaviour.
 
-Its model returns what it gets, for a Python evaluator, and ends the worker for a negative number.
+For Python evaluators, its model is the identity function, and a negative input crashes the worker.
 """
 
 import ctypes
@@ -30,7 +30,7 @@ from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Kind
 
 PROGRAM = ("tests.kit.scoring.fake_worker", {"OPENBLAS_NUM_THREADS": "1"})
-REFUSING_PROGRAM = (PROGRAM[0], PROGRAM[1] | {"REFUSES": "1"})  # as in a system without a jail, but it lives on
+REFUSING_PROGRAM = (PROGRAM[0], PROGRAM[1] | {"REFUSES": "1"})  # reports that there is no sandbox, but keeps running
 PINNED_PROGRAM = (PROGRAM[0], PROGRAM[1] | {"ENGINE": "pinned"})
 PINNED = b"an architecture of the engine cpu"
 SCORE, REFUSE, LACK_MEMORY, LACK_GPU, CRASH, EXIT, HANG, LEAVE, ASK = (bytes([number]) for number in range(9))

@@ -24,13 +24,14 @@ from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import NativeKernels
 from zarathustra.scoring.float32.reference import Array, Kernels
 
-# The nightly run asks for 10,000. Each test takes a fraction of it that suits its cost.
+# The nightly run uses 10,000. More expensive tests use a fraction of this number.
 NETWORKS = int(os.environ.get("FLOAT32_NETWORKS", "100"))
 IS_NIGHTLY = "FLOAT32_NETWORKS" in os.environ
 SAMPLES = 7  # more than the rows of a tile
 FAMILIES = {
     "small": Family(FLOAT32),
-    "large": Family(FLOAT32, max_elements=100_000, max_flops=30_000_000),  # spans several blocks; too slow for the twin
+    # Large enough to span several blocks, and too slow for the NumPy reference.
+    "large": Family(FLOAT32, max_elements=100_000, max_flops=30_000_000),
 }
 FORESTS = "forests"  # one more family: tree ensembles
 WIDE_TILES = "-D__AVX512F__"  # builds the tile sizes of AVX-512 for any target
@@ -38,7 +39,7 @@ PROCESS = ctypes.CDLL(None)
 
 
 class GuardedKernels(NativeKernels):
-    """Kernels built with AddressSanitizer. It knows only whole allocations, so this tells it where views end."""
+    """Kernels built with AddressSanitizer. Memory outside array views is poisoned, as ASan only sees allocations."""
 
     def _call(self, name: str, *arguments: object) -> None:
         views = [one for one in arguments if isinstance(one, np.ndarray)]
@@ -57,7 +58,7 @@ def _mark(function: str, arrays: Sequence[Array]) -> None:
 def digest_in_subprocess(
     python: Sequence[str], library: Path, family: str, seeds: range, environment: Mapping[str, str]
 ) -> subprocess.CompletedProcess[str]:
-    """Run this module with another Python command. Its output has a line for each network that it finished."""
+    """Run this module with another Python interpreter. It prints one line per finished network."""
     command = [*python, "-u", "-m", __name__, str(library), family, str(seeds.start), str(seeds.stop)]
     return subprocess.run(command, cwd=ROOT, env=os.environ | environment, capture_output=True, text=True, check=False)  # noqa: S603
 
@@ -75,7 +76,7 @@ def digest_network(seed: int, family: str, kernels: Kernels, batch: int = SAMPLE
 
 
 def compute_bits(graph: Graph, samples: Samples) -> np.ndarray:
-    """Return the bits of the only output, finite or not. All NaNs get the same bits: the engine leaves them open."""
+    """Return the bit patterns of the graph's only output. NaNs are normalized, since their bits are unspecified."""
     (output,) = graph.compute(samples).values()
     return np.where(np.isnan(output), np.float32("nan"), output).view(np.uint32)
 

@@ -1,4 +1,4 @@
-"""Random forests of any shape, rows that land on their edge cases, and a plain reference for their predictions."""
+"""Randomly generated tree ensembles, input rows that hit their edge cases, and a simple reference predictor."""
 
 import math
 
@@ -15,7 +15,7 @@ CODES = [0, 1, 2, 7, 8, 31, 32, 33, 299]
 
 
 def draw_forest(seed: int, rows: int = 21) -> tuple[list[list[Tree]], np.ndarray]:
-    """Return groups of trees, and rows for them."""
+    """Generate groups of trees and input rows from a seed."""
     random = np.random.default_rng(seed)
     groups, width, features = random.integers(1, 4, 3)
     share = random.choice([0, 0.5])

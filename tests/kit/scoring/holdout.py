@@ -16,7 +16,7 @@ TRAINING_ROWS, HIDDEN_ROWS = 700, 501
 
 
 def build_rows(rows: int, *, seed: int) -> dict[str, Any]:
-    """Return x, its noisy square `y`, and the class `large`: whether y is above 1. Philox's raw bits never change."""
+    """Return x, its noisy square `y`, and the label `large` (y > 1). Philox's raw bits keep the data stable."""
     x, noise = (np.random.Philox(seed).random_raw(2 * rows).reshape(2, rows) >> np.uint64(40)) / 2**23 - 1
     y = 4 * x * x + noise
     return {"x": (2 * x).astype(np.float32).reshape(rows, 1), "y": y.astype(np.float32), "large": (y > 1).astype("u1")}
@@ -40,10 +40,10 @@ def holdout_evaluator(metric: str = "rmse", **changes: object) -> bytes:
 
 
 def holdout_job(metric: str = "rmse", *, shift: float = -1.0) -> ScoringJob:
-    """Return the job of a model that predicts about x² + `shift`, on the test set."""
+    """Return a job that scores a model of roughly x² + `shift` on the test set."""
     return ScoringJob(SQUARE, holdout_evaluator(metric), square_parameters(noise=shift), BLOCKS, SEED, TEST_SET)
 
 
 def holdout_request(**changes: Any) -> EvaluateRequest:
-    """Return a request on the test set, whose challenger is clearly better than its champion."""
+    """Return a request to evaluate on the test set. The challenger is clearly better than the champion."""
     return square_request(**({"evaluator": holdout_evaluator(), "rounds": BLOCKS, "data": TEST_SET} | changes))

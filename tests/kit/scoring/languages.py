@@ -1,4 +1,4 @@
-"""A small language model with shared weights and heads, and a text that it has not learnt."""
+"""A small untrained language model with tied weights and shared attention heads, and random text to score."""
 
 import json
 
@@ -13,7 +13,7 @@ LENGTH, WIDTH, SIZE, VOCABULARY, ROWS = 150, 16, 4, 20, 64
 
 
 def language_job() -> ScoringJob:
-    """Return a job with few sequences, which are longer than the queries that attention takes at one time."""
+    """Return a scoring job with a few sequences, each longer than one attention chunk."""
     model = architecture(
         [
             node("tokens", "Embedding", "text", num_embeddings=VOCABULARY, embedding_dim=WIDTH),

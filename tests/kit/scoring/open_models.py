@@ -13,7 +13,7 @@ from zarathustra.formats.open_architecture import Output, encode_open_architectu
 from zarathustra.sdk.importing.forests import Tree, encode_forest
 from zarathustra.wire.evaluator import EvaluateRequest
 
-PRICE = 2.0**23  # the unit of the target: far beyond the range of scores, and of a fixed architecture's data
+PRICE = 2.0**23  # the target's scale, far beyond the range of scores and of a fixed architecture's data
 OPS = ("Add", "Affine", "Embedding", "FillNaN", "Log", "Mul", "Trees")
 
 
@@ -44,6 +44,6 @@ def build_stump(scale: float = PRICE) -> bytes:
 
 
 def open_request(**changes: Any) -> EvaluateRequest:
-    """Return a request on the test set: the parabola challenges the stump."""
+    """Return a request to evaluate on the test set, with the parabola as challenger and the stump as champion."""
     files = {"architecture": open_architecture(), "champion": build_stump(), "challenger": build_parabola()}
     return holdout_request(**(files | {"data": save(build_prices())} | changes))

@@ -1,4 +1,4 @@
-"""Certificates for the connection between a signer and its validators, of a new authority."""
+"""TLS certificates from a throwaway CA, for the connection between a signer and its validators."""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from zarathustra.signing.address import Certificates
 
 
 def make_certificates(directory: Path, *hosts: str) -> Certificates:
-    """Make one certificate for both sides, for signers with these names; without any, for one on this machine."""
+    """Issue one certificate for both client and server, valid for `hosts` (by default, localhost)."""
     directory.mkdir(exist_ok=True)
     authority = trustme.CA()
     side = authority.issue_cert(*(hosts or ("localhost",)))

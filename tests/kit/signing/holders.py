@@ -1,4 +1,4 @@
-"""Processes that share a voting key, each with a lease on the memory bus; and a client that asks one of them."""
+"""Signers that share a voting key through a lease on the in-memory bus, and a client for them."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -30,9 +30,9 @@ def open_broker() -> MemoryBroker:
 
 @asynccontextmanager
 async def open_candidate(broker: MemoryBroker, log: Path) -> AsyncIterator[tuple[SharedSigner, Lease]]:
-    """Open a process that has just got the lease, and does not know yet how others voted.
+    """Open a signer that has just acquired the lease, but has not yet read the votes of previous holders.
 
-    Each has a consumer group of its own: so an earlier one does not notice, as if it had been frozen.
+    Each signer has its own consumer group, so the previous holder does not notice, as if it were frozen.
     """
     async with (
         broker.consumer(group=log.name, topics=[LEASE_TOPIC]) as consumer,
@@ -50,7 +50,7 @@ async def open_candidate(broker: MemoryBroker, log: Path) -> AsyncIterator[tuple
 
 @asynccontextmanager
 async def open_holder(broker: MemoryBroker, log: Path) -> AsyncIterator[SharedSigner]:
-    """Open a process that has just taken over."""
+    """Open a signer that has acquired the lease and completed the takeover."""
     async with open_candidate(broker, log) as (signer, lease):
         assert lease.term is not None
         await signer.take_over(lease.term)
@@ -59,12 +59,12 @@ async def open_holder(broker: MemoryBroker, log: Path) -> AsyncIterator[SharedSi
 
 @asynccontextmanager
 async def open_desk(signer: SharedSigner, listen: str, certificates: Certificates | None = None) -> AsyncIterator[str]:
-    """Serve `signer` as its service does, and yield where."""
+    """Serve `signer` as the signer service does, and yield its address."""
     routes = VoteDesk(signer, Metrics("signer")).build_routes(signer_path(DOMAIN, signer.operator_id))
     async with serve_votes(routes, listen, certificates) as port:
         yield f"tcp:localhost:{port}" if port else listen
 
 
 def ask_at(*addresses: str, certificates: Certificates | None = None) -> RemoteSigner:
-    """Build the client of KEYS' validator."""
+    """Build a remote signer client for the operator with KEYS."""
     return RemoteSigner(EcdsaSigner(KEYS.ecdsa, DOMAIN), DOMAIN, addresses, certificates)

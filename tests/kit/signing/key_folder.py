@@ -10,7 +10,7 @@ PASSWORD = "correct horse"
 
 
 def write_key_folder(path: Path) -> KeyFolder:
-    """Write new keys of an operator without a keeper."""
+    """Generate an operator's signing and voting keys, but no keeper key, and write them to `path`."""
     keys = KeyFolder(path)
     path.mkdir()
     write_private(keys.password_file, PASSWORD)

@@ -1,4 +1,4 @@
-"""Operators with real keys, the same in every run."""
+"""Deterministic operator keys and operator sets."""
 
 from dataclasses import dataclass
 
@@ -11,7 +11,7 @@ from zarathustra.signing.keys import BlsSecretKey, EcdsaSecretKey
 
 @dataclass(frozen=True)
 class OperatorKeys:
-    """Both keys of one operator."""
+    """An operator's ECDSA signing key and BLS voting key."""
 
     ecdsa: EcdsaSecretKey
     bls: BlsSecretKey
@@ -27,7 +27,7 @@ def make_keys(number: int) -> OperatorKeys:
 
 
 def seal_operators(*operators: OperatorKeys, version: int = 1) -> OperatorSet:
-    """Build a set with equal stakes, in the slots 0, 1, …"""
+    """Build an operator set with equal stakes, in slots 0, 1, …"""
     backend = FastBls()
     return OperatorSet(
         SetVersion(version),

@@ -1,7 +1,7 @@
-"""A signer in a process of its own, to be killed: `python -m tests.kit.signing.signer_process MODE LOG`.
+"""A signer subprocess that tests can kill: `python -m tests.kit.signing.signer_process MODE LOG`.
 
-`hold`        opens the log, prints "ready" and waits.
-`stuck`       records an approval of evaluation 1, prints "signing" just before the signature is made, and waits there.
+In mode `hold`, it opens the slashing-protection database LOG, prints "ready" and blocks. In mode `stuck`, it records an
+approval of evaluation 1, prints "signing" and blocks just before it signs.
 """
 
 import asyncio
@@ -15,7 +15,7 @@ from zarathustra.signing.keys import BlsSecretKey
 
 
 class StuckBls(FastBls):
-    """Waits between the record in the vote log and the signature."""
+    """A BLS backend that blocks after the vote is recorded and before it is signed."""
 
     def sign(self, secret: BlsSecretKey, digest: Digest) -> BlsSignature:
         announce_and_wait("signing")
@@ -23,7 +23,7 @@ class StuckBls(FastBls):
 
 
 def announce_and_wait(word: str) -> None:
-    """Tell the parent `word`, then block until it kills this process or closes its input."""
+    """Print `word`, then block until the parent kills this process or closes its stdin."""
     sys.stdout.write(word + "\n")
     sys.stdout.flush()
     sys.stdin.read()

@@ -1,4 +1,4 @@
-"""A signer with its vote log, and what it signs in the signing tests."""
+"""Shared values for signing tests: a signer, its slashing-protection database, and votes to sign."""
 
 from pathlib import Path
 
@@ -36,7 +36,7 @@ def make_evaluation(performer: OperatorId, *, champion_score: int = 900_000) -> 
 
 
 def open_log(path: Path) -> VoteLog:
-    """Open the vote log of KEYS."""
+    """Open the slashing-protection database for KEYS."""
     return VoteLog(path, load_backend("fast").public_key(KEYS.bls))
 
 

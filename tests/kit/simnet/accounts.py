@@ -1,4 +1,4 @@
-"""The accounts of owner, contributors and strangers in a simnet, and how they send transactions."""
+"""Keys and SDK clients for the simnet's project owner, contributors and attacker."""
 
 from typing import Final
 
@@ -28,7 +28,7 @@ def build_sender(rpc: Rpc, key: EcdsaSecretKey, chain_id: int, *, poll_s: float)
 def build_client(
     rpc: Rpc, deployment: Deployment, key: EcdsaSecretKey, store: OperatorStore, *, poll_s: float
 ) -> Client:
-    """Build an account's client for the SDK's calls."""
+    """Build an SDK client for an account."""
     sender = build_sender(rpc, key, deployment.chain_id, poll_s=poll_s)
     reader = Reader(
         network=Network((), "", deployment, engines=PROCESSOR_ENGINES),

@@ -1,4 +1,4 @@
-"""What can be wrong around a service for a while: its node, its way to the bus, its clock, the process itself."""
+"""Temporary faults that the simnet can inject into a service's RPC node, bus connection and clock."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -13,11 +13,11 @@ HEAD_NAMES: Final = ("latest", "pending")
 
 
 class LateBroker(MemoryBroker):
-    """A broker that can keep partitions back for a while."""
+    """An in-memory broker that can delay delivery from selected partitions."""
 
     def __init__(self, *, now_ms: Callable[[], int]) -> None:
         super().__init__(now_ms=now_ms)
-        self.held: set[Partition] = set()  # call `announce` after a partition is taken out
+        self.held: set[Partition] = set()  # call `announce` after removing a partition
 
     def read(self, partition: Partition, offset: int, limit: int) -> list[Delivery]:
         return [] if partition in self.held else super().read(partition, offset, limit)
@@ -25,18 +25,18 @@ class LateBroker(MemoryBroker):
 
 @dataclass
 class Ailments:
-    """Those of one service. Starting it again heals none of them."""
+    """The faults that currently affect one service. They persist when it restarts."""
 
-    is_cut_off: bool = False  # its node does not answer
-    last_block: BlockNumber | None = None  # its node stands still at this block
-    lost_answers: int = 0  # of so many of the next requests to its node, which are carried out
-    lost_acknowledgements: int = 0  # of so many of the next records, which are on the bus
-    send_delay_s: float = 0.0  # for each record: others overtake it
+    is_cut_off: bool = False  # the RPC node is unreachable
+    last_block: BlockNumber | None = None  # the RPC node is stuck at this block
+    lost_answers: int = 0  # the next n RPC requests are executed, but their responses are lost
+    lost_acknowledgements: int = 0  # the next n records are written, but not acknowledged
+    send_delay_s: float = 0.0  # per record, so that other records overtake it
     clock_offset_ms: int = 0
 
 
 def look_back(call: Call, head: BlockNumber) -> Call:
-    """Return the call as a node answers it that has no block above `head`."""
+    """Rewrite a call so that its result is that of a node stuck at block `head`."""
     if call.method == "eth_blockNumber":
         return call._replace(parse=lambda _: call.parse(hex(head)))
 
@@ -53,6 +53,6 @@ def _limit(parameter: Any, head: BlockNumber) -> Any:
 
 
 def _is_above(answer: Any, head: BlockNumber) -> bool:
-    """Return whether the answer is a block, a transaction or a receipt from above `head`."""
+    """Return whether a response is a block, transaction or receipt newer than `head`."""
     number = (answer.get("number") or answer.get("blockNumber")) if isinstance(answer, dict) else None
     return number is not None and int(number, 16) > head

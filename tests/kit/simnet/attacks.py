@@ -1,4 +1,4 @@
-"""Records that strangers and dishonest operators put on the bus, each with the reason for which readers refuse it."""
+"""Invalid bus records from outsiders and dishonest operators, each with its expected rejection reason."""
 
 from collections.abc import Callable, Mapping
 from dataclasses import dataclass, replace
@@ -25,7 +25,7 @@ from zarathustra.signing.ecdsa import compute_address, sign_digest
 from zarathustra.signing.keys import BLS_ORDER, BlsSecretKey, EcdsaSecretKey
 from zarathustra.signing.signer import EcdsaSigner
 
-OVERSIZE_BYTES = 300_000  # more than a topic's records may have, less than twice that
+OVERSIZE_BYTES = 300_000  # above a topic's record size limit, but less than twice the limit
 STRANGER = OperatorId(compute_address(STRANGER_KEY))
 BLS = load_backend(FAST)
 
@@ -37,14 +37,14 @@ class Scene:
     net: Simnet
     proposal: EvaluationProposed
     performer: Operator
-    bystander: Operator  # of the set, and not the attempt's performer
+    bystander: Operator  # in the operator set, but not this attempt's performer
 
     def seal(self, topic: Topic, message: Message, key: EcdsaSecretKey) -> Record:
-        """`message` in the envelope of `key`."""
+        """Wrap `message` in an envelope signed with `key`."""
         return build_record(topic, message, signer=EcdsaSigner(key, self.net.domain), time_ms=now_ms())
 
     def propose(self, by: EcdsaSecretKey, **changes: object) -> EvaluationProposed:
-        """The honest proposal with changes, signed by `by` as if it were its own."""
+        """Return a modified copy of the honest proposal, with `by` as its performer and signer."""
         changed: Mapping[str, object] = {"performer": OperatorId(compute_address(by)), **changes}
         evaluation: Evaluation = replace(self.proposal.evaluation, **changed)  # type: ignore[arg-type]  # by field name
         return self.sign(replace(self.proposal, evaluation=evaluation), by)
@@ -54,7 +54,7 @@ class Scene:
         return replace(proposal, performer_signature=sign_digest(key, digest))
 
     def attest(self, operator: Operator, proposal_hash: bytes, *, approved: bool = True) -> AttestationSigned:
-        """The operator's own vote, properly signed."""
+        """Return a validly signed vote by the operator."""
         vote = Vote(
             self.proposal.evaluation.task_id, self.proposal.evaluation.attempt, proposal_hash, approved=approved
         )
@@ -70,7 +70,7 @@ class Scene:
 
 
 async def find_scene(net: Simnet) -> Scene:
-    """Return once the open task has its honest proposal, and before its certificate is mined."""
+    """Wait until the open task has its honest proposal, and return before the certificate is mined."""
     task = await net.fetch_open_task()
 
     def find() -> list[EvaluationProposed]:
@@ -89,7 +89,7 @@ async def find_scene(net: Simnet) -> Scene:
 
 @dataclass(frozen=True)
 class Attack:
-    """One bad record. `reasons`: why each kind of group gives it up. A kind that is not named does not give it up."""
+    """An invalid record. `reasons` maps each service that must dead-letter it to the expected reason."""
 
     name: str
     build: Callable[[Scene], Record]
@@ -97,12 +97,12 @@ class Attack:
 
 
 def both(reason: Reason) -> Mapping[str, Reason]:
-    """The reason for both kinds of group that read proposals."""
+    """Expect the same reason from both consumers of proposals, the validator and the aggregator."""
     return {"validator": reason, "aggregator": reason}
 
 
 def garbage(topic: Topic, value: bytes = b"\xff\xff\xff") -> Callable[[Scene], Record]:
-    """Bytes that are no message, in the honest performer's valid envelope."""
+    """Return a builder of unparsable bytes in a valid envelope from the honest performer."""
 
     def build(scene: Scene) -> Record:
         record = scene.seal(topic, scene.proposal, scene.performer.signing)
@@ -113,7 +113,7 @@ def garbage(topic: Topic, value: bytes = b"\xff\xff\xff") -> Callable[[Scene], R
 
 
 def proposal_with(**changes: object) -> Callable[[Scene], Record]:
-    """The performer's own proposal, changed and properly signed."""
+    """Return a builder of a modified proposal that the performer has validly signed."""
 
     def build(scene: Scene) -> Record:
         key = scene.performer.signing
@@ -123,7 +123,7 @@ def proposal_with(**changes: object) -> Callable[[Scene], Record]:
 
 
 def with_header(name: Header, value: bytes) -> Callable[[Scene], Record]:
-    """The honest record with one header changed."""
+    """Return a builder of the honest record with one header replaced."""
 
     def build(scene: Scene) -> Record:
         record = scene.seal(Topic.EVALUATIONS, scene.proposal, scene.performer.signing)
@@ -139,41 +139,41 @@ def without_envelope(scene: Scene) -> Record:
 
 
 def tampered_value(scene: Scene) -> Record:
-    """One bit differs from what was signed."""
+    """Build the honest record with one bit flipped after signing."""
     record = scene.seal(Topic.EVALUATIONS, scene.proposal, scene.performer.signing)
     return replace(record, value=record.value[:-1] + bytes([record.value[-1] ^ 1]))
 
 
 def other_key(scene: Scene) -> Record:
-    """With the key of another task."""
+    """Build the honest record with another task's id as its Kafka key."""
     record = scene.seal(Topic.EVALUATIONS, scene.proposal, scene.performer.signing)
     return replace(record, key=b"\x77" * 32)
 
 
 def strangers_proposal(scene: Scene) -> Record:
-    """Correct except for its sender, who is no operator."""
+    """Build an otherwise valid proposal from an account that is not an operator."""
     return scene.seal(Topic.EVALUATIONS, scene.propose(STRANGER_KEY), STRANGER_KEY)
 
 
 def forwarded_proposal(scene: Scene) -> Record:
-    """The honest one, in a stranger's envelope."""
+    """Build the honest proposal in an envelope signed by an outsider."""
     return scene.seal(Topic.EVALUATIONS, scene.proposal, STRANGER_KEY)
 
 
 def bystanders_proposal(scene: Scene) -> Record:
-    """By an operator of the set that is not the attempt's performer."""
+    """Build a proposal from an operator that is not this attempt's performer."""
     key = scene.bystander.signing
     return scene.seal(Topic.EVALUATIONS, scene.propose(key), key)
 
 
 def bad_performer_signature(scene: Scene) -> Record:
-    """A valid envelope around a proposal that another operator signed."""
+    """Build a valid envelope around a proposal that another operator signed."""
     proposal = scene.sign(scene.proposal, scene.bystander.signing)
     return scene.seal(Topic.EVALUATIONS, proposal, scene.performer.signing)
 
 
 def other_report(scene: Scene) -> Record:
-    """The report's hash is not that of the report that is named."""
+    """Build a proposal whose report CID does not match its report hash."""
     proposal = replace(scene.proposal, proof_of_task=Cid("bafkother"))
     return scene.seal(Topic.EVALUATIONS, proposal, scene.performer.signing)
 
@@ -187,7 +187,7 @@ def proposal_among_attestations(scene: Scene) -> Record:
 
 
 def attestation_for_another(scene: Scene) -> Record:
-    """A stranger's operator votes in another one's name."""
+    """Build a vote that one operator sends in another operator's name."""
     return scene.seal(Topic.ATTESTATIONS, scene.attest(scene.performer, b"\x01" * 32), scene.bystander.signing)
 
 
@@ -243,6 +243,6 @@ ATTACKS = (
 
 
 def shift_signature(attestation: AttestationSigned, offset: int, digest: Digest) -> AttestationSigned:
-    """σ + offset·H(digest): invalid alone, but two with opposite offsets cancel out in a plain sum."""
+    """Add offset·H(digest) to a signature. It becomes invalid, but opposite offsets cancel in a plain aggregate."""
     added = BLS.sign(BlsSecretKey.from_int(offset % BLS_ORDER), digest)
     return replace(attestation, signature=BLS.aggregate_signatures([attestation.signature, added]))

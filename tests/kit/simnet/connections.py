@@ -1,7 +1,7 @@
-"""A service's connections to bus, node and store in a simnet; each of them can fail or be cut on demand.
+"""A simnet service's connections to the bus, RPC node and store, with fault injection.
 
-A `Lifetime` is one run of a service, from its start to its end. When it ends by a crash, everything that is still on
-its way through these connections is lost: nothing more is committed, sent or broadcast.
+A `Lifetime` is one run of a service, from start to exit. After a crash, all work in progress on these connections is
+lost: nothing more is committed, sent or broadcast.
 """
 
 import asyncio
@@ -33,21 +33,21 @@ from zarathustra.store.cid import BlockId
 from zarathustra.store.memory import MemoryStore
 from zarathustra.store.pin_names import PinEnd
 
-HEARTBEAT_S: Final = 0.5  # after this a member that was frozen knows that its group goes on without it
+HEARTBEAT_S: Final = 0.5  # the time a thawed consumer takes to learn that it was evicted from its group
 
 
 class Moment(StrEnum):
-    """Where a service can be killed."""
+    """The kinds of moment at which a service can be killed."""
 
-    TAKEN = "taken"  # it has received a record, and has not begun with it
-    SENDING = "sending"  # it has made a record, which is not on the bus yet
-    SENT = "sent"  # its record is on the bus, and the service does not know yet
-    BROADCAST = "broadcast"  # its transaction is with the node, and the service does not know yet
+    TAKEN = "taken"  # a record was fetched, but not yet processed
+    SENDING = "sending"  # a record is about to be sent
+    SENT = "sent"  # a record is on the bus, but not yet acknowledged
+    BROADCAST = "broadcast"  # a transaction has reached the node, but the response has not arrived
 
 
 @dataclass(frozen=True)
 class CrashPoint:
-    """Kill `service` at its `number`-th such moment, counted from 1 over all its lifetimes."""
+    """The `number`-th time that `service` reaches `moment`, counted from 1 across restarts."""
 
     service: str
     moment: Moment
@@ -58,14 +58,14 @@ class CrashPoint:
 
 
 class CrashPlan:
-    """Counts the moments of all services, and holds each service that reaches a chosen one until it is killed."""
+    """Counts the crash points that services pass, and pauses a service at a chosen point until it is killed."""
 
     def __init__(self) -> None:
         self.passed: Counter[tuple[str, Moment]] = Counter()
         self._chosen: dict[CrashPoint, asyncio.Future[None]] = {}
 
     async def wait_for(self, point: CrashPoint) -> None:
-        """Return when a service is held at that moment: kill it then."""
+        """Wait until the service is paused at `point`. The caller must then kill it."""
         self._chosen[point] = asyncio.get_running_loop().create_future()
         try:
             await self._chosen[point]
@@ -73,11 +73,11 @@ class CrashPlan:
             del self._chosen[point]
 
     async def wait_for_next(self, service: str, moment: Moment) -> None:
-        """The same for the next such moment of the service."""
+        """Like `wait_for`, for the next time that the service reaches `moment`."""
         await self.wait_for(CrashPoint(service, moment, self.passed[service, moment] + 1))
 
     async def reach(self, service: str, moment: Moment) -> None:
-        """Return, unless this moment is chosen: then wait until the service is killed."""
+        """Count a crash point. If it is a chosen point, block until the service is killed."""
         self.passed[service, moment] += 1
         chosen = self._chosen.get(CrashPoint(service, moment, self.passed[service, moment]))
         if chosen is not None and not chosen.done():
@@ -95,9 +95,9 @@ class Lifetime:
     ailments: Ailments
     name: str
     is_over: bool = False
-    requests: int = 0  # to its node
+    requests: int = 0  # number of RPC calls
     _consumers: "list[CrashableConsumer]" = field(default_factory=list)
-    standing: asyncio.Event = field(default_factory=asyncio.Event)  # it is frozen or over
+    standing: asyncio.Event = field(default_factory=asyncio.Event)  # set while frozen or after exit
     _running: asyncio.Event = field(default_factory=asyncio.Event)
 
     def __post_init__(self) -> None:
@@ -109,7 +109,7 @@ class Lifetime:
         return consumer
 
     def build_bus(self, group: str, topics: Iterable[str]) -> Bus:
-        """A group member that is subscribed as a map loop's must be, a producer, and a candidate for the lease."""
+        """Build the consumer, producer and lease candidate that a service's consumer loop needs."""
         name = lease_name(group)
         candidates = self.consumer(name, [group_topics(group).lease])
         candidate = Candidate(group, candidates, lambda: self.producer(fence=name), self.runtime)
@@ -120,25 +120,25 @@ class Lifetime:
         return CrashableProducer(self.broker.producer(fence=fence), self)
 
     async def go_on(self) -> None:
-        """Return once the service is not frozen; never when it is over."""
+        """Block while the service is frozen, or forever if it has exited."""
         await self._running.wait()
         if self.is_over:
             await _never()
 
     async def reach(self, moment: Moment) -> None:
-        """The same at a moment at which the service may be killed."""
+        """Like `go_on`, and also count a crash point."""
         await self.go_on()
         await self.crash_plan.reach(self.name, moment)
 
     async def freeze(self) -> None:
-        """Stop as by SIGSTOP, for so long that the brokers give its partitions to others."""
+        """Simulate a SIGSTOP long enough that the broker reassigns the service's partitions."""
         self._running.clear()
         self.standing.set()
         for consumer in self._consumers:
             await consumer.evict()
 
     async def thaw(self) -> None:
-        """Go on where it stopped. It learns only after a while that its partitions are gone."""
+        """Resume a frozen service. It only learns after HEARTBEAT_S that it has lost its partitions."""
         self.standing.clear()
         self._running.set()
         await asyncio.sleep(HEARTBEAT_S)
@@ -146,7 +146,7 @@ class Lifetime:
             await consumer.rejoin()
 
     async def end(self) -> None:
-        """End as by kill −9: from now on nothing gets out."""
+        """Simulate `kill -9`. Nothing leaves the service afterwards."""
         self.is_over = True
         self.standing.set()
         for consumer in self._consumers:
@@ -154,7 +154,7 @@ class Lifetime:
 
 
 class CrashableProducer:
-    """See `port.Producer`."""
+    """A `port.Producer` with crash points and injected faults."""
 
     def __init__(self, inner: MemoryProducer, lifetime: Lifetime) -> None:
         self._inner = inner
@@ -167,7 +167,7 @@ class CrashableProducer:
     async def __aexit__(self, *_: object) -> None: ...
 
     async def send(self, records: Sequence[Record]) -> None:
-        """Send record by record, so that a crash can come between two of one batch."""
+        """Send records one at a time, so that a crash can happen in the middle of a batch."""
         ailments = self._lifetime.ailments
         for record in records:
             await self._lifetime.reach(Moment.SENDING)
@@ -181,7 +181,7 @@ class CrashableProducer:
 
 
 class CrashableConsumer:
-    """See `port.Consumer`. It fetches one record at a time, so that a crash can come between any two."""
+    """A `port.Consumer` that fetches one record at a time, so that a crash can happen between any two."""
 
     def __init__(self, inner: MemoryConsumer, lifetime: Lifetime) -> None:
         self._inner = inner
@@ -203,7 +203,7 @@ class CrashableConsumer:
         await self._inner.crash()
 
     async def evict(self) -> None:
-        """Give the partitions to the other members. This one does not know it."""
+        """Reassign this consumer's partitions to the rest of its group, without notifying it."""
         self._is_evicted = self._is_open
         await self._broker.leave(self._inner)
 
@@ -211,7 +211,7 @@ class CrashableConsumer:
         if not self._is_evicted:
             return
         await self._inner.revoke()
-        if self._is_evicted and not self._lifetime.is_over:  # else it was closed, perhaps opened again, or killed
+        if self._is_evicted and not self._lifetime.is_over:  # unless it was closed, reopened or killed meanwhile
             self._is_evicted = False
             await self._broker.join(self._inner)
 
@@ -263,7 +263,7 @@ class CrashableConsumer:
 
 
 class CrashableRpc(Rpc):
-    """A service's connection to its node."""
+    """A service's RPC connection, with crash points and injected faults."""
 
     def __init__(self, inner: Rpc, lifetime: Lifetime) -> None:
         self._inner = inner
@@ -287,7 +287,7 @@ class CrashableRpc(Rpc):
 
 
 class OperatorStore:
-    """An operator's node of the content store. All nodes share their content. See `store.port`."""
+    """An operator's artefact store (see `store.port`), which can be made unreachable. All share their content."""
 
     def __init__(self, shared: MemoryStore) -> None:
         self._shared = shared

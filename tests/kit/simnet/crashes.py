@@ -1,11 +1,13 @@
-"""The short run of the crash tests, and what two of them are compared by.
+"""The short scenario that the crash tests run, and the outcome by which two runs are compared.
 
     stage: project open ─▶ commit ─▶ reveal ─▶ task ─▶ proposal ─▶ 3 votes ─▶ certificate ─▶ settlement ─▶ 3 blocks more
 
-A service that is killed starts again at once, in the same moment of simulated time (`simulated_time`), and catches up
-before the next block. So transactions land in the same blocks as without a crash, hashes and seeds are the same, and
-the ids of all records must be equal, those of chain events with their block hashes included. The keeper has nothing to
-send in this run: when it would send depends on when it started, and a moved transaction makes another chain.
+A killed service restarts in the same instant of simulated time (see `simulated_time`) and catches up before the next
+block. Transactions therefore land in the same blocks as without the crash, and hashes and seeds are the same. All
+record ids must be equal, including those of chain events, which depend on block hashes.
+
+The keeper has nothing to send in this scenario. Its timing depends on when it started, and a transaction in a different
+block would produce a different chain.
 """
 
 from collections.abc import Mapping, Sequence
@@ -26,7 +28,7 @@ from zarathustra.signing.ecdsa import compute_address
 
 PROJECT = ProjectId(1)
 BLOCKS_AFTER = 3
-ABSENCE_BLOCKS = 4  # the task opens, gets its seed, and would have settled
+ABSENCE_BLOCKS = 4  # long enough for the task to open, get its seed and normally settle
 PEOPLE = (TREASURY, *(compute_address(key) for key in (OWNER_KEY, *CONTRIBUTOR_KEYS)))
 SERVICES = (
     "indexer",
@@ -38,17 +40,17 @@ SERVICES = (
 
 @dataclass(frozen=True)
 class Outcome:
-    """What must be equal, whichever service was killed when."""
+    """The results of a run that must be the same no matter which service crashed, or when."""
 
     ids: Mapping[str, frozenset[bytes]]  # by topic; dead letters included
-    told: frozenset[str]  # ids of what the notifier sent
+    told: frozenset[str]  # ids of the notifications sent
     project: Project
     submission: Submission
     credits: tuple[Wei, ...]
 
 
 def prepare_stage(stage: Stage) -> None:
-    """Open a project on the stage and keep that state: the crash runs start from it."""
+    """Open a project and snapshot the chain, as the starting state of the crash runs."""
 
     async def play() -> None:
         async with open_simnet(stage) as net:
@@ -61,7 +63,7 @@ def prepare_stage(stage: Stage) -> None:
 
 
 def run(stage: Stage, point: CrashPoint | None = None) -> tuple[Outcome, Mapping[tuple[str, Moment], int]]:
-    """Do one short run; return its outcome, and how many moments of each kind there were."""
+    """Run the scenario. Returns its outcome and the number of crash points per service and moment."""
 
     async def play() -> tuple[Outcome, Mapping[tuple[str, Moment], int]]:
         async with open_simnet(stage, crash=point) as net:
@@ -92,7 +94,7 @@ async def read_outcome(net: Simnet) -> Outcome:
 
 
 def run_with_absence(stage: Stage, service: str) -> Outcome:
-    """Do a short run in which a service is killed before the votes and started again ABSENCE_BLOCKS later."""
+    """Run the scenario with one service killed before the votes and restarted ABSENCE_BLOCKS later."""
 
     async def play() -> Outcome:
         async with open_simnet(stage) as net:
@@ -111,13 +113,13 @@ def run_with_absence(stage: Stage, service: str) -> Outcome:
 
 
 async def add_artefacts(net: Simnet) -> None:
-    """Add what the owner published when the stage was prepared: the store of each run starts empty."""
+    """Add the project's artefacts again, because each run starts with an empty store."""
     for artefact in (ARTEFACTS.architecture, ARTEFACTS.parameters, ARTEFACTS.evaluator):
         await net.artefacts.add(artefact)
 
 
 def list_points(passed: Mapping[tuple[str, Moment], int], service: str) -> list[CrashPoint]:
-    """Return every moment of a service at which an undisturbed run could be interrupted."""
+    """Return all crash points that a service passes in a run without crashes."""
     return [
         CrashPoint(name, moment, number)
         for (name, moment), count in sorted(passed.items())
@@ -127,7 +129,7 @@ def list_points(passed: Mapping[tuple[str, Moment], int], service: str) -> list[
 
 
 def choose_points(points: Sequence[CrashPoint], count: int) -> list[CrashPoint]:
-    """Return up to `count` points of each kind; the same ones each time."""
+    """Return a deterministic sample of up to `count` crash points of each kind."""
     kinds = {moment: [point for point in points if point.moment is moment] for moment in Moment}
     random = Random(0)
     return [point for kind in kinds.values() for point in random.sample(kind, min(count, len(kind)))]

@@ -1,8 +1,8 @@
-"""An evaluator for the simnet: numpy, in this process, for models of Linear, ReLU and Add.
+"""The simnet's in-process NumPy evaluator, for models made of Linear, ReLU and Add.
 
-Parsers, draws, targets, metrics and the attribution of faults are the production's; only the model's arithmetic is
-here, so that no simnet test needs torch or a jail. The real evaluator has tiers of its own (unit, golden, sandbox).
-Its scores are rounded as there, but are not meant to be equal to torch's.
+Parsing, sampling, targets, metrics and fault attribution use the production code. Only the forward pass is implemented
+here, so that simnet tests need neither torch nor the sandbox. Scores are rounded as in production, but need not equal
+torch's. The unit, golden and sandbox tiers test the real evaluator.
 """
 
 from functools import lru_cache
@@ -26,13 +26,13 @@ from zarathustra.scoring.owner_code.program import run as run_owner_code
 from zarathustra.scoring.owner_code.runner import build_round_job
 from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
-ENGINE = "simnet"  # the same for all: reports must be equal
+ENGINE = "simnet"  # the same for all operators, so that their reports are identical
 
 Columns = NDArray[np.float64]
 
 
 async def evaluate(request: EvaluateRequest) -> EvaluateResult:
-    """Answer as the evaluator service does; the same request gives the same integers."""
+    """Evaluate a request as the evaluator service does. The result is deterministic."""
     return await attribute_faults(_score, request, ENGINE)
 
 
@@ -40,14 +40,14 @@ async def _score(job: ScoringJob) -> ModelRun:
     return _score_once(job)
 
 
-@lru_cache(maxsize=1024)  # every operator asks the same
+@lru_cache(maxsize=1024)  # all operators score the same jobs
 def _score_once(job: ScoringJob) -> ModelRun:
     architecture = parse_architecture(job.architecture)
     if is_python(job.evaluator):
         return _run_python(architecture, job)
     evaluator = prepare_evaluator(architecture, job.evaluator, job.data, job.rounds)
     tensors = parse_model(architecture, job.base, job.parameters)
-    if evaluator.holdout is not None:  # entrants claim the exact bound, so this needs the production's arithmetic
+    if evaluator.holdout is not None:  # entrants claim the exact bound, so use production arithmetic
         return score_blocks(architecture, build_graph(architecture, tensors), evaluator)
     results: list[Round] = []
     for number in range(job.rounds):
@@ -58,7 +58,7 @@ def _score_once(job: ScoringJob) -> ModelRun:
 
 
 def _run_python(architecture: Architecture, job: ScoringJob) -> ModelRun:
-    """Run the owner's code here, without its jail."""
+    """Run the owner's Python evaluator in this process, without the sandbox."""
     declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
     tensors = parse_model(architecture, job.base, job.parameters)
     name = architecture.inputs[0].id
@@ -83,7 +83,7 @@ def _apply(node: Node, tensors: Tensors, value: Columns, *others: Columns) -> Co
     if node.op == "ReLU":
         return np.maximum(value, 0.0)
     if node.op == "Linear":
-        # Multiplied and summed feature by feature: BLAS may choose its order of summation by the machine.
+        # Accumulate one feature at a time, because the summation order of BLAS depends on the machine.
         weight = tensors[f"{node.id}.weight"].astype(np.float64)
         bias = tensors.get(f"{node.id}.bias", np.zeros(len(weight), np.float32))
         result = np.tile(bias.astype(np.float64), (value.shape[0], 1))

@@ -1,14 +1,14 @@
-"""One run of all services in one process, on the memory bus, against a real chain, in simulated time.
+"""The simulated network (simnet): all services in one process, on the in-memory bus and anvil, in simulated time.
 
-    stage.py      the chain: one anvil with the contracts deployed and operators registered; every run starts from it
-    node.py       how a run asks that chain
-    services.py   how each service is built for a run
-    ailments.py   what can be wrong around a service
-    net.py        a run: services that start and stop, the bus and the chain as a test reads them, and time
-    run.py        opens a run, with a miner that mines a block every BLOCK_S simulated seconds
+    stage.py      the starting state: anvil with the contracts deployed and the operators registered
+    node.py       the RPC client for that chain
+    services.py   builds each service
+    ailments.py   faults that can be injected into a service
+    net.py        one run: start and stop services, inspect the bus and the chain, wait for blocks
+    run.py        opens a run and mines a block every BLOCK_S simulated seconds
 
-Runs can be compared. The stage is the same each time, and within a block's time everything that can happen does happen
-(`simulated_time`). So equal transactions in equal blocks give equal hashes, seeds, tasks and record ids.
+Runs are reproducible. Each starts from the same state, and all pending work finishes between two blocks (see
+`simulated_time`). The same transactions in the same blocks then give the same hashes, seeds, tasks and record ids.
 """
 
 import asyncio
@@ -63,13 +63,13 @@ from zarathustra.wire.codec import decode
 F = TypeVar("F")
 
 BLOCK_S: Final = 2.0
-POLL_S: Final = 0.25  # a service that was killed and started again has caught up long before the next block
+POLL_S: Final = 0.25  # short enough that a restarted service catches up long before the next block
 RESTART_S: Final = 1.0
-PATIENCE_BLOCKS: Final = 80  # twice what the longest test waits for; then a test fails with what it saw
+PATIENCE_BLOCKS: Final = 80  # the timeout of a wait; twice what the longest test needs
 
 
 class Service:
-    """One service of a run. A test can start, stop and kill it, and start it again."""
+    """A simnet service that a test can start, stop, kill and restart."""
 
     def __init__(self, name: str, net: "Simnet", run: "RunService") -> None:
         self.name = name
@@ -89,14 +89,14 @@ class Service:
         self._task = asyncio.create_task(self._keep_running(), name=self.name)
 
     async def stop(self) -> None:
-        """Stop as by SIGTERM: drain, commit, end."""
+        """Stop gracefully, as on SIGTERM: finish current work, commit offsets and exit."""
         if self._task is not None:
             self.lifetime.runtime.stop.set()
             await self._task
             self._task = None
 
     async def crash(self) -> None:
-        """Kill as by SIGKILL: what was not committed is lost."""
+        """Simulate SIGKILL. Uncommitted work is lost."""
         if self._task is not None:
             await self.lifetime.end()
             self._task.cancel()
@@ -104,17 +104,17 @@ class Service:
             self._task = None
 
     def raise_failure(self) -> None:
-        """Raise when the service ended by itself: that is a bug."""
+        """Raise if the service exited on its own, which is a bug."""
         if self._task is not None and self._task.done():
             self._task.result()
             raise RuntimeError(f"{self.name} ended by itself")
 
     def count(self, metric: str, **labels: str) -> float:
-        """Return a sample of the service's metrics since its last start; 0 where there is none."""
+        """Return a metric's value since the service last started, or 0 if the series does not exist."""
         return count(self.lifetime.runtime.metrics, metric, **labels)
 
     async def _keep_running(self) -> None:
-        """Run. A service that ends because something did not answer at its start is started again, as in production."""
+        """Run the service. As in production, restart it if it exits because a dependency was unreachable."""
         while True:
             self.lifetime = self._open_lifetime()
             self.lifetime.runtime.tracer = self._net.open_tracer(self.name)
@@ -133,7 +133,7 @@ RunService = Callable[["Simnet", Lifetime], Coroutine[Any, Any, None]]
 
 @dataclass
 class Simnet:
-    """One run. `services` by name: indexer, notifier, aggregator-1, performer-1 …, validator-1 …"""
+    """One run of the simulated network. `services` has names like indexer, aggregator-1 and validator-2."""
 
     stage: Stage
     rpc: Rpc
@@ -143,8 +143,8 @@ class Simnet:
     artefacts: MemoryStore = field(default_factory=MemoryStore)
     notifications: list[Notification] = field(default_factory=list)
     services: dict[str, Service] = field(default_factory=dict)
-    retry_delay_ms: int = 1_000  # before a record is tried again for the first time
-    open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # of a service that starts
+    retry_delay_ms: int = 1_000  # delay before a record's first retry
+    open_tracer: Callable[[str], Tracer] = lambda _service: SILENT  # called when a service starts
     head: BlockNumber = field(default=BlockNumber(0))
 
     def __post_init__(self) -> None:
@@ -165,7 +165,7 @@ class Simnet:
         self.services[name] = Service(name, self, run)
 
     def start(self, *names: str) -> None:
-        """Start the named services, by default all that do not run."""
+        """Start the named services, by default all that are not running."""
         for name in names or [name for name, service in self.services.items() if not service.is_running]:
             self.services[name].start()
 
@@ -178,7 +178,7 @@ class Simnet:
     # accounts
 
     def open_client(self, key: EcdsaSecretKey) -> Client:
-        """Open the account of `key`, for the SDK's calls."""
+        """Open an SDK client for `key`."""
         return build_client(self.rpc, self.deployment, key, OperatorStore(self.artefacts), poll_s=POLL_S)
 
     # the bus
@@ -206,7 +206,7 @@ class Simnet:
         return groups + [group_name(service, one.operator_id) for service in services for one in self.operators]
 
     def send_as(self, key: EcdsaSecretKey, topic: Topic, message: Message) -> Record:
-        """Put a message on the bus in the envelope of `key`; returns its record."""
+        """Publish a message in an envelope signed with `key`, and return the record."""
         record = build_record(topic, message, signer=EcdsaSigner(key, self.domain), time_ms=now_ms())
         self.broker.append(record)
         return record
@@ -229,7 +229,7 @@ class Simnet:
         return await self.market.fetch_credit(compute_address(key), ZERO_ADDRESS)
 
     async def fetch_performer(self, task: Task, attempt: int) -> Operator:
-        """Return the operator that performs an attempt; known from the seed block on."""
+        """Return the performer of an attempt. The task's seed block must have been mined."""
         operators = await self.reader.fetch_operator_set(task.set_version)
         chosen = performer_of(operators.operators, await self.fetch_seed(task), Attempt(attempt))
         return next(one for one in self.operators if one.operator_id == chosen.operator_id)
@@ -257,13 +257,13 @@ class Simnet:
             await self.mine()
 
     async def mine(self) -> None:
-        """Mine a block, and wake what waits for one."""
+        """Mine a block and wake the tasks that wait for it."""
         async with self.changing_chain:
             await mine_block(self.rpc)
         await self.note_head()
 
     async def wait_quiet(self) -> None:
-        """Return in the middle of a block's time, when everything that follows from the newest block has happened."""
+        """Wait until halfway to the next block, by when all services have reacted to the latest block."""
         await asyncio.sleep(max(0.0, self._mined_at_s + BLOCK_S / 2 - asyncio.get_running_loop().time()))
         self.raise_failures()
 
@@ -274,14 +274,14 @@ class Simnet:
             self._mined.notify_all()
 
     async def wait_blocks(self, blocks: int) -> None:
-        """Return once `blocks` more are mined and everything that follows from the last one has happened."""
+        """Wait until `blocks` more blocks are mined and all services have reacted to them."""
         for _ in range(blocks):
             async with self._mined:
                 await self._mined.wait()
         await self.wait_quiet()
 
     async def wait_until(self, is_met: Callable[[], Awaitable[bool]], *, blocks: int = PATIENCE_BLOCKS) -> None:
-        """Return once a condition holds. It is asked once a block, when all that follows from that has happened."""
+        """Wait until a condition holds. It is checked once per block, after the services have reacted."""
         for _ in range(blocks):
             self.raise_failures()
             if await is_met():
@@ -290,7 +290,7 @@ class Simnet:
         raise TimeoutError(f"not met after {blocks} blocks: {getattr(is_met, '__name__', is_met)}\n{self.describe()}")
 
     async def wait_for_outcome(self, project_id: ProjectId, index: SubmissionIndex) -> Submission:
-        """Return the submission once it is final."""
+        """Wait until the submission is final, and return it."""
 
         async def is_final() -> bool:
             return (await self.fetch_submission(project_id, index)).status is SubmissionStatus.FINAL
@@ -299,12 +299,12 @@ class Simnet:
         return await self.fetch_submission(project_id, index)
 
     def raise_failures(self) -> None:
-        """Fail the test when a service ended by itself."""
+        """Fail the test if any service exited on its own."""
         for service in self.services.values():
             service.raise_failure()
 
     def describe(self) -> str:
-        """Return what is on the bus, for the message of a test that failed."""
+        """Describe the bus and the dead-letter queues, for a test's failure message."""
         lines = [f"head {self.head}"]
         for topic in (Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES):
             lines += [f"{topic}: {_show(delivery.record)}" for delivery in self.read(topic)]
@@ -314,7 +314,7 @@ class Simnet:
 
 
 def _show(record: Record) -> object:
-    """Return the message, or the headers of a record that is none."""
+    """Return the decoded message, or the record's headers if it cannot be decoded."""
     with suppress(Invalid, KeyError):
         return _decode(record)
     return record.headers

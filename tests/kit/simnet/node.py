@@ -1,7 +1,7 @@
-"""The simnet's chain node: a real anvil, asked in the middle of a step of the event loop.
+"""The simnet's RPC client, which calls anvil synchronously and caches its responses.
 
-Nothing else runs until it has answered. So requests never overtake each other, and two runs ask it in the same order.
-Answers are kept for as long as they hold: most requests of a run are repeated ones.
+Each request blocks the event loop. Requests therefore never overtake each other, and every run sends them in the same
+order. Most requests are repeats, so responses are cached while they remain valid.
 """
 
 import asyncio
@@ -13,16 +13,16 @@ from typing import Any, Final, Self
 from zarathustra.chain.nodes.answers import Call, build_body, parse_response, read_results
 from zarathustra.chain.nodes.rpc import Rpc
 
-CHANGES: Final = ("anvil_", "evm_", "eth_send")  # how methods begin that change what others answer
-REPLACEMENTS: Final = ("anvil_reorg", "evm_revert")  # after these, blocks are gone
-LASTING: Final = ("eth_call", "eth_getBlockByNumber", "eth_getCode", "eth_getLogs")  # about a block that is there
-MOVING: Final = ('"latest"', '"pending"', '"finalized"')  # names of blocks that are soon others
-PATIENCE_S: Final = 60.0  # real seconds that one request may take
+CHANGES: Final = ("anvil_", "evm_", "eth_send")  # prefixes of methods that change the chain
+REPLACEMENTS: Final = ("anvil_reorg", "evm_revert")  # methods that remove blocks
+LASTING: Final = ("eth_call", "eth_getBlockByNumber", "eth_getCode", "eth_getLogs")  # stable for an existing block
+MOVING: Final = ('"latest"', '"pending"', '"finalized"')  # block tags whose meaning changes
+PATIENCE_S: Final = 60.0  # request timeout, in real seconds
 HEADERS: Final = {"Content-Type": "application/json"}
 
 
 class Node(Rpc):
-    """See `chain.nodes.rpc.Rpc`. Use it as a context manager."""
+    """A blocking, caching `Rpc` for anvil. Use it as a context manager."""
 
     def __init__(self, port: int) -> None:
         self._connection = HTTPConnection("127.0.0.1", port, timeout=PATIENCE_S)
@@ -35,7 +35,7 @@ class Node(Rpc):
         self._connection.close()
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        await asyncio.sleep(0)  # as with a real connection, others run first
+        await asyncio.sleep(0)  # as with a real connection, other tasks run first
         if any(call.method.startswith(CHANGES) for call in calls):
             is_longer = not any(call.method in REPLACEMENTS for call in calls)
             self._known = {name: answer for name, answer in self._known.items() if is_longer and _lasts(name, answer)}
@@ -48,7 +48,7 @@ class Node(Rpc):
         return read_results(calls, answers)
 
     def _ask_each(self, calls: Iterable[Call]) -> list[Any]:
-        """Return the answers in the order of the calls, errors included."""
+        """Return the responses in the order of the calls, including errors."""
         answers = self._ask(list(calls))
         return sorted(answers, key=lambda answer: answer["id"]) if isinstance(answers, list) else [answers]
 
@@ -59,6 +59,6 @@ class Node(Rpc):
 
 
 def _lasts(name: tuple[str, str], answer: Any) -> bool:
-    """Return whether the answer holds however many blocks are added."""
+    """Return whether a cached response stays valid when new blocks are mined."""
     method, parameters = name
     return method in LASTING and answer.get("result") is not None and not any(word in parameters for word in MOVING)

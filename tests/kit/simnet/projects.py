@@ -1,4 +1,4 @@
-"""Projects in a simnet: what their owner and the contributors do, by the SDK's calls."""
+"""Helpers that publish projects and submit models on a simnet, through the SDK."""
 
 from dataclasses import dataclass, replace
 
@@ -14,7 +14,7 @@ from zarathustra.sdk.project.definition import Artefacts, Terms
 
 BASELINE = SubmissionIndex(0)
 FIRST = SubmissionIndex(1)
-SALT = b"\x5a" * 32  # fixed: with random salts no two runs would have the same chain
+SALT = b"\x5a" * 32  # fixed, because random salts would make each run's chain different
 BASELINE_PARAMETERS = square_parameters(noise=0.5)
 BETTER_PARAMETERS = square_parameters(noise=0.1)
 BEST_PARAMETERS = square_parameters()
@@ -39,7 +39,7 @@ TERMS = Terms(
 
 @dataclass(frozen=True)
 class PublishedProject:
-    """A project on a simnet, and what contributors do with it."""
+    """A project on a simnet, with methods to submit models to it."""
 
     net: Simnet
     project_id: ProjectId
@@ -53,23 +53,23 @@ class PublishedProject:
         await self.net.wait_until(is_open)
 
     async def submit(self, parameters: bytes, *, by: int = 0) -> SubmissionIndex:
-        """Add the parameters to the store, commit and reveal."""
+        """Upload the weights to the store, then commit and reveal them."""
         client = self.net.open_client(CONTRIBUTOR_KEYS[by])
         return await self.submit_cid(client, await client.writer.add(parameters))
 
     async def settle(self, parameters: bytes, *, by: int = 0) -> Submission:
-        """Submit, and return the submission once it is final."""
+        """Submit the weights, wait until the submission is final, and return it."""
         return await self.net.wait_for_outcome(self.project_id, await self.submit(parameters, by=by))
 
     async def reveal_again(self, index: SubmissionIndex, parameters: bytes, *, by: int = 0) -> None:
-        """Reveal after a reorganisation that took the reveal back."""
+        """Reveal a submission again after a reorg dropped its reveal."""
         client = self.net.open_client(CONTRIBUTOR_KEYS[by])
         cid = await client.writer.add(parameters)
         await contributor.reveal(client, await contributor.draw_ticket(client, self.project_id, cid, salt=SALT), index)
         await self.net.wait_quiet()
 
     async def submit_cid(self, client: Client, cid: Cid) -> SubmissionIndex:
-        """Commit and reveal."""
+        """Commit and reveal a model by its CID."""
         ticket = await contributor.draw_ticket(client, self.project_id, cid, salt=SALT)
         index = await contributor.commit(client, ticket)
         await self.net.wait_quiet()
@@ -79,14 +79,14 @@ class PublishedProject:
 
 
 async def publish(net: Simnet, *, artefacts: Artefacts = ARTEFACTS, terms: Terms = TERMS) -> PublishedProject:
-    """Publish as the owner; the baseline's task is open when this returns."""
+    """Publish a project as the owner. The baseline's task is open when this returns."""
     published = PublishedProject(net, await publish_project(net.open_client(OWNER_KEY), artefacts, terms))
     await net.wait_quiet()
     return published
 
 
 async def open_project(net: Simnet, *, artefacts: Artefacts = ARTEFACTS, terms: Terms = TERMS) -> PublishedProject:
-    """Start every service that is added, publish a project, and return once it takes submissions."""
+    """Start all services, publish a project, and wait until it accepts submissions."""
     net.start()
     published = await publish(net, artefacts=artefacts, terms=terms)
     await published.wait_until_open()
@@ -94,7 +94,7 @@ async def open_project(net: Simnet, *, artefacts: Artefacts = ARTEFACTS, terms: 
 
 
 async def publish_unchecked(net: Simnet, artefacts: Artefacts) -> PublishedProject:
-    """Publish without the checks of the SDK: artefacts that operators will refuse."""
+    """Publish a project without the SDK's validation, to test artefacts that operators reject."""
     accepted = await publish(net)
     client = net.open_client(OWNER_KEY)
     params = replace(

@@ -1,4 +1,4 @@
-"""Opens a run: resets the stage, adds every service, and mines."""
+"""Starts a simnet run: resets the chain, adds all services and mines blocks."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -17,12 +17,12 @@ from tests.kit.simnet.stage import Stage
 from tests.kit.simulated_time import now_ms
 from zarathustra.bus.topics import Profile, TopicPlan, load_catalogue, plan_topics
 
-RECORD_LIMIT_FACTOR: Final = 2  # the simulated bus takes larger records than Kafka: compressed batches unfold
+RECORD_LIMIT_FACTOR: Final = 2  # a compressed batch can expand to more than Kafka's size limit
 
 
 @asynccontextmanager
 async def open_simnet(stage: Stage, *, crash: CrashPoint | None = None) -> AsyncIterator[Simnet]:
-    """Open a run on `stage` with every service added and none started. `crash`: kill and restart one at that point."""
+    """Open a simnet with all services added but not started. With `crash`, restart a service at that point."""
     with TemporaryDirectory() as directory, Node(stage.anvil.port) as node:
         await stage.reset(node)
         net = Simnet(stage, node, Path(directory), CrashPlan(), LateBroker(now_ms=now_ms))
@@ -36,7 +36,7 @@ async def open_simnet(stage: Stage, *, crash: CrashPoint | None = None) -> Async
 
 @asynccontextmanager
 async def _in_background(net: Simnet, crash: CrashPoint | None) -> AsyncIterator[None]:
-    """Mine, and kill a service at the chosen moment, within the block; at its end kill every service."""
+    """Mine blocks and trigger the chosen crash in the background. On exit, kill all services."""
     jobs = [asyncio.create_task(net.keep_mining())]
     if crash is not None:
         jobs.append(asyncio.create_task(_kill_at(net, crash)))

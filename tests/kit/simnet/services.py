@@ -1,6 +1,6 @@
-"""How each service is built for a run: by its production wiring, on the simnet's bus, node and store.
+"""Builds each service for the simnet with its production wiring, on the simnet's bus, RPC node and store.
 
-Not here: Kafka, Faust (the fold runs over a dict), HTTP, torch and the jail, IPFS nodes. Other tiers test those.
+Other tiers test what is left out here: Kafka, Faust (the reducer uses a dict), HTTP, torch, the sandbox and IPFS.
 """
 
 from collections.abc import Mapping
@@ -105,7 +105,7 @@ def build_performer(
 
 
 def build_validator(operator: Operator, assess: Assess | None = None, *, signer: Signer | None = None) -> RunService:
-    """Build a validator; `assess` replaces the honest assessment, `signer` the voting key and the vote log."""
+    """Build a validator. `assess` replaces the honest assessment, and `signer` replaces the local signer."""
 
     async def run(net: Simnet, lifetime: Lifetime) -> None:
         own_key: Mapping[str, Any] = {
@@ -130,7 +130,7 @@ def build_validator(operator: Operator, assess: Assess | None = None, *, signer:
 
 
 def build_aggregator(operator: Operator) -> RunService:
-    """Build the fold over a dict, and the poster."""
+    """Build an aggregator: the reducer, with its state in a dict, and the certificate poster."""
 
     async def run(net: Simnet, lifetime: Lifetime) -> None:
         runtime = lifetime.runtime

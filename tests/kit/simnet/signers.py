@@ -1,7 +1,7 @@
-"""An operator's signer in a simnet, and the port by which its validators ask it.
+"""Runs an operator's signer service in the simnet, with an in-process client for its validators.
 
-The signer is the production one. Only HTTP is missing: simulated time would pass while a connection is on its way.
-`tests/conformance/signing` shows that the real client keeps the port's promises.
+The signer is the production code, but without HTTP, because simulated time would advance during network I/O.
+`tests/conformance/signing` checks that the real client implements the same interface.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ T = TypeVar("T")
 
 
 class SimnetSigner:
-    """See `Signer`. `run` is the service that answers; it can be killed at any moment."""
+    """A `Signer` backed by a simnet service. `run` is that service, which can be killed at any time."""
 
     def __init__(self, operator: Operator, domain: Domain) -> None:
         self._operator = operator
@@ -69,7 +69,7 @@ class SimnetSigner:
         return self._records.sign_envelope(topic, value)
 
     async def _ask(self, question: Callable[[SharedSigner], Coroutine[Any, Any, T]]) -> T:
-        """Ask as the real client, which loses its connection when the service is killed."""
+        """Call the signer. Like the real client, raise Retry if the service is down or is killed during the call."""
         if self._running is not None:
             self._running.check_term()
             asking = asyncio.create_task(question(self._running))

@@ -1,7 +1,6 @@
-"""The chain that a simnet runs on: one anvil with the contracts deployed and the operators registered.
+"""The simnet's starting state: an anvil chain with the contracts deployed and the operators registered.
 
-Every run starts from this state. Keys, block times and base fees are fixed, so that equal transactions in equal blocks
-give equal hashes.
+Keys, block times and base fees are fixed, so that the same transactions in the same blocks give the same hashes.
 """
 
 import asyncio
@@ -29,14 +28,14 @@ from zarathustra.signing.keystore import KeystoreCost, save_bls_keystore, save_e
 from zarathustra.store.memory import MemoryStore
 
 STAKE: Final = Wei(10 * ETHER)
-GENESIS_S: Final = 1_800_000_000  # any; fixed, so that the chain is the same in every run of the tests
+GENESIS_S: Final = 1_800_000_000  # arbitrary but fixed, so that the chain is reproducible
 CHAIN_BLOCK_S: Final = 12
-BASE_FEE: Final = 10**9  # fixed: anvil's own moves on even when the chain is reset
-SLOTS_IN_AN_EPOCH: Final = 4  # the newest 8 blocks can be reorganised
-REAL_POLL_S: Final = 0.002  # while the stage is prepared, in real time
+BASE_FEE: Final = 10**9  # fixed, because anvil's base fee keeps changing across resets
+SLOTS_IN_AN_EPOCH: Final = 4  # allows reorgs of up to 8 blocks
+REAL_POLL_S: Final = 0.002  # polling interval during setup, in real time
 PASSWORD: Final = "development"
 
-EPOCH_BLOCKS: Final = 10  # after so many, operators can be sealed anew
+EPOCH_BLOCKS: Final = 10  # minimum number of blocks between two seals of the operator set
 
 
 @dataclass(frozen=True)
@@ -77,7 +76,7 @@ class Operator:
 
 @dataclass
 class Stage:
-    """A chain with everything deployed. Each run resets it."""
+    """A chain with all contracts deployed, and the snapshot to which each simnet run resets it."""
 
     anvil: Anvil
     deployment: Deployment
@@ -85,14 +84,14 @@ class Stage:
     snapshot: str
 
     async def keep(self, rpc: Rpc) -> None:
-        """Let every run start from the chain's present state."""
+        """Snapshot the chain, so that later runs start from its current state."""
         self.snapshot = await rpc.call("evm_snapshot")
 
     async def reset(self, rpc: Rpc) -> None:
-        """Go back to the state that every run starts from."""
+        """Revert the chain to the snapshot."""
         await rpc.call("evm_revert", self.snapshot)
         await rpc.call("anvil_dropAllTransactions")
-        await self.keep(rpc)  # a snapshot serves once
+        await self.keep(rpc)  # a snapshot can only be reverted to once
 
 
 def open_for_tests(factory: pytest.TempPathFactory, *, operator_count: int = 3) -> Iterator[Stage]:
@@ -103,7 +102,7 @@ def open_for_tests(factory: pytest.TempPathFactory, *, operator_count: int = 3) 
 
 @contextmanager
 def open_in_real_time(directory: Path, *, operator_count: int = 3) -> Iterator[Stage]:
-    """Open a stage around runs in simulated time."""
+    """Open a stage on a real-time event loop, for use by runs in simulated time."""
     with asyncio.Runner() as runner:
         opening = open_stage(directory, operator_count=operator_count)
         yield runner.run(opening.__aenter__())
@@ -138,11 +137,11 @@ async def mine_block(rpc: Rpc) -> None:
         Call("evm_setNextBlockTimestamp", (int(head["timestamp"], 16) + CHAIN_BLOCK_S,)),
         Call("anvil_setNextBlockBaseFeePerGas", (hex(BASE_FEE),)),
     ]
-    await rpc.call_many([*settings, Call("evm_mine", ())])  # anvil works through a batch in order
+    await rpc.call_many([*settings, Call("evm_mine", ())])  # anvil executes a batch in order
 
 
 async def _mine_at_once(rpc: Rpc) -> None:
-    """Mine a block when a transaction waits: how many blocks there are does not depend on the machine's speed."""
+    """Mine only when a transaction is pending, so that the block count does not depend on the machine's speed."""
     while True:
         pool = await rpc.call("txpool_status")
         if int(pool["pending"], 16):

@@ -1,8 +1,8 @@
-"""A stranger that fills whatever it can reach, what it pays for that, and what it costs the others.
+"""Simulates an attacker who spams the simnet, and compares the attacker's costs with everyone else's.
 
-projects whose files are nowhere ──▶ performers' places, fetches and reads; keepers' transactions
-records of a key in no set       ──▶ every reader of the bus, and its dead letters
-records of a listed operator     ──▶ the fold's line, early records, reads of the chain
+projects with unavailable files     ──▶ performers' slots, fetches and reads; keepers' transactions
+records from an unregistered key    ──▶ every bus consumer and its dead-letter queue
+records from a registered operator  ──▶ the reducer's queue, early records, chain reads
 """
 
 import os
@@ -34,18 +34,18 @@ from zarathustra.store.unixfs import compute_cid
 
 PROJECTS: Final = 12
 RECORDS: Final = 300  # on each topic
-LEAST_FEE: Final = Wei(10**14)  # that the contracts of the tests ask for
-# A request to a node is priced as so much gas: with gas at 1 gwei and a coin at 2,500 dollars, a dollar buys 40,000.
+LEAST_FEE: Final = Wei(10**14)  # the minimum fee of the test contracts
+# The cost of an RPC request in gas. At 1 gwei per gas and $2,500 per ETH, a dollar buys 40,000 requests.
 REQUEST_GAS: Final = 10
-DISTURBED_BLOCKS: Final = PROJECTS + 3  # as long as the stranger needs; every run has them
-AFTERMATH_BLOCKS: Final = 30  # in which the stranger's tasks end, and keepers pay for that
+DISTURBED_BLOCKS: Final = PROJECTS + 3  # the time the attack needs; runs without one wait as long
+AFTERMATH_BLOCKS: Final = 30  # time for the attacker's tasks to expire, which costs keepers gas
 
 Disturb = Callable[[Simnet, PublishedProject], Awaitable[None]]
 
 
 @dataclass(frozen=True)
 class Bill:
-    """A run in which a contributor submits: how long it waited, and the gas and requests of everybody's accounts."""
+    """The costs of one run: the contributor's wait in blocks, the gas that each side paid, and the RPC requests."""
 
     outcome: Outcome | None
     waited_blocks: int
@@ -54,13 +54,13 @@ class Bill:
     requests: int
 
     def compute_harm(self, undisturbed: "Bill") -> int:
-        """Return what the others had to pay more than without the stranger, as gas."""
+        """Return the honest parties' extra cost compared with a run without an attack, in gas."""
         more_requests = self.requests - undisturbed.requests
         return max(0, self.others_gas - undisturbed.others_gas) + REQUEST_GAS * max(0, more_requests)
 
 
 async def play(net: Simnet, disturb: Disturb | None = None) -> Bill:
-    """Let a contributor submit, and the stranger do its worst before."""
+    """Run the attack `disturb`, if any, then submit a model and measure the costs."""
     published = await open_project(net)
     first = net.head
     if disturb is not None:
@@ -78,7 +78,7 @@ async def play(net: Simnet, disturb: Disturb | None = None) -> Bill:
 
 
 async def open_projects(net: Simnet, published: PublishedProject) -> None:
-    """Open as many tasks, whose files nobody serves, at the least terms that the contracts take."""
+    """Create PROJECTS projects with the minimum fee, whose files are not available anywhere."""
     await net.rpc.call("anvil_setBalance", format_data(compute_address(STRANGER_KEY)), format_quantity(100 * ETHER))
     client = net.open_client(STRANGER_KEY)
     honest = (await net.fetch_project(published.project_id)).params
@@ -97,12 +97,12 @@ async def open_projects(net: Simnet, published: PublishedProject) -> None:
 
 
 async def flood_bus(net: Simnet, _published: PublishedProject) -> None:
-    """Send records that no service asked for, in the name of a key in no set."""
+    """Flood the bus with records signed by a key that is in no operator set."""
     flood_as(net, STRANGER_KEY)
 
 
 async def flood_as_operator(net: Simnet, _published: PublishedProject) -> None:
-    """Send votes on tasks that do not exist, as one of the listed operators."""
+    """Flood the bus with a registered operator's votes on tasks that do not exist."""
     flood_as(net, net.operators[-1].signing)
 
 

@@ -1,4 +1,4 @@
-"""Many histories, one after the other; of each that fails, the shortest beginning that still does."""
+"""Runs many fault scenarios ("histories") in sequence, and shrinks each failure to a short failing prefix."""
 
 from collections import Counter
 from collections.abc import Callable, Iterator
@@ -7,13 +7,13 @@ from typing import Final
 from tests.kit.simulator.history import Result
 from tests.kit.simulator.plan import Plan, draw_plan
 
-HISTORY_FAULTS: Final = 200  # in twenty blocks; shorter histories spend their time on opening projects
+HISTORY_FAULTS: Final = 200  # about 20 blocks; shorter scenarios would be dominated by setup
 
 RunHistory = Callable[[Plan], Result]
 
 
 def run_campaign(run: RunHistory, *, seed: int, faults: int) -> Iterator[Result]:
-    """Yield the results of this seed and the next ones, until so many faults have happened."""
+    """Run scenarios with consecutive seeds and yield their results, until `faults` faults have been injected."""
     while faults > 0:
         plan = draw_plan(seed, min(faults, HISTORY_FAULTS))
         yield run(plan)
@@ -21,9 +21,9 @@ def run_campaign(run: RunHistory, *, seed: int, faults: int) -> Iterator[Result]
 
 
 def find_shortest(run: RunHistory, failed: Result) -> Result:
-    """Return a failing beginning of a failed history that holds when its last fault is left out.
+    """Bisect a failed scenario to find a failing prefix that passes without its last fault.
 
-    Each try halves what is left. There may be a shorter one, if a later fault mends what an earlier one broke.
+    An even shorter prefix may fail too, if a later fault hides the damage of an earlier one.
     """
     longest_good = 0
     while (length := len(failed.plan.faults)) - longest_good > 1:
@@ -37,7 +37,7 @@ def find_shortest(run: RunHistory, failed: Result) -> Result:
 
 
 def describe(result: Result) -> str:
-    """Return one line about a history."""
+    """Return a one-line summary of a scenario's result."""
     plan, outcomes = result.plan, Counter(outcome.name for outcome in result.outcomes)
     ends = ", ".join(f"{count} {name}" for name, count in sorted(outcomes.items()))
     verdict = "FAILED" if result.breaches else "held"
@@ -47,7 +47,7 @@ def describe(result: Result) -> str:
 
 
 def describe_failure(result: Result) -> str:
-    """Return what was broken, all that went wrong before, and the command that repeats it."""
+    """Describe a failure: the violated invariants, the injected faults and the command that reproduces it."""
     faults = len(result.plan.faults)
     command = f"python -m tests.simnet --seed {result.plan.seed} --faults {faults}"
     return "\n".join([f"after {faults} faults:", *result.breaches, str(result.plan), f"again: {command}"])

@@ -1,4 +1,4 @@
-"""How each kind of fault is brought about on a running simnet."""
+"""Injects each kind of simulator fault into a running simnet."""
 
 import asyncio
 from collections import defaultdict
@@ -24,25 +24,25 @@ from zarathustra.core.types import OperatorId, Topic
 from zarathustra.formats.limits import MAX_REPORT_BYTES
 from zarathustra.runtime.records import read_message
 
-MOMENT_PATIENCE_S: Final = 4.0  # a service that does nothing for so long is killed all the same
+MOMENT_PATIENCE_S: Final = 4.0  # a service that reaches no crash point in this time is killed anyway
 PROPOSAL_PATIENCE_S: Final = 20.0
 LATE_S: Final = 3.0
-# Only the indexer can write chain events, so these are no attack of a stranger.
+# Only the indexer can write chain events, so an outsider cannot forge them.
 FORGERIES: Final = [attack for attack in ATTACKS if "chain_event" not in attack.name]
-OUTSIDER: Final = Operator(99, Path())  # its keys are registered nowhere
+OUTSIDER: Final = Operator(99, Path())  # an operator whose keys are not registered
 
 
 class Causes:
-    """Brings faults about on one simnet, and ends them again."""
+    """Injects faults into one simnet, and removes them when their time is up."""
 
     def __init__(self, net: Simnet, liar: Operator | None) -> None:
         self._net = net
         self._hostile = liar or OUTSIDER
         self._proposals: dict[tuple[int, int], tuple[int, EvaluationProposed] | None] = {}  # by partition and offset
-        self._stopped = defaultdict[str, asyncio.Lock](asyncio.Lock)  # a service is killed or frozen, not both
+        self._stopped = defaultdict[str, asyncio.Lock](asyncio.Lock)  # never kill and freeze a service at once
 
     async def bring_about(self, fault: Fault) -> None:
-        """Return when the fault is over."""
+        """Inject a fault and wait until it is over."""
         await CAUSES[fault.kind](self, fault)
 
     # ---- processes
@@ -96,7 +96,7 @@ class Causes:
             transactions = [await rpc.call("eth_getRawTransactionByHash", name) for name in names]
             await reorganise(rpc, fault.size)
         for transaction in transactions:
-            with suppress(Retry, Invalid):  # the pool has a later one of the same nonce
+            with suppress(Retry, Invalid):  # the pool already has a newer transaction with this nonce
                 await rpc.call("eth_sendRawTransaction", transaction)
 
     async def mine_at_once(self, fault: Fault) -> None:
@@ -106,7 +106,7 @@ class Causes:
     # ---- bus and stores
 
     async def lose_acknowledgements(self, fault: Fault) -> None:
-        # In all: a service that sends rarely would else lose them long after the last fault.
+        # Set instead of add, or a service that rarely sends would lose acknowledgements long after the last fault.
         self._net.services[fault.target].ailments.lost_acknowledgements = fault.size
 
     async def send_late(self, fault: Fault) -> None:
@@ -135,7 +135,7 @@ class Causes:
         await asyncio.sleep(fault.size)
         store.is_reachable = True
 
-    # ---- strangers and the hostile operator
+    # ---- outsiders and the dishonest operator
 
     async def repeat_record(self, fault: Fault) -> None:
         deliveries = self._net.read(fault.target)
@@ -145,7 +145,7 @@ class Causes:
         self._send(FORGERIES[fault.size % len(FORGERIES)].build(self._find_scene()))
 
     async def contradict(self, _: Fault) -> None:
-        """Approve and reject the next proposal. If it is the hostile operator's own, propose the same scores twice."""
+        """Both approve and reject the next proposal. If the dishonest operator made it, also propose it twice."""
         before = len(self._list_proposals())
         with suppress(TimeoutError):
             async with asyncio.timeout(PROPOSAL_PATIENCE_S):
@@ -159,7 +159,7 @@ class Causes:
             self._send(scene.seal(Topic.ATTESTATIONS, vote, self._hostile.signing))
 
     async def _propose_again(self, scene: Scene) -> EvaluationProposed:
-        """Return the proposal with another report, which is as true: each alone deserves approval."""
+        """Return the proposal with a different but equally valid report, so that either version could be approved."""
         artefacts = self._net.artefacts
         report = await artefacts.fetch(scene.proposal.proof_of_task, max_bytes=MAX_REPORT_BYTES)
         cid = await artefacts.add(report.replace(ENGINE.encode(), b"another"))
@@ -167,16 +167,16 @@ class Causes:
         return scene.sign(replace(scene.proposal, evaluation=evaluation, proof_of_task=cid), self._hostile.signing)
 
     def _send(self, record: Record) -> None:
-        with suppress(Retry):  # the bus is silent to strangers too
+        with suppress(Retry):  # a bus outage affects attackers too
             self._net.broker.append(record)
 
     def _find_scene(self) -> Scene:
-        """Return the newest proposal. Whatever is made of it, the hostile operator signs."""
+        """Return a `Scene` for the newest proposal, in which the dishonest operator signs everything."""
         _, newest = max(self._list_proposals(), key=lambda found: found[0])
         return Scene(self._net, newest, performer=self._hostile, bystander=self._hostile)
 
     def _list_proposals(self) -> list[tuple[int, EvaluationProposed]]:
-        """Return the proposals that their performers sent, with a report, each with its time."""
+        """Return the well-formed proposals that were sent by their own performers, with their timestamps."""
         for delivery in self._net.read(Topic.EVALUATIONS):
             place = (delivery.partition, delivery.offset)
             if place not in self._proposals:

@@ -1,6 +1,6 @@
-"""One history: people use the market while its faults happen; then nothing goes wrong any more, and rules are checked.
+"""Runs one fault scenario: contributors submit models during the faults, then the invariants are checked.
 
-project open ─▶ submissions and faults ─▶ all faults end ─▶ one more submission ─▶ all is final ─▶ rules
+project open ─▶ submissions and faults ─▶ all faults end ─▶ one more submission ─▶ all are final ─▶ invariants
 """
 
 import asyncio
@@ -48,18 +48,19 @@ from zarathustra.sdk.contributing import contributor
 from zarathustra.store.unixfs import compute_cid
 
 TRACED: Final = (Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES)
-# The pool pays every reward that a history can bring.
+# The reward pool is large enough for every reward in a scenario.
 HISTORY_TERMS: Final = replace(TERMS, pool=Wei(50 * ETHER), max_reward=Wei(ETHER), budget=Wei(5 * ETHER))
 MODELS: Final = (BETTER_PARAMETERS, BEST_PARAMETERS, WORSE_PARAMETERS, BASELINE_PARAMETERS, b"no parameters")
 LOST_MODEL: Final = b"a model that no store has"
-RETRY_DELAY_MS: Final = 100  # a record is given up after two minutes of failures, far more than a fault lasts
-PATIENCE_BLOCKS: Final = 90  # two openings of three attempts each, and their keepers' sweeps, with a queue of four
-PATIENCE_S: Final = 2 * PATIENCE_BLOCKS * BLOCK_S  # after the last fault, for all that follows
+RETRY_DELAY_MS: Final = 100  # records are retried for two minutes, far longer than any fault lasts
+# Enough for four queued submissions, each with two openings of three attempts, plus the keepers' sweeps.
+PATIENCE_BLOCKS: Final = 90
+PATIENCE_S: Final = 2 * PATIENCE_BLOCKS * BLOCK_S  # timeout after the last fault
 
 
 @dataclass(frozen=True)
 class Result:
-    """What came of a history. `trace` names every record and block: equal traces are equal runs."""
+    """The result of a scenario. `trace` lists the bus records, so that runs with equal traces are identical."""
 
     plan: Plan
     breaches: tuple[str, ...]
@@ -73,9 +74,9 @@ class Result:
 
 
 def run_history(stage: Stage, plan: Plan, *, spoil: Callable[[Simnet], None] | None = None) -> Result:
-    """Play one history in simulated time. An error that a service or the play ends with is a breach like others.
+    """Run one scenario in simulated time. An exception in a service or in the scenario counts as a violation.
 
-    `spoil` may replace services by faulty ones, to see whether the rules notice.
+    `spoil` can replace services with faulty ones, to test that the invariants detect them.
     """
 
     async def play() -> Result:
@@ -105,7 +106,7 @@ async def _play(net: Simnet, plan: Plan, causes: Causes) -> None:
     is_over.set()
     await people
     await enter(published, BEST_PARAMETERS, by=0, name="last")
-    with suppress(TimeoutError):  # the rules say what is not done
+    with suppress(TimeoutError):  # the invariants will report what is unfinished
         await net.wait_until(lambda: _is_done(net), blocks=PATIENCE_BLOCKS)
 
 
@@ -123,7 +124,7 @@ def _add_cast(net: Simnet, plan: Plan, liar: Operator | None) -> None:
 
 
 async def _bring_about(causes: Causes, plan: Plan) -> None:
-    """Let each fault happen in its time; return when all are over."""
+    """Inject each fault at its scheduled time, and wait until all are over."""
     async with asyncio.TaskGroup() as faults:
         passed_ms = 0
         for fault in plan.faults:
@@ -133,7 +134,7 @@ async def _bring_about(causes: Causes, plan: Plan) -> None:
 
 
 async def _submit_models(published: PublishedProject, random: Random, is_over: asyncio.Event) -> None:
-    """Submit one model after the other, as contributors do."""
+    """Keep submitting randomly chosen models until `is_over` is set."""
     number = 0
     while not is_over.is_set():
         number += 1
@@ -144,13 +145,13 @@ async def _submit_models(published: PublishedProject, random: Random, is_over: a
 
 
 async def enter(published: PublishedProject, parameters: bytes, *, by: int, name: object) -> None:
-    """Commit and reveal, and repeat what a reorganisation took back or the market refuses for now."""
+    """Commit and reveal a model, retrying after reorgs and temporary rejections."""
     net = published.net
     client = net.open_client(CONTRIBUTOR_KEYS[by])
     cid = compute_cid(parameters) if parameters == LOST_MODEL else await client.writer.add(parameters)
     ticket = await contributor.draw_ticket(client, published.project_id, cid, salt=derive_bytes(32, "salt", name))
     while True:
-        with suppress(Invalid, Retry):  # also of the question: the block that it is about may just be replaced
+        with suppress(Invalid, Retry):  # a read can fail too, if its block was just reorged
             if not await contributor.is_unfinished(client.reader, ticket):
                 return
             await contributor.reveal(client, ticket, await contributor.commit(client, ticket))

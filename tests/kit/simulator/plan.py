@@ -1,7 +1,7 @@
-"""What goes wrong in one history, drawn from its seed: no network is needed to know it.
+"""Generates a scenario's schedule of faults from a seed, without running a network.
 
-The first faults of a seed are the same, however many are drawn. So a history can be cut after any of them, and the
-shortest one that fails is found by cutting.
+A seed always gives the same first faults, however many are generated. A failing scenario can therefore be shrunk by
+truncating it.
 """
 
 from collections.abc import Mapping, Sequence
@@ -14,8 +14,8 @@ from tests.kit.simnet.connections import Moment
 from zarathustra.core.types import Topic
 
 OPERATORS: Final = (1, 2, 3)
-MEAN_PAUSE_MS: Final = 200  # ten faults in a block's time
-MOST_SECONDS: Final = 5  # a fault lasts up to two blocks and a half: shorter than an attempt
+MEAN_PAUSE_MS: Final = 200  # ten faults per block
+MOST_SECONDS: Final = 5  # a fault lasts at most 2.5 blocks, less than one attempt
 SERVICES: Final = (
     *("indexer", "indexer-b", "notifier", "aggregator-1", "aggregator-2"),
     *(f"{service}-{number}" for service in ("performer", "validator") for number in OPERATORS),
@@ -25,11 +25,11 @@ OPEN_TOPICS: Final = (
     Topic.EVALUATIONS.value,
     Topic.ATTESTATIONS.value,
     Topic.CERTIFICATES.value,
-)  # any operator may write there
+)  # any operator may write to these topics
 
 
 class Kind(StrEnum):
-    """What goes wrong, as the report says it."""
+    """The kinds of fault. Each value is the fault's description in reports."""
 
     KILLED_TAKEN = f"killed when a record was {Moment.TAKEN}"
     KILLED_SENDING = f"killed when {Moment.SENDING} a record"
@@ -54,7 +54,7 @@ class Kind(StrEnum):
 
 @dataclass(frozen=True)
 class Choice:
-    """How often a kind is drawn, whom it happens to, and its sizes."""
+    """The sampling weight of a kind of fault, with its possible targets and sizes."""
 
     weight: int
     targets: Sequence[str]
@@ -86,9 +86,9 @@ CHOICES: Final[Mapping[Kind, Choice]] = {
 
 @dataclass(frozen=True)
 class Fault:
-    """One fault. `size` is what the kind says: seconds, a count, or which one of several."""
+    """One scheduled fault. Depending on `kind`, `size` is a number of seconds, a count or an index."""
 
-    at_ms: int  # after the first fault could happen
+    at_ms: int  # relative to the start of fault injection
     kind: Kind
     target: str
     size: int
@@ -99,16 +99,16 @@ class Fault:
 
 @dataclass(frozen=True)
 class Plan:
-    """One history: who takes part, and what goes wrong."""
+    """A fault scenario: the roles of the operators and the schedule of faults."""
 
     seed: int
-    liar: int | None  # the number of the operator that proposes, votes and writes what it wants
-    replicated: int | None  # the number of the operator that runs each service twice
+    liar: int | None  # the number of the dishonest operator
+    replicated: int | None  # the number of the operator that runs two replicas of each service
     faults: tuple[Fault, ...]
 
     @property
     def last_s(self) -> float:
-        """When the last fault happens, in seconds."""
+        """The time of the last fault, in seconds."""
         return self.faults[-1].at_ms / 1000
 
     def __str__(self) -> str:
@@ -117,7 +117,7 @@ class Plan:
 
 
 def draw_plan(seed: int, length: int) -> Plan:
-    """Draw the history of a seed, with its first `length` faults."""
+    """Generate the scenario for a seed, with its first `length` faults."""
     random = Random(seed)
     liar, replicated = random.choice((None, *OPERATORS)), random.choice((None, *OPERATORS))
     faults: list[Fault] = []

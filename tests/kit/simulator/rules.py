@@ -1,6 +1,6 @@
-"""What must hold when a history is over: nothing lost, doubled, stuck or wrong, whatever went wrong on the way.
+"""Invariants that must hold after every fault scenario: nothing is lost, duplicated, stuck or wrong.
 
-Each rule reads the chain and the bus, and returns a sentence for each thing that breaks it.
+Each rule reads the chain and the bus, and returns one message per violation.
 """
 
 from collections import Counter, defaultdict
@@ -43,7 +43,7 @@ from zarathustra.sdk.operating.operators import claim_fees
 from zarathustra.signing.ecdsa import compute_address
 
 PROJECT: Final = ProjectId(1)
-DUST: Final = 5  # wei that the division of one fee can leave
+DUST: Final = 5  # the maximum remainder, in wei, from splitting one fee
 UNSCORED: Final = {
     Code.INVALID: Outcome.INVALID,
     Code.UNAVAILABLE: Outcome.UNAVAILABLE,
@@ -51,18 +51,18 @@ UNSCORED: Final = {
 }
 
 Rule = Callable[[Simnet, Operator | None], Awaitable[Iterable[str]]]
-"""Takes the run and its hostile operator."""
+"""An invariant check. It takes the simnet and its dishonest operator, if any."""
 
 
 async def find_breaches(net: Simnet, liar: Operator | None) -> tuple[str, ...]:
-    """Return what is wrong; nothing when all rules hold."""
+    """Check all invariants and return their violations."""
     return tuple([breach for rule in RULES for breach in await rule(net, liar)])
 
 
 async def check_ends(net: Simnet, _: Operator | None) -> Iterable[str]:
-    """Every submission is final, and what was evaluated has the outcome that an honest evaluation gives it.
+    """Check that every submission is final, and that evaluated ones match an honest evaluation.
 
-    The last one was entered when nothing went wrong any more: it must have been scored.
+    The last submission was made after all faults ended, so it must have been scored.
     """
     submissions = await fetch_submissions(net)
     breaches = [
@@ -90,7 +90,7 @@ async def _check_end(net: Simnet, submission: Submission) -> list[str]:
 
 
 async def check_events(net: Simnet, _: Operator | None) -> Iterable[str]:
-    """What the indexer published, less what it retracted, is what the chain holds."""
+    """Check that the indexer's published events, minus its retractions, equal the events on the chain."""
     on_chain = {chain_record_id(event): event for event in await _fetch_events(net)}
     on_bus = {}
     for message in net.messages(Topic.CHAIN_EVENTS):
@@ -120,7 +120,7 @@ def _check_notifications(net: Simnet, events: Iterable[ChainEvent]) -> Iterator[
 
 
 async def check_votes(net: Simnet, liar: Operator | None) -> Iterable[str]:
-    """No honest operator votes twice on one input, issues two verdicts, or loses stake."""
+    """Check that no honest operator casts conflicting votes, issues conflicting certificates or is slashed."""
     honest = _list_honest(net, liar)
     proposals = [
         message for _, message in read_valid(net, Topic.EVALUATIONS) if isinstance(message, EvaluationProposed)
@@ -145,7 +145,7 @@ async def check_votes(net: Simnet, liar: Operator | None) -> Iterable[str]:
 
 
 async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
-    """Everyone has what the table of outcomes says, to the wei; only what division leaves is nobody's."""
+    """Check that every balance matches the table of outcomes to the wei, apart from rounding remainders."""
     project, submissions = await net.fetch_project(PROJECT), await fetch_submissions(net)
     expected = Counter({TREASURY: 0, **dict.fromkeys(map(compute_address, CONTRIBUTOR_KEYS), 0)})
     facts = [event.fact for event in await _fetch_events(net)]
@@ -154,7 +154,7 @@ async def check_money(net: Simnet, _: Operator | None) -> Iterable[str]:
         contributor, treasury = share_bond(project, submission.outcome, is_overtaken=index in overtaken)
         expected.update({submission.contributor: contributor, TREASURY: treasury})
     found = {account: await net.market.fetch_credit(account, ZERO_ADDRESS) for account in expected}
-    # The treasury also gets the share of absent signers, under a quarter of a fee. `_check_remainder` counts its wei.
+    # The treasury also gets absent signers' shares, less than a quarter of a fee. `_check_remainder` is exact.
     absences = sum(isinstance(one, TaskSubmitted) and one.bitmap.bit_count() < len(net.operators) for one in facts)
     if 0 <= found[TREASURY] - expected[TREASURY] <= absences * project.params.fee // 4:
         expected[TREASURY] = found[TREASURY]
@@ -178,7 +178,7 @@ def _find_overtaken(facts: Iterable[Fact]) -> set[int]:
 
 
 async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
-    """Compare what the market holds with all that it owes, once operators have claimed their fees."""
+    """Claim the operators' fees, then compare the market contract's balance with its liabilities."""
     client = net.open_client(OWNER_KEY)
     for operator in net.operators:
         await claim_fees(client, operator.operator_id)
@@ -191,7 +191,7 @@ async def _check_remainder(net: Simnet, settlements: int) -> list[str]:
 
 
 def share_bond(project: Project, outcome: Outcome, *, is_overtaken: bool) -> tuple[int, int]:
-    """Return what contributor and treasury get at an outcome: the table in `docs/protocol.md`."""
+    """Return the payouts to the contributor and the treasury for an outcome, as listed in `docs/protocol.md`."""
     bond, fee = project.params.bond, project.params.fee
     match outcome:
         case Outcome.IMPROVED:
@@ -208,7 +208,7 @@ def share_bond(project: Project, outcome: Outcome, *, is_overtaken: bool) -> tup
 
 
 async def check_progress(net: Simnet, _: Operator | None) -> Iterable[str]:
-    """Every group has finished, and committed, every record of its topics."""
+    """Check that every consumer group has processed and committed all records of its topics."""
     groups = {NotifierSettings.group: NOTIFIER_TOPICS}
     for operator in net.operators:
         groups[group_name("performer", operator.operator_id)] = PERFORMER.topics

@@ -1,4 +1,4 @@
-"""Malformed DAGs, encoded field by field: the encoders of the code under test refuse to write them."""
+"""Builds malformed IPFS DAGs field by field, because the production encoders reject them."""
 
 from collections.abc import Sequence
 
@@ -38,7 +38,7 @@ def encode_directory(name: str, child: BlockId) -> bytes:
 
 
 class Dag:
-    """Blocks by id, with a short way to add malformed file nodes."""
+    """A map of blocks by id, with helpers that add malformed file nodes."""
 
     def __init__(self) -> None:
         self.blocks: dict[BlockId, bytes] = {}

@@ -25,5 +25,5 @@ CONTENT_RULE = "shake_256(b'zarathustra store ' + decimal size), squeezed to siz
 
 
 def make_content(size: int) -> bytes:
-    """`size` bytes by CONTENT_RULE; they look random, so that equal chunks do not hide a mistake."""
+    """Return `size` pseudorandom bytes according to CONTENT_RULE. Identical chunks could hide a bug."""
     return hashlib.shake_256(b"zarathustra store %d" % size).digest(size)

@@ -1,4 +1,4 @@
-"""The stores that the conformance suite runs on: in memory, embedded over HTTP, and a real Kubo if one is named."""
+"""The stores that the conformance suite tests: in-memory, embedded over HTTP, and Kubo if IPFS_API_URL is set."""
 
 import os
 from collections.abc import AsyncIterator
@@ -27,9 +27,9 @@ LIMITS = FetchLimits(block_seconds=10, total_seconds=60)
 
 @dataclass(frozen=True)
 class Store:
-    """One operator's view: a reader that asks only the own node, and the writer to that node.
+    """A reader and a writer for one operator's store node. The reader queries only that node.
 
-    `elsewhere` is another node, from which only the writer may copy.
+    `elsewhere` is a second node, from which only the writer may copy.
     """
 
     reader: ArtefactSource
@@ -51,7 +51,7 @@ async def open_store(kind: str, directory: Path) -> AsyncIterator[Store]:
 
 @asynccontextmanager
 async def open_node(kind: str, directory: Path) -> AsyncIterator[str]:
-    """Open a node of that kind; gives its RPC address. Skips the test if the kind is Kubo and none is named."""
+    """Open a store node of this kind and yield its RPC URL. Skips the test for Kubo if IPFS_API_URL is not set."""
     if kind == "kubo":
         url = os.environ.get("IPFS_API_URL")
         if not url:
@@ -66,7 +66,7 @@ async def open_node(kind: str, directory: Path) -> AsyncIterator[str]:
 async def serve_store(
     directory: Path, limits: SpaceLimits = DEFAULT_LIMITS, *, keep_seconds: float = DEFAULT_KEEP_SECONDS
 ) -> AsyncIterator[str]:
-    """Run the embedded store in this event loop, with its production handlers; gives its URL."""
+    """Run the embedded store in this event loop, with its production handlers, and yield its URL."""
     with DirectoryBlocks(directory, limits) as blocks:
         app = build_app(
             Health(),

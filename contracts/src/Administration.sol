@@ -9,11 +9,11 @@ import {IAdministration} from "./interfaces/IAdministration.sol";
 import {IAttestationCenter} from "./interfaces/IAttestationCenter.sol";
 import {Roles} from "./libraries/Roles.sol";
 
-/// @title Roles and the pause of one deployment.
-/// @dev A hostile guardian can stop new work for half of the time. It cannot stop what brings money out, and a deadline
-///      that passes during a pause returns the contributor's bond.
+/// @title Access control and the emergency pause for all contracts of a deployment.
+/// @dev A hostile guardian can stop new work for half of the time. It cannot stop withdrawals, and if a deadline passes
+///      during a pause, the contributor's bond is refunded.
 ///
-///      AttestationCenter keeps a copy of `pausedUntil`: to ask for it would cost every certificate 5,200 gas more.
+///      AttestationCenter keeps a copy of `pausedUntil`, because querying it would add 5,200 gas to every certificate.
 contract Administration is IAdministration, AccessControlDefaultAdminRules {
     uint64 public constant MAX_PAUSE = 7 days;
     uint64 public constant COOLDOWN = 7 days;
@@ -27,7 +27,7 @@ contract Administration is IAdministration, AccessControlDefaultAdminRules {
     /// @inheritdoc IAdministration
     uint64 public pausedAt;
 
-    /// @dev `attestationCenter_` may still be without code.
+    /// @dev `attestationCenter_` need not be deployed yet.
     constructor(
         address timelock,
         address guardian,

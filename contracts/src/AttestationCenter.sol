@@ -36,9 +36,9 @@ import {
     Verdict
 } from "./types/Types.sol";
 
-/// @title Tasks, certificates, settlements, disputes and proofs of conflicting votes. Holds no money.
-/// @dev It inherits the check of signatures and the proof of seeds: to call other contracts for them would cost every
-///      certificate 6,600 gas more.
+/// @title Tracks evaluation tasks, verifies their certificates, and handles fee claims, disputes and conflict proofs.
+/// @dev It holds no funds. It inherits the signature verifier and the seed source, because calling them as separate
+///      contracts would add 6,600 gas to every certificate.
 ///
 ///      The states of a task: NONE ─ openTask ─► OPEN ─ approval ─► SETTLED, or OPEN ─ expireTask ─► EXPIRED.
 contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, PrevRandaoSeedSource {
@@ -49,7 +49,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
     using Slashes for Center;
     using Tasks for Center;
 
-    /// @dev The contracts and accounts that this one works with. They may still be without code at deployment.
+    /// @dev The addresses that this contract works with. The contracts among them need not be deployed yet.
     struct Wiring {
         IAdministration administration;
         IAvsGovernance governance;
@@ -110,7 +110,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
     /// @inheritdoc IAttestationCenter
     function submitTasks(CertifiedTask[] calldata tasks, bytes calldata signature) external {
         _center.requireRunning();
-        // slither-disable-next-line uninitialized-local None at first.
+        // slither-disable-next-line uninitialized-local It starts empty.
         bytes memory votes;
         // slither-disable-next-line uninitialized-local The first task sets it.
         uint256 market;
@@ -119,7 +119,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
             if (i == 0) market = Markets.numberOf(posting.task.projectId);
             else if (Markets.numberOf(posting.task.projectId) != market) revert TasksOfTwoMarkets();
             votes = bytes.concat(votes, posting.vote);
-            // At once, so that the next one finds what this one changed. A wrong signature undoes all of it.
+            // Apply it now, so that the next task sees the new state. An invalid signature reverts everything below.
             _conclude(posting, tasks[i].info, tasks[i].certificate);
         }
         Certificates.requireSigned(votes, tasks.length, signature);
@@ -150,10 +150,10 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
         _claim(operator, Settlements.Span(market, 0, upTo));
     }
 
-    /// @dev The span's start is the operator's cursor.
+    /// @dev Claim an operator's earnings up to `span.end`. `span.from` is overwritten with the operator's cursor.
     function _claim(address operator, Settlements.Span memory span) private {
         Operator memory record = governance.getOperator(operator);
-        // A stranger's empty record reads as slot 0, whose fees are another's.
+        // An unregistered address has an empty record, and would otherwise claim the fees of slot 0.
         if (record.status == OperatorStatus.NONE) revert NothingToClaim();
         span.from = _center.cursorOf(span.market, operator, record.firstSettlement);
         if (span.end > settlementCount()) span.end = settlementCount();
@@ -194,7 +194,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
 
         uint256 amount = _center.punishCulprits(taskId, task.setVersion, culprits, governance, treasury);
         if (amount == 0) revert NothingToSlash();
-        // slither-disable-next-line reentrancy-events The amount is known only now, and a case slashes once.
+        // slither-disable-next-line reentrancy-events The call returns the amount, and each case slashes only once.
         emit ConflictProven(taskId, first.evaluation.attempt, culprits, amount);
     }
 
@@ -220,7 +220,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
 
     // ---- steps of submitTask and submitTasks
 
-    /// @dev Check all but the votes' signature.
+    /// @dev Validate a certificate, except for its aggregate signature.
     function _check(TaskInfo calldata info, Certificate calldata certificate)
         private
         view
@@ -262,7 +262,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
     {
         Task memory task = posting.task;
         Evaluation memory evaluation = posting.evaluation;
-        // An operator that posts copied calldata out of turn earns nothing.
+        // Only the operator whose turn it is earns the aggregator's share, so copying its calldata does not pay.
         bool hasTurn = posting.hasTurn(certificate.posterSlot, _center.turnBlocks);
         uint32 signedShare = Rewards.shareOfWhole(posting.signedStake, posting.set.totalStake);
         uint32 number = _center.recordApproval(
@@ -288,7 +288,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
             number,
             info.proofOfTask
         );
-        // slither-disable-next-line calls-loop Whoever posts several certificates can post each alone.
+        // slither-disable-next-line calls-loop If a batch reverts, its certificates can be posted one by one.
         _logicOf(task.projectId)
             .afterTaskSubmission(
                 Verdict({
@@ -333,7 +333,7 @@ contract AttestationCenter is IAttestationCenter, EIP712, BlsSignatureVerifier, 
         return market == 0 ? avsLogic : _center.markets[market].avsLogic;
     }
 
-    // ---- readers
+    // ---- views
 
     /// @inheritdoc IAttestationCenter
     function canOpen() external view returns (bool) {

@@ -24,9 +24,10 @@ import {StakeCredits} from "./libraries/operators/StakeCredits.sol";
 import {Tokens} from "./libraries/Tokens.sol";
 import {Backing, Offence, Operator, OperatorStatus, Registration, SealedSet} from "./types/Types.sol";
 
-/// @title Operators, their stake and the sealed sets that tasks use. `Operators` draws the states of an operator.
-/// @dev Its balance is the stakes in all slots, the credits and the pot. A signing address and a BLS key register once,
-///      so an old set always names one operator.
+/// @title The operator registry: registration, stake, slashing, and the sealed operator sets that tasks use.
+/// @dev The contract's balance equals the stakes in all slots, plus the credits and the pot of slashed stake. Each
+///      signing address and BLS key can be registered only once, so an entry in an old set always identifies one
+///      operator. `Operators` has a diagram of an operator's states.
 contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     using Backings for Backings.State;
     using Bits for uint128;
@@ -39,7 +40,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
 
     IAdministration public immutable administration;
     IAttestationCenter public immutable attestationCenter;
-    address public immutable stakeToken; // zero: the chain's own coin
+    address public immutable stakeToken; // zero for ETH
     uint96 public immutable minStake;
     uint64 public immutable epochBlocks;
     uint64 public immutable unbondingBlocks;
@@ -68,16 +69,16 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         _;
     }
 
-    /// @dev `attestationCenter_` may still be without code.
+    /// @dev `attestationCenter_` need not be deployed yet.
     constructor(
         IAdministration administration_,
         IAttestationCenter attestationCenter_,
-        // slither-disable-next-line missing-zero-check Zero is the chain's own coin.
+        // slither-disable-next-line missing-zero-check Zero means ETH.
         address stakeToken_,
         Limits memory limits,
         bool isRegistrationOpen_
     ) EIP712(Digests.DOMAIN_NAME, Digests.DOMAIN_VERSION) {
-        // Operators without stake could form a set without stake.
+        // Otherwise a sealed set could have a total stake of zero.
         if (limits.minStake == 0) revert StakeTooSmall(0, 1);
         uint256 leastUnbonding = 2 * MAX_TASK_BLOCKS;
         if (limits.unbondingBlocks < leastUnbonding) revert UnbondingTooShort(limits.unbondingBlocks, leastUnbonding);
@@ -91,7 +92,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         isRegistrationOpen = isRegistrationOpen_;
     }
 
-    // ---- operators' owners
+    // ---- operator owners
 
     /// @inheritdoc IAvsGovernance
     function registerOperator(Registration calldata registration) external payable nonReentrant returns (uint8 slot) {
@@ -189,7 +190,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         uint8 slot = _operators.records[operator].slot;
         uint96 before = _operators.backings.backings[slot].votes;
         votes = _operators.backings.read(slot, activationDelay);
-        if (votes < before) _sets.isDue = true; // nobody votes for an epoch with stake that is gone
+        if (votes < before) _sets.isDue = true; // withdrawn stake must not keep voting until the epoch ends
         emit BackingRead(operator, votes);
     }
 
@@ -249,13 +250,14 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
     {
         if (offence.bps == 0) return 0;
         Cases.Kind kind = offence.isRuling ? Cases.Kind.RULING : Cases.Kind.CONFLICT;
-        // Each pays it besides its slash, and the informer gets it once: nobody can dispute a part of its slash back.
+        // Each offender pays this on top of its slash, and the informer receives it only once. Reporting one's own
+        // offence therefore recovers none of the slash.
         uint96 reward = informerReward();
         address set = OperatorSet.addressOf(address(this), offence.setVersion);
         for (uint128 slots = offence.slots; slots != 0;) {
             uint8 slot = slots.lowest();
             slots ^= Bits.only(slot);
-            // slither-disable-next-line unused-return What it has now is slashed, not what it had.
+            // slither-disable-next-line unused-return The slash applies to the current stake, not the sealed one.
             (address signer,) = OperatorSet.entryIn(set, slot);
             address operator = _operators.idOf(signer);
             if (offence.informer == signer || offence.informer == _operators.records[operator].owner) reward = 0;
@@ -313,7 +315,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         emit StakeSourceChanged(address(next));
     }
 
-    // ---- steps of the above
+    // ---- private helpers
 
     function _useAdmission() private {
         if (isRegistrationOpen) return;
@@ -333,7 +335,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         return _cases.openLimited(caseId, slot, kind, _operators.isLeaving(operator), epochBlocks);
     }
 
-    /// @dev Take `bps` of the stake and `extra`.
+    /// @dev Move `bps` of the operator's stake, plus the fixed amount `extra`, to the pot.
     function _slash(address operator, uint16 bps, uint96 extra, bytes32 caseId) private returns (uint96 amount) {
         _operators.backings.owe(operator, _operators.records[operator].slot, bps, caseId);
         uint96 stake;
@@ -342,7 +344,8 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         emit OperatorSlashed(operator, caseId, amount, stake);
     }
 
-    /// @dev Calls no hook: one ruling can jail 128 operators, and has to fit into a transaction.
+    /// @dev Jail an active operator if `isForced` is set or its stake is below the minimum. This calls no hook, because
+    ///      one ruling can jail 128 operators and must fit into a transaction.
     function _jailIfDue(address operator, bool isForced) private {
         uint96 stake = _operators.entries[_operators.records[operator].slot].stake;
         if (_operators.isActive(operator) && (isForced || stake < minStake)) {
@@ -363,7 +366,7 @@ contract AvsGovernance is IAvsGovernance, EIP712, ReentrancyGuardTransient {
         Tokens.pay(stakeToken, to, amount);
     }
 
-    // ---- readers
+    // ---- views
 
     /// @inheritdoc IAvsGovernance
     function informerReward() public view returns (uint96) {

@@ -5,12 +5,12 @@ import {IAvsLogic} from "./interfaces/IAvsLogic.sol";
 import {IModelSubmission} from "./interfaces/IModelSubmission.sol";
 import {FeeShare, Verdict} from "./types/Types.sol";
 
-/// @title Passes verdicts, expiries, disputes and fee claims from AttestationCenter to ModelSubmission.
+/// @title Forwards verdicts, expiries, disputes and fee claims from AttestationCenter to ModelSubmission.
 contract AvsLogic is IAvsLogic {
     address public immutable attestationCenter;
     IModelSubmission public immutable modelSubmission;
 
-    /// @dev Both addresses may still be without code. ModelSubmission checks the wiring.
+    /// @dev Neither contract need be deployed yet. ModelSubmission's constructor verifies both addresses.
     // slither-disable-next-line missing-zero-check ModelSubmission checks the wiring.
     constructor(address attestationCenter_, IModelSubmission modelSubmission_) {
         attestationCenter = attestationCenter_;

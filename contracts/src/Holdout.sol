@@ -14,15 +14,15 @@ import {Tokens} from "./libraries/Tokens.sol";
 import {Ranking} from "./libraries/projects/Ranking.sol";
 import {Outcome, Project, ProjectStatus, RewardStatus} from "./types/Types.sol";
 
-/// @title Competitions on a hidden test set: the gate of such projects, and the only way into them.
+/// @title Runs competitions on a hidden test set. It is the gate of such projects, and the only way to submit to them.
 /// @dev                                                                      ┌── skip ──┐
 ///                                                                           ↓          │
 ///     open → REGISTRATION → AWAITING_TEST_SET ── release ──→ CLAIMS ──────→ TURN ──────┴── enter ──→ VERIFICATION
 ///                                                                           ↑                             │
 ///                                                                           └── failed or requeued ── settle ──→ WON
 ///
-/// The phase is NO_WINNER once no claim is left, or the project takes no more submissions and no claim is in the market.
-/// Neither can be undone, so bonds are safe to refund from then on.
+///        The phase is NO_WINNER once no claim is left, or once the project accepts no more submissions and no claim is
+///        in the market. Both conditions are permanent, so bonds are safe to refund from then on.
 contract Holdout is IHoldout, ReentrancyGuardTransient {
     using Ranking for Ranking.Queue;
     using SafeERC20 for IERC20;
@@ -32,7 +32,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         uint32 claim;
     }
 
-    /// @dev One competition. `Competition` explains the fields that it shares with this struct.
+    /// @dev The stored form of a competition. `Competition` explains the fields that the two structs share.
     struct Record {
         uint40 deadline;
         uint40 claimsUntil;
@@ -63,7 +63,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     mapping(address token => uint256) public escrowOf;
     mapping(uint256 projectId => Record) private _records;
 
-    /// @dev `market_` may still be without code. Periods are in seconds.
+    /// @dev `market_` need not be deployed yet. Periods are in seconds.
     constructor(
         IModelSubmission market_,
         IAdministration administration_,
@@ -83,7 +83,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         _turnTime = turnTime;
     }
 
-    /// @dev The market returns bonds this way.
+    /// @dev Accepts the bonds that the market refunds in ETH.
     receive() external payable {
         if (msg.sender != address(market)) revert NotMarket(msg.sender);
     }
@@ -110,7 +110,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         uint40 releaseFrom = record.deadline + _releaseDelay;
         if (block.timestamp < releaseFrom) revert ReleaseTooEarly(releaseFrom);
         Project memory project = market.getProject(projectId);
-        // Nobody could enter while the baseline is pending, so no time may run yet.
+        // Nobody can enter while the baseline is pending, so the claim period must not start yet.
         if (project.status != ProjectStatus.OPEN) revert IModelSubmission.ProjectNotOpen(projectId);
         if (record.seal == 0 && msg.sender != project.owner) revert IModelSubmission.NotProjectOwner(msg.sender);
         if (data == 0 || (record.seal != 0 && keccak256(abi.encode(data)) != record.seal)) revert WrongTestSet();
@@ -127,7 +127,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     /// @inheritdoc IHoldout
     function register(uint256 projectId, address author, bytes32 commitment) external {
         Record storage record = _records[projectId];
-        // Only the deadline is checked: asking the market for the phase would cost every entrant half as much again.
+        // Only the deadline is checked, because querying the market for the phase would cost 50 % more gas.
         if (record.deadline == 0) revert WrongPhase(Phase.NONE);
         if (block.timestamp >= record.deadline) revert RegistrationOver(record.deadline);
         Entry storage entry = record.entries[author][commitment];
@@ -184,7 +184,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         uint40 turnUntil = _turnUntil(record);
         if (block.timestamp < turnUntil) revert TurnNotOver(turnUntil);
 
-        // The start of the turn counts: otherwise a rival could top the project up and skip in one transaction.
+        // Use the funding at the start of the turn. Otherwise a rival could top up and skip in one transaction.
         if (record.isUnderfunded) _requeue(projectId);
         else _fail(projectId, Outcome.UNREVEALED, !record.isRequeued);
     }
@@ -233,7 +233,7 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
     /// @inheritdoc IHoldout
     function sweep(address token) external nonReentrant returns (uint256 amount) {
         uint256 balance = token == Tokens.COIN ? address(this).balance : IERC20(token).balanceOf(address(this));
-        // A bond that is in the market is owed but not in the balance, so up to that much waits for the next sweep.
+        // A bond that is in the market counts as owed but is not in the balance, so a sweep may leave that much behind.
         amount = Math.saturatingSub(balance, escrowOf[token]);
         if (amount > 0) Tokens.pay(token, treasury, amount);
     }
@@ -255,7 +255,8 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         _startTurn(projectId, true);
     }
 
-    /// @dev The whole bond is forfeited or none of it. The market alone would often keep only the fee.
+    /// @dev Remove the best claim and start the next turn. Its bond is forfeited entirely or not at all, whereas the
+    ///      market's own rules would often keep only the fee.
     function _fail(uint256 projectId, Outcome outcome, bool isForfeited) private {
         Record storage record = _records[projectId];
         uint32 number = record.ranking.removeBest();
@@ -347,13 +348,14 @@ contract Holdout is IHoldout, ReentrancyGuardTransient {
         return record.ranking.best() == 0 ? Phase.NO_WINNER : Phase.TURN;
     }
 
-    /// @dev Whether the project will never take a submission again.
+    /// @dev Return whether the project has permanently stopped accepting submissions.
     function _hasEnded(Project memory project) private view returns (bool) {
         bool isLive = project.status == ProjectStatus.BASELINE || project.status == ProjectStatus.OPEN;
         return !isLive || block.number >= project.openUntil;
     }
 
-    /// @dev Nobody can enter during a pause, so the turn starts again when the pause ends.
+    /// @dev Return the end of the current turn. Nobody can enter during a pause, so the turn restarts when a pause
+    ///      ends.
     function _turnUntil(Record storage record) private view returns (uint40) {
         return SafeCast.toUint40(Math.max(record.turnFrom, administration.pausedUntil()) + _turnTime);
     }

@@ -36,20 +36,20 @@ import {
     WithheldReward
 } from "./types/Types.sol";
 
-/// @title The market and all escrow.
-/// @dev Submissions of a project become final strictly in the order of commits:
+/// @title The market: manages projects and submissions, and holds their rewards, bonds and fees in escrow.
+/// @dev A project's submissions become final strictly in commit order:
 ///
 ///     commit → COMMITTED ── reveal, which opens its task ──→ EVALUATING ── settle ──→ FINAL (six outcomes)
 ///                  │                                          │      ↑
-///                  │ silent, though all else was there        │ first expiry: REVEALED, then advance
+///                  │ not revealed in time                     │ first expiry: REVEALED, then advance
 ///                  ├───────→ UNREVEALED, also by forfeit      ↓ second expiry, unless extended
 ///                  └───────→ CANCELLED: cannot open        EXPIRED
 ///
 ///     project: BASELINE → OPEN → CLOSED;  OPEN | CLOSED → SUSPENDED → CLOSED;  BASELINE → CANCELLED
 ///     reward:  settle → WITHHELD ── release ──→ credited;  WITHHELD → DISPUTED ── resolve, release ──→ credited or back
 ///
-/// Money enters by createProject, topUp, commit, extend and dispute, and leaves only by withdraw. All other calls move it
-/// between pools, budgets, bonds, withheld rewards, attesters' fees and credits.
+///      Funds enter through createProject, topUp, commit, extend and dispute, and leave only through withdrawals. All
+///      other calls move them between pools, budgets, bonds, withheld rewards, attesters' fees and credits.
 contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     using Champions for Market;
     using Consents for Market;
@@ -69,11 +69,12 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
     address public immutable treasury;
     address public immutable holdout;
 
-    Market private _market; // the first variable, as in ProjectDesk
+    Market private _market; // must be the first storage variable, as in ProjectDesk
     ProjectDesk private immutable _desk;
-    /// @dev The block, if this transaction committed something. Whoever sees a commit wait together with its reveal can
-    ///      copy both and be first, so no transaction may do both. Storing blocks instead would refuse honest reveals:
-    ///      clients simulate them in the latest block, which is that of the commit.
+    /// @dev The current block number if this transaction has made a commit. A transaction must not both commit and
+    ///      reveal, because an attacker could copy both from the mempool and front-run it. The flag is transient
+    ///      because a stored block number would reject honest reveals: clients simulate them in the latest block, which
+    ///      is the block of the commit.
     uint256 private transient _committedAt;
 
     modifier onlyAvsLogic() {
@@ -107,12 +108,12 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         _market.escrow.setToken(Tokens.COIN, limits_.coinMinFee);
     }
 
-    // ---- project owners: the code of these calls is in ProjectDesk
+    // ---- project owners (implemented in ProjectDesk)
 
     /// @inheritdoc IModelSubmission
     function createProject(ProjectParams calldata params) external payable returns (uint256 projectId) {
         // slither-disable-next-line redundant-statements It keeps its name in the ABI without a compiler warning.
-        params; // forwarded as it came: the code to encode this struct again would not fit into the contract
+        params; // forwarded as raw calldata: code to re-encode the struct would exceed the contract size limit
         return abi.decode(_callDesk(msg.data), (uint256));
     }
 
@@ -207,7 +208,8 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         _callDesk(abi.encodeCall(ProjectDesk.extend, (projectId, index, tasks)));
     }
 
-    /// @dev Whether this is what the next submission committed to. Return its contributor, whose consent is still to check.
+    /// @dev Revert unless the CID and the salt match the head's commitment. The calling function must still check that
+    ///      the returned contributor authorized the reveal.
     function _checkReveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt)
         private
         view
@@ -285,7 +287,7 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
 
     /// @inheritdoc IModelSubmission
     function payOperator(address receiver, FeeShare[] calldata shares) external onlyAvsLogic nonReentrant {
-        // One credit for all that follows in one token: a write and an event for each share would cost a third more.
+        // Merge consecutive shares in the same token. A write and an event for each share would cost a third more gas.
         address token = Tokens.COIN;
         uint256 sum = 0;
         for (uint256 i = 0; i < shares.length; ++i) {
@@ -307,12 +309,12 @@ contract ModelSubmission is IModelSubmission, ReentrancyGuardTransient {
         _callDesk(abi.encodeCall(ProjectDesk.setToken, (token, minFee)));
     }
 
-    /// @dev Run a call by the code of ProjectDesk, on this contract's storage.
+    /// @dev Delegatecall ProjectDesk, which runs its code on this contract's storage.
     function _callDesk(bytes memory call) private returns (bytes memory) {
         return Address.functionDelegateCall(address(_desk), call);
     }
 
-    // ---- readers
+    // ---- views
 
     /// @inheritdoc IModelSubmission
     function projectCount() external view returns (uint256) {

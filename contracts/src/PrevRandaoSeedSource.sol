@@ -5,14 +5,16 @@ import {Blockhash} from "@openzeppelin/contracts/utils/Blockhash.sol";
 
 import {ISeedSource} from "./interfaces/ISeedSource.sol";
 
-/// @title PREVRANDAO of the last 8,191 blocks, proven by the block's header: BLOCKHASH for 256, then EIP-2935.
-/// @dev The builder of a block can choose the block's hash among many at almost no cost, but not its PREVRANDAO: the
-///      beacon chain's reveals before it fix that value. What the proposer can still do is to withhold its block.
+/// @title Reads the PREVRANDAO of one of the last 8,191 blocks from its header, which it checks against the block hash.
+/// @dev The hash comes from BLOCKHASH for the last 256 blocks, and from EIP-2935 for older ones. A block's builder can
+///      grind the block hash at almost no cost, but not PREVRANDAO, which earlier RANDAO reveals on the beacon chain
+///      determine. The proposer can still withhold its block.
 contract PrevRandaoSeedSource is ISeedSource {
-    // Fields of a header. Later forks append theirs after PREVRANDAO.
+    // Positions of fields in a block header. Later forks append their fields after PREVRANDAO.
     uint256 private constant BLOOM = 6;
     uint256 private constant PREVRANDAO = 13;
-    // Behind the list's prefix, whose length takes two bytes, because the bloom alone has 256; five hashes; an address.
+    // The bloom filter follows the list prefix, five hashes and an address. The prefix always takes three bytes,
+    // because the bloom filter alone has 256.
     uint256 private constant BLOOM_START = 3 + 5 * 33 + 21;
 
     /// @inheritdoc ISeedSource
@@ -27,8 +29,8 @@ contract PrevRandaoSeedSource is ISeedSource {
         if (randomness == 0) revert NoRandomness(number); // a genesis block, or a chain without a beacon chain
     }
 
-    /// @dev The hash has proven that this is a header, so it is a valid RLP list. Only the lengths of the seven fields
-    ///      before this one are read: to decode all fields would cost many times the gas.
+    /// @dev Extract PREVRANDAO from a header, which the hash check has proved to be valid RLP. It skips the seven
+    ///      preceding fields by their lengths, because decoding the whole header would cost many times the gas.
     function _readRandomness(bytes calldata header) private pure returns (bytes32) {
         uint256 start = BLOOM_START;
         for (uint256 field = BLOOM; field < PREVRANDAO; ++field) {
@@ -37,8 +39,9 @@ contract PrevRandaoSeedSource is ISeedSource {
         return bytes32(header[start + 1:start + 33]);
     }
 
-    /// @dev The length of an RLP string that starts with this word, prefix included. The prefix is the string itself
-    ///      below 0x80, 0x80 + its length up to 55 bytes, or else 0xb7 + n before a length of n bytes.
+    /// @dev Return the length, including the prefix, of the RLP string that starts with this word. A first byte below
+    ///      0x80 is the string itself. Otherwise it is 0x80 + the length for up to 55 bytes, or 0xb7 + n followed by an
+    ///      n-byte length.
     function _lengthOf(uint256 word) private pure returns (uint256) {
         uint256 prefix = word >> 248;
         if (prefix < 0x80) return 1;
@@ -47,7 +50,7 @@ contract PrevRandaoSeedSource is ISeedSource {
         return 1 + lengthBytes + ((word << 8) >> (256 - 8 * lengthBytes));
     }
 
-    /// @dev The 32 bytes from `start` on; zeros behind the end of the calldata.
+    /// @dev Return the 32 bytes at `start`, padded with zeros past the end of the calldata.
     function _wordAt(bytes calldata data, uint256 start) private pure returns (uint256 word) {
         assembly ("memory-safe") {
             word := calldataload(add(data.offset, start))

@@ -18,11 +18,13 @@ import {Tokens} from "./libraries/Tokens.sol";
 import {Ledger, Market, ProjectEntry, ProjectRecord, Sponsor} from "./types/Market.sol";
 import {ProjectParams, ProjectStatus} from "./types/Types.sol";
 
-/// @title The rare calls of ModelSubmission: owners' calls, forfeits, extensions, disputes and the list of tokens.
-/// @dev A contract may have 24,576 bytes, and ModelSubmission needs them for what happens often. It creates this contract
-///      and runs its code on its own storage, so `_market` is the first variable of both. `IModelSubmission` documents
-///      each call. Called directly, this contract knows no token and no project, and refuses everything.
-// slither-disable-next-line locked-ether Coins that are sent to this contract itself are refused with the call.
+/// @title Delegatecall target for ModelSubmission's rare calls: owner actions, forfeits, extensions, disputes and
+///        tokens.
+/// @dev A contract is limited to 24,576 bytes, and ModelSubmission needs them for its frequent calls. It deploys this
+///      contract and runs this code on its own storage, so `_market` must be the first storage variable of both.
+///      `IModelSubmission` documents each function. Direct calls always revert, because this contract's own storage has
+///      no tokens and no projects.
+// slither-disable-next-line locked-ether Direct calls revert, so this contract never receives ETH.
 contract ProjectDesk is ReentrancyGuardTransient {
     using Champions for Market;
     using Escrow for Ledger;
@@ -135,7 +137,7 @@ contract ProjectDesk is ReentrancyGuardTransient {
         Extensions.prepay(_market, projectId, index, tasks);
     }
 
-    /// @dev ModelSubmission has checked the caller, here and in `resolve`.
+    /// @dev ModelSubmission checks the caller before it delegates this function or `resolve`.
     function dispute(uint40 projectId, uint32 index, address disputer) external payable nonReentrant {
         _market.dispute(projectId, index, disputer);
         _market.escrow.collect(Tokens.COIN, _market.limits.disputeBond);

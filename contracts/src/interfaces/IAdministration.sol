@@ -3,12 +3,13 @@ pragma solidity ^0.8.30;
 
 import {IAttestationCenter} from "./IAttestationCenter.sol";
 
-/// @title Roles and the pause of one deployment. All contracts ask this one; AttestationCenter is told of a pause.
-/// @dev The default admin (the timelock) grants and revokes roles; OpenZeppelin's AccessControl has the calls. Changing
-///      the admin takes two steps.
+/// @title Access control and the emergency pause for all contracts of a deployment.
+/// @dev The other contracts query this one, except that AttestationCenter is notified of each pause. The default admin
+///      (the timelock) grants and revokes roles through OpenZeppelin's AccessControl. Changing the admin takes two
+///      steps.
 interface IAdministration {
-    /// @notice Stop registerOperator, createProject, commit, openTask and submitTask for at most seven days.
-    ///         GUARDIAN_ROLE only; seven days must have passed since the last pause ended.
+    /// @notice Pause registerOperator, createProject, commit, openTask and submitTask for at most seven days.
+    ///         GUARDIAN_ROLE only, and no sooner than seven days after the last pause ended.
     function pause() external;
 
     /// @notice End the pause now. GUARDIAN_ROLE or the default admin.
@@ -20,7 +21,7 @@ interface IAdministration {
     /// @notice Revert with `MissingRole` unless the account has the role.
     function requireRole(bytes32 role, address account) external view;
 
-    /// @notice Return the contract that is told of each pause.
+    /// @notice Return the AttestationCenter, which is notified of each pause.
     function attestationCenter() external view returns (IAttestationCenter);
 
     function isPaused() external view returns (bool);
@@ -28,7 +29,7 @@ interface IAdministration {
     /// @notice Return the time at which the last pause ends or ended, in Unix seconds.
     function pausedUntil() external view returns (uint64);
 
-    /// @notice Return the block in which the last pause began; 0 before the first.
+    /// @notice Return the block in which the last pause began, or 0 if there has been none.
     function pausedAt() external view returns (uint64);
 
     event Paused(address indexed guardian, uint64 until);

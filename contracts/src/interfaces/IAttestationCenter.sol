@@ -9,89 +9,97 @@ import {IModelSubmission} from "./IModelSubmission.sol";
 import {ISeedSource} from "./ISeedSource.sol";
 import {ISignatureVerifier} from "./ISignatureVerifier.sol";
 
-/// @title Tasks, certificates, settlements, disputes and proofs of conflicting votes. Holds no money.
+/// @title Tracks evaluation tasks, verifies their certificates, and handles fee claims, disputes and conflict proofs.
+/// @dev It holds no funds.
 interface IAttestationCenter is ISignatureVerifier, ISeedSource {
-    /// @notice Settings. `minOperators` counts for later tasks, the others at once. A slash of 0 is turned off.
+    /// @notice Settings that the timelock can change. `minOperators` applies to new tasks, and the others apply
+    ///         immediately. A slash rate of 0 disables that slash.
     struct Parameters {
         uint8 minOperators;
-        uint32 turnBlocks; // length of one operator's turn to post
-        uint16 guiltySlashBps; // of a performer whose evaluation more than the quorum rejected; at most 500
-        uint16 conflictSlashBps; // of an operator that voted both ways; at most 2,000
-        uint16 overturnedSlashBps; // of a signer of a verdict that the resolver overturned; at most 2,000
+        uint32 turnBlocks; // length of one operator's turn as aggregator
+        uint16 guiltySlashBps; // for a performer whose evaluation more than the quorum rejected; at most 500
+        uint16 conflictSlashBps; // for an operator that cast conflicting votes; at most 2,000
+        uint16 overturnedSlashBps; // for the signers of a verdict that the resolver overturned; at most 2,000
     }
 
-    /// @notice Open a task with the latest sealed set. Only by the market of its project. Refused during a pause, and with
-    ///         a quorum or a length that no project may have.
+    /// @notice Open a task with the latest sealed operator set. Only the project's market may call.
+    /// @dev Reverts during a pause, and if the quorum or the task's duration is outside the allowed range.
     function openTask(TaskRequest calldata request) external;
 
     /// @notice Derive the task's seed from its seed block and store it. Anyone may call; idempotent.
-    /// @param header The seed block's header in RLP. Not read if the seed is stored already.
+    /// @param header The seed block's RLP-encoded header. Ignored if the seed is already stored.
     function fixSeed(bytes32 taskId, bytes calldata header) external returns (bytes32 seed);
 
-    /// @notice Settle a task (approved) or end its attempt (rejected) by a certificate of the task's operator set.
-    /// @dev Any operator of the task's set may call. An approval counts until the deadline, for any attempt that has
-    ///      begun. A rejection counts only for the effective attempt, and starts the next attempt at once. If the
-    ///      rejecters too are over the quorum, the performer is slashed (`AvsGovernance.slashPerformer`), unless it
-    ///      said UNAVAILABLE or EVALUATOR_FAILED or UNFINISHED: those can be true for one operator alone. Refused during a
-    ///      pause.
+    /// @notice Post a certificate. An approval settles the task, and a rejection ends the current attempt.
+    /// @dev Any operator in the task's set may call, except during a pause. An approval is accepted until the deadline,
+    ///      for any attempt that has begun. A rejection is accepted only for the effective attempt, and starts the next
+    ///      attempt immediately. If the rejecting stake exceeds the quorum, the performer is slashed
+    ///      (`AvsGovernance.slashPerformer`). The codes UNAVAILABLE, EVALUATOR_FAILED and UNFINISHED are exempt,
+    ///      because they can be true for a single honest operator.
     ///
-    ///      An approved UNFINISHED settles nothing, and pays nobody. It counts in the last `attemptBlocks` before the
-    ///      deadline, and needs only so much stake that the rest cannot approve. `expireTask` then tells the market.
+    ///      An approval of UNFINISHED does not settle the task and pays nobody. It is accepted in the last
+    ///      `attemptBlocks` before the deadline, and needs only enough stake that the rest cannot reach the quorum.
+    ///      `expireTask` then reports it to the market.
     function submitTask(TaskInfo calldata info, Certificate calldata certificate) external;
 
-    /// @notice Do what `submitTask` does for several tasks of one market, with one signature, or nothing of it.
-    /// @dev Of one market, because one that reverts or burns gas would undo the certificates of others.
-    /// @param tasks Their certificates' own signatures are not read.
+    /// @notice Post the certificates of several tasks atomically, with a single signature check. See `submitTask`.
+    /// @dev All tasks must belong to one market, because a market that reverts or burns gas would undo the others'
+    ///      certificates.
+    /// @param tasks The tasks and their certificates. The certificates' `signature` fields are ignored.
     /// @param signature The sum of the certificates' aggregate signatures.
     function submitTasks(CertifiedTask[] calldata tasks, bytes calldata signature) external;
 
-    /// @notice Mark a task whose deadline has come as expired. Anyone may call. The market hears of an expiry or, if
-    ///         UNFINISHED was certified, gets a verdict with that code.
+    /// @notice Expire a task that has reached its deadline. Anyone may call.
+    /// @dev The market is notified of the expiry or, if UNFINISHED was certified, receives a verdict with that code.
     function expireTask(bytes32 taskId) external;
 
-    /// @notice Credit an operator's receiver with all its fees of the settlements before `upTo`. Anyone may call.
-    /// @dev Fees of the first market, and slashed stake.
+    /// @notice Credit an operator's earnings from the settlements before `upTo` to its receiver. Anyone may call.
+    /// @dev Covers the fees of market 0, and the operator's share of slashed stake.
     function claim(address operator, uint64 upTo) external;
 
-    /// @notice As `claim`, for the fees of one market. So a market that cannot pay keeps no other's fees back.
+    /// @notice Like `claim`, for the fees of one market. Claims are per market, so that a market that cannot pay does
+    ///         not block the others.
     function claimIn(uint8 market, address operator, uint64 upTo) external;
 
-    /// @notice Dispute an IMPROVED verdict whose reward is still withheld. msg.value is the dispute's bond.
+    /// @notice Dispute an IMPROVED verdict whose reward is still withheld. msg.value must be the dispute bond.
     function dispute(bytes32 taskId) external payable;
 
-    /// @notice Rule on a dispute. RESOLVER_ROLE only. Overturned: the signers of the verdict are slashed, each at most
-    ///         once within `epochBlocks`, whatever the number of rulings. The disputer gets
-    ///         `AvsGovernance.informerReward`.
+    /// @notice Rule on a dispute. RESOLVER_ROLE only.
+    /// @dev If the verdict is overturned, its signers are slashed and the disputer receives
+    ///      `AvsGovernance.informerReward`. Rulings slash an operator at most once within `epochBlocks`.
     function resolve(bytes32 taskId, bool isOverturned) external;
 
-    /// @notice Slash all operators that signed both votes. Anyone may call, and gets `AvsGovernance.informerReward`.
-    /// @dev Two votes of one attempt conflict if they approve two evaluations, or approve and reject the same one. Both
-    ///      evaluations must be of the task's own input: a vote on a branch that was reorganised away is no offence.
-    ///      One operator's two votes and two certificates are the same to this call. An operator that was slashed for a
+    /// @notice Slash all operators that signed both of two conflicting votes. Anyone may call, and the caller receives
+    ///         `AvsGovernance.informerReward`.
+    /// @dev Two votes in one attempt conflict if they approve different evaluations, or if one approves and one rejects
+    ///      the same evaluation. Both must be for the task's canonical input, so a vote on a branch that a reorg
+    ///      removed is not an offence. Each vote may have one signer or many. An operator that was slashed for a
     ///      conflict within `epochBlocks` is skipped, and the same proof can be sent again later.
-    /// @param header As for fixSeed.
+    /// @param header The seed block's header, as for `fixSeed`.
     function proveConflict(SignedVote calldata first, SignedVote calldata second, bytes calldata header) external;
 
     /// @notice Set the parameters. PARAMETERS_ROLE only.
     function setParameters(Parameters calldata next) external;
 
-    /// @notice Let another market open tasks. PARAMETERS_ROLE only. It is never replaced.
-    /// @param number The market's: its projects are counted from number · 2³². 0 is the market of the deployment.
-    /// @param logic The hook of that market, which names it.
+    /// @notice Allow another market to open tasks. PARAMETERS_ROLE only. An admitted market can never be replaced.
+    /// @param number The market's number. Its project ids start at number · 2³², and 0 is the deployment's original
+    ///        market.
+    /// @param logic The market's AvsLogic, from which the market's address is read.
     function admitMarket(uint8 number, IAvsLogic logic) external;
 
-    /// @notice Keep a copy of `Administration.pausedUntil`. Administration only.
+    /// @notice Update the local copy of `Administration.pausedUntil`. Administration only.
     function notePause(uint64 until) external;
 
-    /// @notice Return whether a task could be opened now: no pause, and a sealed set with enough operators and stake.
+    /// @notice Return whether a task can be opened now: there is no pause, and the latest sealed set has enough
+    ///         operators and stake.
     function canOpen() external view returns (bool);
 
     function getTask(bytes32 taskId) external view returns (Task memory);
 
-    /// @notice Return the seed that fixSeed stored; zero if it did not.
+    /// @notice Return the seed that `fixSeed` stored, or zero if there is none.
     function seedOf(bytes32 taskId) external view returns (bytes32);
 
-    /// @notice Return the attempt that may be proposed now. Reverts before the seed block and from the deadline on.
+    /// @notice Return the task's current attempt. Reverts before the seed block, and from the deadline on.
     function effectiveAttempt(bytes32 taskId) external view returns (uint8);
 
     function parameters() external view returns (Parameters memory);
@@ -102,10 +110,10 @@ interface IAttestationCenter is ISignatureVerifier, ISeedSource {
     /// @notice Return the number of the settlement at which the operator's next claim starts.
     function cursorOf(address operator) external view returns (uint64);
 
-    /// @notice As `cursorOf`, for `claimIn`.
+    /// @notice Like `cursorOf`, for `claimIn`.
     function cursorIn(uint8 market, address operator) external view returns (uint64);
 
-    /// @notice Return the market of a project; zero if its number belongs to none.
+    /// @notice Return the market that a project id belongs to, or zero if that market has not been admitted.
     function marketOf(uint256 projectId) external view returns (IModelSubmission);
 
     function administration() external view returns (IAdministration);

@@ -7,76 +7,81 @@ import {IAttestationCenter} from "./IAttestationCenter.sol";
 import {IAvsGovernanceLogic} from "./IAvsGovernanceLogic.sol";
 import {IStakeSource} from "./IStakeSource.sol";
 
-/// @title Operators, their stake and the sealed sets that tasks use.
+/// @title The operator registry: registration, stake, slashing, and the sealed operator sets that tasks use.
 interface IAvsGovernance {
-    /// @dev What is decided at deployment.
+    /// @dev Limits that are fixed at deployment.
     struct Limits {
         uint96 minStake;
-        uint64 epochBlocks; // minimum between two seals, unless an operator left
-        uint64 unbondingBlocks; // from the first seal without an operator to the release of its stake
-        uint64 activationDelay; // from the payment of a stake to the first set that may count it
+        uint64 epochBlocks; // minimum interval between two seals, unless an operator has left
+        uint64 unbondingBlocks; // from the first seal without an operator until its stake can be withdrawn
+        uint64 activationDelay; // from a deposit until a sealed set can count it
     }
 
-    // ---- operators' owners
+    // ---- operator owners
 
     /// @notice Register an operator. The caller becomes its owner, and only the owner can withdraw the stake.
-    /// @dev Needs an admission, which it uses up, unless registration is open. With the coin as stake token, msg.value
-    ///      must equal `stake`; with an ERC-20, the received amount must. A BLS key and a signing address register once
-    ///      for ever. Refused during a pause, and if the hook refuses.
+    /// @dev Consumes the caller's admission, unless registration is open. If the stake is in ETH, msg.value must equal
+    ///      `stake`. With an ERC-20 token, the amount received must equal it. Each BLS key and signing address can be
+    ///      registered only once. Reverts during a pause, and if the hook rejects the registration.
     function registerOperator(Registration calldata registration) external payable returns (uint8 slot);
 
-    /// @notice Add to an operator's stake while it is ACTIVE or JAILED. Anyone may pay.
-    /// @dev Like a first stake, it has votes in sets sealed `activationDelay` later. If some is waiting already, what
-    ///      joins it has votes one more delay later.
+    /// @notice Add to the stake of an ACTIVE or JAILED operator. Anyone may pay.
+    /// @dev Like the initial stake, the deposit counts in sets that are sealed at least `activationDelay` later. If an
+    ///      earlier deposit is still waiting, this one counts `activationDelay` after the earlier one does.
     function increaseStake(address operator, uint96 amount) external payable;
 
-    /// @notice Let the caller's stake at the stake source give this operator votes. Owner only. The operator still needs
-    ///         the minimum stake here.
-    /// @dev Until the operator has exited, the account backs no other one, and no other account backs this one. So it
-    ///      answers for all that the operator does, also after `acceptOwner`.
+    /// @notice Count the caller's stake at the stake source towards this operator's voting power. Owner only. The
+    ///         operator still needs the minimum stake in this contract.
+    /// @dev The link is exclusive on both sides and lasts until the operator has exited. The account is therefore
+    ///      liable for everything that the operator does, even after `acceptOwner`.
     function backOperator(address operator) external;
 
-    /// @notice Replace the signing address. Owner only. Counts from the next set; sealed sets keep the old address.
-    /// @param consent 65-byte ECDSA of the new address over `SigningConsent`, with the operator's owner and BLS key.
+    /// @notice Replace the signing address, with effect from the next sealed set. Owner only.
+    /// @param consent The new address's 65-byte ECDSA signature of `SigningConsent`, with the operator's owner and BLS
+    ///        key.
     function rotateSigningKey(address operator, address signingKey, bytes calldata blsKey, bytes calldata consent)
         external;
 
-    /// @notice Set where fees are credited. Owner only.
+    /// @notice Set the account to which the operator's fees are credited. Owner only.
     function setRewardsReceiver(address operator, address receiver) external;
 
     /// @notice Offer an operator to a new owner. Owner only. Ownership moves when the new owner accepts.
     function transferOwner(address operator, address newOwner) external;
 
-    /// @notice Take over an operator that was offered to the caller.
+    /// @notice Accept the ownership of an operator that was offered to the caller.
     function acceptOwner(address operator) external;
 
-    /// @notice Start to leave. Owner only. The key stays in sets that are already sealed.
+    /// @notice Begin the operator's exit. Owner only. Its key stays in the sets that are already sealed.
     function deregisterOperator(address operator) external;
 
-    /// @notice Bring a jailed operator back once its stake is the minimum or more. Owner only. It counts again from the
-    ///         first set sealed `activationDelay` later.
+    /// @notice Reactivate a jailed operator that has the minimum stake again. Owner only. It rejoins with the first set
+    ///         that is sealed at least `activationDelay` later.
     function unjail(address operator) external;
 
-    /// @notice Pay the whole stake to `to`. Owner only. Possible `unbondingBlocks` after the first seal without the
-    ///         operator; at once if it left before any seal.
+    /// @notice Complete the exit and pay the whole stake to `to`. Owner only.
+    /// @dev Possible `unbondingBlocks` after the first seal without the operator, or immediately if it left before any
+    ///      set was sealed.
     function completeDeregistration(address operator, address to) external;
 
     // ---- anyone
 
-    /// @notice Free the slot of an operator that may leave, and credit its stake to its owner. Anyone may call.
+    /// @notice Free the slot of an operator that has finished unbonding, and credit its stake to its owner. Anyone may
+    ///         call.
     function releaseSlot(address operator) external;
 
-    /// @notice Read the stake that backs an operator, and return the votes that it gives from the next set on.
-    /// @dev Less stake counts at once. More counts if it is still there at a reading `activationDelay` later. Without a
-    ///      reading, also when the source fails, votes stay as they are: read before a seal. Votes do not grow while
-    ///      the account has a slash that `slashBacking` has not carried out.
+    /// @notice Refresh an operator's stake from the stake source, and return the voting power that it adds from the
+    ///         next sealed set on.
+    /// @dev A decrease applies immediately. An increase applies if a read at least `activationDelay` later confirms it,
+    ///      and not while the account has a slash that `slashBacking` has yet to execute. Voting power changes only on
+    ///      a successful read, so call this before sealing.
     function readBacking(address operator) external returns (uint96 votes);
 
-    /// @notice Have the stake source carry out a slash that `BackingSlashed` announced. If it fails, try again.
+    /// @notice Execute at the stake source a slash that `BackingSlashed` announced. It can be retried if it fails.
     function slashBacking(address operator, bytes32 caseId) external;
 
-    /// @notice Seal the active operators as the next version. Anyone may call, and pays the gas.
-    /// @dev Possible once an epoch, and at once after an operator left.
+    /// @notice Snapshot the active operators as the next version of the operator set. Anyone may call, and pays the
+    ///         gas.
+    /// @dev Possible once per epoch, and immediately after an operator has left.
     function sealOperatorSet() external returns (uint32 version);
 
     /// @notice Pay the caller's credit in the stake token to `to`.
@@ -87,29 +92,31 @@ interface IAvsGovernance {
 
     // ---- AttestationCenter only
 
-    /// @notice Take `bps` of an operator's stake, once for each case. `signer`: its address in a sealed set.
-    /// @dev The operator is jailed if `isJailed`, or if less than the minimum is left. What is taken waits in a pot.
-    ///      This release's AttestationCenter never calls it: it uses the rate-limited `slashPerformer` and `slashAll`.
-    /// @return amount What was taken; 0 for an operator that has left, and for a case that was slashed before.
+    /// @notice Slash `bps` of an operator's stake, once per case. `signer` is its signing address in a sealed set.
+    /// @dev The operator is jailed if `isJailed` is set or if less than the minimum stake is left. The slashed stake
+    ///      goes to `pot`. This release's AttestationCenter does not call this function: it uses the rate-limited
+    ///      `slashPerformer` and `slashAll`.
+    /// @return amount The amount slashed. It is 0 if the operator has exited or was already slashed for this case.
     function slash(address signer, uint16 bps, bytes32 caseId, bool isJailed) external returns (uint96 amount);
 
-    /// @notice Take `bps` of the stake of a performer whose evaluation was rejected. Never jails, even if less than the
-    ///         minimum is left.
-    /// @dev Rejections, conflicts and rulings are rate-limited separately. Each takes from an operator at most once
-    ///      within `epochBlocks`, again at the latest two epochs later, and only once after it deregistered or was ejected.
-    /// @return amount What was taken; 0 if `bps` is 0, the operator has exited, the case was slashed before or the limit is
-    ///         reached.
+    /// @notice Slash `bps` of the stake of a performer whose evaluation was rejected. This never jails the performer,
+    ///         even if less than the minimum stake is left.
+    /// @dev Rejections, conflicts and rulings are rate-limited separately. Each kind slashes an operator at most once
+    ///      within `epochBlocks`, and is possible again at most two epochs later. After the operator has deregistered
+    ///      or been ejected, each kind slashes it only once.
+    /// @return amount The amount slashed. It is 0 if `bps` is 0, the operator has exited, it was already slashed for
+    ///         this case, or the rate limit applies.
     function slashPerformer(address signer, uint16 bps, bytes32 caseId) external returns (uint96 amount);
 
-    /// @notice Slash several operators in one case, which jails only those whose stake falls below the minimum. The limits
-    ///         of `slashPerformer` apply.
-    /// @dev Each loses `informerReward` besides its slash, as far as it has that. The informer gets it once, or nothing if
-    ///      it is known as one of them, and the treasury the rest. So nobody gets a part of its own slash back, whatever
-    ///      account it uses.
-    /// @return amount What was taken.
+    /// @notice Slash several operators for one offence, and jail those whose stake falls below the minimum. The rate
+    ///         limits of `slashPerformer` apply.
+    /// @dev Each operator also loses `informerReward`, as far as its stake covers it. The informer receives that reward
+    ///      once, or nothing if it is an offender's signing address or owner, and the treasury receives the rest. An
+    ///      offender therefore cannot recover part of its slash, whichever account it reports from.
+    /// @return amount The total amount slashed.
     function slashAll(Offence calldata offence, address treasury) external returns (uint96 amount);
 
-    /// @notice Credit a part of the pot of slashed stake.
+    /// @notice Credit part of the slashed stake in `pot` to an account.
     function payFromPot(address account, uint96 amount) external;
 
     // ---- ADMISSION_ROLE
@@ -117,24 +124,24 @@ interface IAvsGovernance {
     /// @notice Allow an account to register one operator.
     function admit(address owner) external;
 
-    /// @notice Take back an admission that was not used.
+    /// @notice Revoke an unused admission.
     function expel(address owner) external;
 
-    /// @notice Let anyone register, or admitted accounts only.
+    /// @notice Open registration to everyone, or restrict it to admitted accounts.
     function setRegistrationOpen(bool isOpen) external;
 
-    /// @notice Remove an operator from later sets. It keeps its stake.
+    /// @notice Remove an operator from future sets. It keeps its stake.
     function eject(address operator) external;
 
     // ---- PARAMETERS_ROLE
 
-    /// @notice Set the hook; zero removes it.
+    /// @notice Set the `IAvsGovernanceLogic` hook, or remove it with the zero address.
     function setLogic(IAvsGovernanceLogic logic) external;
 
-    /// @notice Name the contract that knows of stake held elsewhere; zero: none.
+    /// @notice Set the contract that reports externally held stake, or remove it with the zero address.
     function setStakeSource(IStakeSource source) external;
 
-    // ---- readers
+    // ---- views
 
     /// @notice Return the latest sealed version; 0 before the first seal.
     function latestVersion() external view returns (uint32);
@@ -143,10 +150,10 @@ interface IAvsGovernance {
 
     function getOperator(address operator) external view returns (Operator memory);
 
-    /// @notice Return the operator that a signing address belongs or belonged to; the address itself if there is none.
+    /// @notice Return the operator that uses or once used a signing address, or the address itself if there is none.
     function operatorOf(address signingKey) external view returns (address operator);
 
-    /// @notice Return where the fees of the operator with this signing address are credited.
+    /// @notice Return the account that receives the fees of the operator with this signing address.
     function rewardsReceiverOf(address signingKey) external view returns (address);
 
     function isAdmitted(address owner) external view returns (bool);
@@ -155,7 +162,7 @@ interface IAvsGovernance {
 
     function stakeSource() external view returns (IStakeSource);
 
-    /// @notice Return what was read last of the stake that backs the operator in each slot; empty where none does.
+    /// @notice Return each slot's external stake as of its last `readBacking`. Slots without any have an empty entry.
     function backings() external view returns (Backing[] memory);
 
     /// @notice Return the amount of the stake token that the account can withdraw.
@@ -169,15 +176,16 @@ interface IAvsGovernance {
     /// @notice Return the minimum number of blocks between two routine seals of the operator set.
     function epochBlocks() external view returns (uint64);
 
-    /// @notice Return what an informer gets: a hundredth of the least stake, whatever the slash is.
-    /// @dev A part of the slash would pay liars for a dispute of their own, and a lying resolver's friends for any.
+    /// @notice Return the reward for an informer or a successful disputer: a hundredth of the minimum stake.
+    /// @dev It does not depend on the slash. A share of the slash would pay dishonest operators for disputing their own
+    ///      verdict, and a corrupt resolver's accomplices for disputing any verdict.
     function informerReward() external view returns (uint96);
 
     function administration() external view returns (IAdministration);
 
     function attestationCenter() external view returns (IAttestationCenter);
 
-    /// @notice Return the token of all stakes; zero is the chain's own coin.
+    /// @notice Return the token in which operators stake, or zero for ETH.
     function stakeToken() external view returns (address);
 
     event OperatorAdmitted(address indexed owner);
@@ -209,7 +217,7 @@ interface IAvsGovernance {
     event OperatorSetSealed(uint32 indexed version, address pointer, uint8 count, uint96 totalStake);
     event StakeCredited(address indexed account, uint256 amount);
     event StakeWithdrawn(address indexed account, address to, uint256 amount);
-    // slither-disable-next-line unindexed-event-address A rare change: nobody searches by the address.
+    // slither-disable-next-line unindexed-event-address This event is rare, and nobody filters it by address.
     event LogicChanged(address logic);
     event LogicFailed(bytes4 call);
     // slither-disable-next-line unindexed-event-address As above.

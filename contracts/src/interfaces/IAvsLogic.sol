@@ -4,21 +4,23 @@ pragma solidity ^0.8.30;
 import {FeeShare, Verdict} from "../types/Types.sol";
 import {IModelSubmission} from "./IModelSubmission.sol";
 
-/// @title The hook between AttestationCenter and ModelSubmission. No storage, no money of its own, no try/catch.
+/// @title Forwards calls from AttestationCenter to ModelSubmission.
+/// @dev It has no storage, holds no funds and catches no reverts. Only AttestationCenter may call the forwarding
+///      functions.
 interface IAvsLogic {
-    /// @notice Pass on an approved evaluation. AttestationCenter only, as all of these.
+    /// @notice Forward an approved evaluation to the market.
     function afterTaskSubmission(Verdict calldata verdict) external;
 
-    /// @notice Pass on the expiry of a task.
+    /// @notice Forward the expiry of a task to the market.
     function afterTaskExpiry(uint40 projectId, uint32 index) external;
 
-    /// @notice Pass on a dispute with its bond.
+    /// @notice Forward a dispute and its bond to the market.
     function afterDispute(uint40 projectId, uint32 index, address disputer) external payable;
 
-    /// @notice Pass on the resolver's ruling. Return who disputed.
+    /// @notice Forward the resolver's ruling to the market, and return the disputer.
     function afterResolution(uint40 projectId, uint32 index, bool isOverturned) external returns (address disputer);
 
-    /// @notice Credit an operator's fees.
+    /// @notice Have the market credit an operator's fees to `receiver`.
     function payOperator(address receiver, FeeShare[] calldata shares) external;
 
     function attestationCenter() external view returns (address);

@@ -18,14 +18,14 @@ interface IHoldout {
         TURN, // the author of the best claim must enter it into the market
         VERIFICATION, // the best claim is in the market, until `settle` records the result
         WON,
-        NO_WINNER // every claim failed, none was made, or the project takes no more submissions
+        NO_WINNER // every claim failed, none was made, or the project accepts no more submissions
     }
 
     enum ClaimStatus {
         NONE,
         STANDING, // waiting for its turn, or being verified
         WON,
-        FAILED // out of the ranking: false, silent, overturned in a dispute, or the evaluator failed
+        FAILED // the claim was false, missed its turn or was overturned, or the evaluator failed
     }
 
     struct Competition {
@@ -35,18 +35,18 @@ interface IHoldout {
         uint40 deadline;
         uint40 releaseFrom;
         uint40 claimsUntil; // zero until the release
-        uint40 turnUntil; // in phase TURN: when `skip` becomes possible, a pause included; otherwise zero
-        uint32 claims; // how many were made; claims are numbered from 1
+        uint40 turnUntil; // in phase TURN, the time from which `skip` is possible, allowing for pauses; else zero
+        uint32 claims; // the number of claims; they are numbered from 1
         uint32 best; // the best standing claim, or the winner; zero if there is none
         uint32 index; // the submission of claim `best` in phases VERIFICATION and WON; otherwise zero
     }
 
     struct Claim {
         address author;
-        uint96 bond; // what is left of its bond; zero once that is lost or refunded
+        uint96 bond; // the bond still held; zero once it is forfeited or refunded
         bytes32 commitment;
         uint32 gain; // the claimed lower bound, in millionths
-        uint40 registeredAt; // of equal gains, the earlier registration ranks higher
+        uint40 registeredAt; // breaks ties: the earlier registration ranks higher
         ClaimStatus status;
     }
 
@@ -59,7 +59,8 @@ interface IHoldout {
     event ClaimEntered(uint256 indexed projectId, uint32 indexed number, uint32 index);
     /// @notice The claim got no verdict, through no fault of its author. It keeps its place and gets a new turn.
     event ClaimRequeued(uint256 indexed projectId, uint32 indexed number);
-    /// @notice `outcome` is the market's, or UNREVEALED for a missed turn. An overturned IMPROVED is not `isWinner`.
+    /// @notice A claim has won or failed. `outcome` is the market's outcome, or UNREVEALED for a missed turn. If an
+    ///         IMPROVED verdict was overturned, `isWinner` is false.
     event ClaimEnded(
         uint256 indexed projectId,
         uint32 indexed number,
@@ -88,24 +89,28 @@ interface IHoldout {
 
     // ---- owners
 
-    /// @notice Fix the test set's seal and the deadline, once. The project's gate must be this contract.
+    /// @notice Open a competition by fixing its deadline and the commitment to its test set (`seal`). Possible once,
+    ///         and only if this contract is the project's gate.
     function open(uint256 projectId, bytes32 seal, uint40 deadline) external;
 
-    /// @notice Name the test set and start the claim period. With a seal, anyone who has the file may call.
-    /// @dev Refused before `releaseFrom`, and while the project's baseline is pending.
+    /// @notice Publish the test set's hash and start the claim period. If the competition has a seal, anyone who has
+    ///         the file may call.
+    /// @dev Reverts before `releaseFrom`, and while the project's baseline is pending.
     function release(uint256 projectId, bytes32 data) external;
 
     // ---- entrants
 
-    /// @notice Register the market's commitment to a model. It binds the author to nothing, so anyone may pay the gas.
+    /// @notice Register a commitment to a model, in the market's format. It puts the author under no obligation, so
+    ///         anyone may send it.
     function register(uint256 projectId, address author, bytes32 commitment) external;
 
-    /// @notice Stake the project's bond on the claim that a registered model's gain has at least this lower bound.
+    /// @notice Claim that a registered model's gain has a lower confidence bound of at least `gain`, and pay the
+    ///         project's bond.
     function claim(uint256 projectId, bytes32 commitment, uint32 gain) external payable returns (uint32 number);
 
-    /// @notice Commit the best claim to the market. Only its author may call, and must then reveal it there.
-    /// @dev Possible until somebody calls `skip`, also with too few operators. Refused during a pause, and while pool or
-    ///      budget cannot pay for the task.
+    /// @notice Commit the best claim's model to the market. Only its author may call, and must then reveal it there.
+    /// @dev Possible until somebody calls `skip`, even if there are too few operators. Reverts during a pause, and
+    ///      while the reward pool or the budget cannot pay for the task.
     function enter(uint256 projectId) external returns (uint32 index);
 
     // ---- anyone
@@ -115,12 +120,13 @@ interface IHoldout {
     ///      turn began, the claim is requeued instead.
     function skip(uint256 projectId) external;
 
-    /// @notice Record the market's result for the best claim. After IMPROVED, it waits until the reward is released.
-    /// @dev It releases a withheld reward that is due, and reverts with `WithheldUntil` before that.
+    /// @notice Record the market's result for the best claim. An IMPROVED result counts only once its reward is
+    ///         released.
+    /// @dev Releases the withheld reward if it is due, and reverts with `WithheldUntil` before that.
     function settle(uint256 projectId) external;
 
-    /// @notice Pay what is left of a claim's bond to its author, once the claim or the competition has ended.
-    /// @dev An author that has code, such as a smart wallet, must call it itself.
+    /// @notice Refund a claim's bond, unless it was forfeited, once the claim or the competition has ended.
+    /// @dev If the author has code, such as a smart wallet, only the author may call.
     function refund(uint256 projectId, uint32 number) external;
 
     /// @notice Send forfeited bonds to the treasury. Returns the amount.
@@ -128,8 +134,9 @@ interface IHoldout {
 
     // ---- views
 
-    /// @notice Answer the market as an `IGate`. The second word is the claimed gain, which the market enforces.
-    /// @dev Both are zero unless the submission is the best claim's.
+    /// @notice Implement `IGate.dataFor` for the market. The second value is the claimed gain, which the market
+    ///         enforces.
+    /// @dev Both values are zero unless the submission belongs to the best claim.
     function dataFor(uint256 projectId, uint32 index) external view returns (bytes32 data, uint32 gain);
 
     function competitionOf(uint256 projectId) external view returns (Competition memory);
@@ -143,7 +150,8 @@ interface IHoldout {
         view
         returns (uint40 registeredAt, uint32 number);
 
-    /// @notice Return the seconds from the deadline to the earliest release, for claims, and for one turn.
+    /// @notice Return the delay from the deadline to the earliest release, the claim period and the length of a turn,
+    ///         all in seconds.
     function periods() external view returns (uint40 releaseDelay, uint40 claimTime, uint40 turnTime);
 
     /// @notice Return the sum of all bonds that are neither forfeited nor refunded, including those in the market.

@@ -4,82 +4,88 @@ pragma solidity ^0.8.30;
 import {Need} from "../types/Market.sol";
 import {FeeShare, Outcome, Project, ProjectParams, Submission, Verdict, WithheldReward} from "../types/Types.sol";
 
-/// @title The market and all escrow: projects, submissions, rewards, bonds, fees, credits.
+/// @title The market: manages projects and submissions, and holds their rewards, bonds and fees in escrow.
+/// @dev Each project has a queue of submissions. Its *head* is the first submission that is not final.
 interface IModelSubmission {
-    /// @dev What is decided at deployment.
+    /// @dev Limits that are fixed at deployment.
     struct Limits {
-        uint32 maxPending; // limits a project's queue; each submission in it costs a bond
+        uint32 maxPending; // maximum length of a project's queue; each submission in it costs a bond
         uint32 maxPendingPerAccount;
-        uint32 openTimeout; // blocks after which a revealed head that cannot open is cancelled
+        uint32 openTimeout; // blocks after which a submission is cancelled if its task cannot open
         uint16 minAttemptBlocks;
         uint24 minDisputeBlocks;
         uint24 maxDisputeBlocks;
-        uint24 resolveBlocks; // from a dispute to the block from which the verdict stands
-        uint96 disputeBond; // in the chain's own coin
-        uint96 coinMinFee; // the least fee of a project in the chain's own coin
-        uint40 firstProject; // market m on one AttestationCenter counts its projects from m · 2³²
+        uint24 resolveBlocks; // blocks that the resolver has to rule on a dispute before the verdict stands
+        uint96 disputeBond; // in ETH
+        uint96 coinMinFee; // the minimum fee of a project that pays in ETH
+        uint40 firstProject; // offset of project ids: m · 2³² for market m of an AttestationCenter
     }
 
     // ---- project owners
 
-    /// @notice Publish a project and escrow pool + budget. Opens the task of its baseline (submission 0) if possible.
-    /// @dev The terms are fixed for the project's life. Refused during a pause.
+    /// @notice Publish a project and deposit its reward pool and budget. Opens the task of its baseline (submission 0)
+    ///         if possible.
+    /// @dev The terms never change afterwards. Reverts during a pause.
     function createProject(ProjectParams calldata params) external payable returns (uint256 projectId);
 
-    /// @notice `createProject` and `setGate` in one transaction, so that the project cannot open without its gate. The
-    ///         gate has until block `openUntil`.
+    /// @notice Call `createProject` and `setGate` atomically, so that the project cannot open without its gate. The
+    ///         gate's deadline is block `openUntil`.
     function createGatedProject(ProjectParams calldata params, address gate)
         external
         payable
         returns (uint256 projectId);
 
-    /// @notice Add to pool and budget of a project that is BASELINE or OPEN. Anyone may call.
+    /// @notice Add funds to the reward pool and the budget of a BASELINE or OPEN project. Anyone may call.
     function topUp(uint256 projectId, uint96 pool, uint96 budget) external payable;
 
-    /// @notice Change what the project says about itself. Owner only.
+    /// @notice Replace the CID of the project's description. Owner only.
     function setMetadata(uint256 projectId, string calldata metadataCid) external;
 
-    /// @notice Name the contract that says when the project's submissions may be shown, and on which data they are evaluated
-    ///         (`IGate`). Owner only, once, and before the baseline is settled. What still waits for it after block `until`
-    ///         is CANCELLED.
-    /// @dev If the gate is this market's `holdout`, the project is a competition (`IHoldout`). Only then may its reward
-    ///      rule be LINEAR.
+    /// @notice Set the project's `IGate`, which decides when submissions can be revealed and on which data they are
+    ///         evaluated. Owner only, once, and before the baseline is settled. Submissions that are still waiting for
+    ///         the gate after block `until` are CANCELLED.
+    /// @dev If the gate is this market's `holdout`, the project is a competition (`IHoldout`). No other gate is allowed
+    ///      with LINEAR rewards.
     function setGate(uint256 projectId, address gate, uint40 until) external;
 
-    /// @notice Let an account pay for up to `places` pending submissions, more than others may. Owner only.
+    /// @notice Allow one account to pay the bonds of up to `places` pending submissions, above the usual limit. Owner
+    ///         only.
     function setSponsor(uint256 projectId, address sponsor, uint32 places) external;
 
-    /// @notice Refuse new commits. Pending submissions finish and are paid. Owner, or anyone from block `openUntil` on.
-    /// @dev Reverts while the baseline is pending; the baseline has a time limit. Reverts while submissions of a
-    ///      suspended project are pending: they have to be cancelled, not evaluated.
+    /// @notice Stop accepting commits. Pending submissions are still evaluated and paid. The owner may call at any
+    ///         time, and anyone from block `openUntil` on.
+    /// @dev Reverts while the baseline is pending, which has a timeout. Also reverts while a suspended project has
+    ///      pending submissions, because they must be cancelled instead of evaluated.
     function closeProject(uint256 projectId) external;
 
-    /// @notice Credit the rest of pool and budget to the owner when no submission is pending. Owner, or anyone from
-    ///         ESCROW_GRACE seconds after it was closed on.
+    /// @notice Credit a closed project's remaining pool and budget to its owner, once no submission is pending. The
+    ///         owner may call immediately, and anyone ESCROW_GRACE seconds after the project was closed.
     function withdrawEscrow(uint256 projectId) external;
 
     // ---- contributors
 
-    /// @notice Enter a hidden challenger with the bond. Submissions are evaluated in the order of their commits.
+    /// @notice Commit to a model without revealing it, and pay the bond. Submissions are evaluated in commit order.
     /// @dev Reverts from block `openUntil` on, during a pause, and in a competition.
     function commit(uint256 projectId, bytes32 commitment) external payable returns (uint32 index);
 
-    /// @notice Enter a hidden challenger of an author who need not have coins. The caller pays the bond and gets back what
-    ///         is left of it; reward and name are the author's. The author signed `Entry(commitment, payer)`, once.
-    /// @dev The caller may have as many pending submissions as any account, or as many as the owner gave its sponsor.
-    ///      `holdout` needs no signature, because the author itself calls it.
+    /// @notice Commit on behalf of an author, who needs no funds. The caller pays the bond and receives any refund of
+    ///         it, while the submission and its reward belong to the author.
+    /// @dev `signature` is the author's signature of `Entry(commitment, payer)`, and can be used once. `holdout` needs
+    ///      none, because the author calls that contract directly. The caller is subject to the limit of pending
+    ///      submissions per account, or to the sponsor's limit.
     function commitFor(uint256 projectId, bytes32 commitment, address author, bytes calldata signature)
         external
         payable
         returns (uint32 index);
 
-    /// @notice Show the committed parameters and open their task, once the submission is the head. Contributor only.
-    /// @dev Reverts unless the task opens in the same call, so that no model becomes public for nothing. A transaction that
-    ///      commits something cannot reveal. The time for it, `revealBlocks`, starts with the event `HeadWaits`.
+    /// @notice Reveal the committed model and open its task, once the submission is the head. Contributor only.
+    /// @dev Reverts unless the task opens in the same call, so that a model never becomes public without being
+    ///      evaluated. Also reverts if the same transaction made a commit. The reveal period of `revealBlocks` starts
+    ///      with the `HeadWaits` event.
     function reveal(uint256 projectId, uint32 index, string calldata parametersCid, bytes32 salt) external;
 
-    /// @notice Reveal for the contributor, who signed `Reveal(commitment, submissionIndex)`. Anyone may call: a submission
-    ///         can become the next one at any hour.
+    /// @notice Reveal on behalf of a contributor that signed `Reveal(commitment, submissionIndex)`. Anyone may call, so
+    ///         the contributor need not be online when its turn comes.
     function revealFor(
         uint256 projectId,
         uint32 index,
@@ -88,24 +94,26 @@ interface IModelSubmission {
         bytes calldata signature
     ) external;
 
-    /// @notice Give up the hidden head without revealing it, if it is overtaken. Contributor only.
+    /// @notice Abandon an overtaken submission at the head of the queue without revealing it. Contributor only.
     /// @dev The outcome is UNREVEALED, and one fee goes to the treasury. If the project is suspended or cannot pay, the
     ///      outcome is CANCELLED, which is free.
     function forfeit(uint256 projectId, uint32 index) external;
 
-    /// @notice Prepay one fee each for further tasks of a pending challenger. Anyone may pay.
-    /// @dev A revealed submission that would end without a verdict is reopened instead while a prepaid task is left: until
-    ///      the published `openUntil`, even in a closed project, and for at most 255 tasks in all. If that task gets no
-    ///      verdict either, its fee goes to the treasury. All other prepaid fees are credited to the contributor.
+    /// @notice Prepay further tasks for a pending challenger, at one fee each. Anyone may pay.
+    /// @dev While a prepaid task is left, a revealed submission that would end without a verdict is reopened instead.
+    ///      This works until the published `openUntil`, even in a closed project, and for at most 255 tasks in total.
+    ///      The fee of a prepaid task that gets no verdict goes to the treasury. All other prepaid fees are credited to
+    ///      the contributor.
     function extend(uint256 projectId, uint32 index, uint8 tasks) external payable;
 
     // ---- anyone
 
-    /// @notice Start the time of a head that waits, make it final when its time is over, or open its task. Anyone may call.
-    /// @dev Opening reserves `maxReward` and the fee, so a winner can always be paid. A head that the pool or the budget
-    ///      cannot pay is CANCELLED. A time limit ends each state of a head; for EVALUATING it is the task's deadline. The
-    ///      others start again when the head needs something else, and after each pause.
-    /// @return steps The number of steps that were done; 0 if there is nothing to do.
+    /// @notice Move a project's queue forward: open the head's task, start its timeout, or end the head once the
+    ///         timeout has passed. Anyone may call.
+    /// @dev Opening a task reserves `maxReward` and the fee, so a winner can always be paid. If the pool or the budget
+    ///      cannot cover them, the head is CANCELLED. Every state of the head has a timeout, which for EVALUATING is
+    ///      the task's deadline. The other timeouts restart when the head's `Need` changes, and after each pause.
+    /// @return steps The number of steps performed, or 0 if there was nothing to do.
     function advance(uint256 projectId, uint256 maxSteps) external returns (uint256 steps);
 
     /// @notice Credit a withheld reward once it can no longer be disputed, or the resolver has not ruled in time.
@@ -119,36 +127,39 @@ interface IModelSubmission {
 
     // ---- AvsLogic only
 
-    /// @notice Make the head final by an approved evaluation and write all credits. Moves no token and opens no task.
-    /// @dev UNFINISHED is no evaluation: it ends the head's task like `expire`. The second time, the fee of the submission
-    ///      goes from its bond to the treasury, or that of a baseline from its project's budget. A claim in a competition
-    ///      is not charged for it.
+    /// @notice Finalize the head with an approved evaluation and record the credits. Transfers no tokens and opens no
+    ///         task.
+    /// @dev UNFINISHED is not an evaluation, and ends the head's task like `expire`. The second time, the fee goes to
+    ///      the treasury, from a challenger's bond or, for the baseline, from the project's budget. A claim in a
+    ///      competition is not charged.
     function settle(Verdict calldata verdict) external;
 
-    /// @notice After the head's first task expired, put it back to REVEALED; after the second, make it EXPIRED
-    ///         unless a further task was prepaid.
+    /// @notice Handle the expiry of the head's task. After its first task, the submission returns to REVEALED. After
+    ///         the second, it becomes EXPIRED unless another task was prepaid.
     function expire(uint40 projectId, uint32 index) external;
 
-    /// @notice Hold a withheld reward back until the resolver rules. msg.value is the dispute's bond.
+    /// @notice Freeze a withheld reward until the resolver rules. msg.value must be the dispute bond.
     function dispute(uint40 projectId, uint32 index, address disputer) external payable;
 
-    /// @notice Rule on a dispute. Overturned: the reward goes back to the pool and the disputer gets its bond back; the
-    ///         previous champion returns if no later task was opened, else the project is suspended. Upheld: the
-    ///         contributor gets reward and bond.
+    /// @notice Apply the resolver's ruling on a dispute.
+    /// @dev If the verdict is upheld, the contributor receives the reward and the dispute bond. If it is overturned,
+    ///      the reward returns to the pool and the disputer's bond is refunded. The previous champion is then restored,
+    ///      or the project is suspended if a later task has been opened.
     function resolve(uint40 projectId, uint32 index, bool isOverturned) external returns (address disputer);
 
-    /// @notice Credit an operator's receiver with its part of each fee, as performer, attester and aggregator.
-    /// @dev The remainder of rounding, less than one unit a signer and task, stays in the contract.
+    /// @notice Credit an operator's receiver with its share of each fee, as performer, attester and aggregator.
+    /// @dev Rounding dust, less than one unit per signer and task, stays in the contract.
     function payOperator(address receiver, FeeShare[] calldata shares) external;
 
     // ---- PARAMETERS_ROLE
 
-    /// @notice Set a token's least fee for new projects; zero forbids it. Existing projects keep their token.
-    /// @dev Do not allow a token that rebases, takes a fee on transfers or can freeze this contract's balance: the
-    ///      credits of its projects could then not be paid in full.
+    /// @notice Set a token's minimum fee for new projects, or forbid the token with 0. Existing projects are not
+    ///         affected.
+    /// @dev Do not allow a token that rebases, charges a fee on transfers or can freeze this contract's balance.
+    ///      Credits in such a token might not be paid in full.
     function setToken(address token, uint96 minFee) external;
 
-    // ---- readers
+    // ---- views
 
     function getProject(uint256 projectId) external view returns (Project memory);
 
@@ -159,7 +170,7 @@ interface IModelSubmission {
 
     function getSubmission(uint256 projectId, uint32 index) external view returns (Submission memory);
 
-    /// @notice Return the id of a submission's latest task; zero if none was opened.
+    /// @notice Return the id of a submission's latest task, or zero if none was opened.
     function latestTaskOf(uint256 projectId, uint32 index) external view returns (bytes32);
 
     /// @notice Return whether the submission is pending and the champion has changed since its commit. WORSE and UNREVEALED
@@ -169,11 +180,12 @@ interface IModelSubmission {
     /// @notice Return how many of a submission's prepaid tasks have not started.
     function prepaidTasks(uint256 projectId, uint32 index) external view returns (uint8);
 
-    /// @notice Return how many submissions pool and budget can still pay, beside the one that is evaluated now.
+    /// @notice Return how many submissions the pool and the budget can still pay for, besides any that is being
+    ///         evaluated.
     function coveredEntries(uint256 projectId) external view returns (uint256);
 
-    /// @notice Return what the head needed when `advance` last looked, and the last block in which it may come. NOTHING: no
-    ///         time limit of the head runs.
+    /// @notice Return what the head was waiting for at the last `advance`, and the last block before it times out.
+    ///         NOTHING means that no timeout is running.
     function waitOf(uint256 projectId) external view returns (uint32 index, Need need, uint256 until);
 
     function withheldReward(uint256 projectId, uint32 index) external view returns (WithheldReward memory);
@@ -184,14 +196,14 @@ interface IModelSubmission {
     /// @notice Return the amount that the account can withdraw.
     function creditOf(address account, address token) external view returns (uint256);
 
-    /// @notice Return all that the contract owes in a token: pools + budgets + bonds + withheld rewards + prepaid and
-    ///         unclaimed fees + credits.
+    /// @notice Return the total that the contract owes in a token: pools, budgets, bonds, withheld rewards, prepaid and
+    ///         unclaimed fees, and credits.
     function escrowOf(address token) external view returns (uint256);
 
-    /// @notice Return the least fee of a project in this token; zero: the token is not allowed.
+    /// @notice Return the minimum fee of a project in this token, or 0 if the token is not allowed.
     function minFeeOf(address token) external view returns (uint96);
 
-    /// @notice Return the commitment to commit, for those who build it on chain or by hand.
+    /// @notice Compute the commitment that `commit` expects, for contracts and for callers that do not use the SDK.
     function commitmentOf(uint256 projectId, address contributor, string calldata parametersCid, bytes32 salt)
         external
         view

@@ -3,9 +3,9 @@ pragma solidity ^0.8.30;
 
 import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
-/// @title Sets of slots: bit i of a uint128 is slot i.
+/// @title Bitmaps of operator slots: bit i of a uint128 stands for slot i.
 library Bits {
-    /// @notice Return the set with one slot.
+    /// @notice Return a bitmap with only this slot set.
     function only(uint8 slot) internal pure returns (uint128) {
         return uint128(1) << slot;
     }
@@ -14,8 +14,9 @@ library Bits {
         return (bits >> slot) & 1 == 1;
     }
 
-    /// @notice Return the number of slots.
-    /// @dev Sums neighbouring groups of 1, 2, 4 and 8 bits; the product then adds all bytes into the highest one.
+    /// @notice Return the number of set bits (popcount).
+    /// @dev Sums neighbouring groups of 1, 2, 4 and 8 bits. The multiplication then adds all bytes into the highest
+    ///      one.
     function count(uint128 bits) internal pure returns (uint256 sum) {
         unchecked {
             sum = bits;
@@ -26,13 +27,14 @@ library Bits {
         }
     }
 
-    /// @notice Return how many slots of the set are below `slot`.
+    /// @notice Return the number of set bits below `slot`.
     function rankOf(uint128 bits, uint8 slot) internal pure returns (uint256) {
         return count(bits & (only(slot) - 1));
     }
 
-    /// @notice Return slot number `number` of the set, counted from 0. The set must have more than `number` slots.
-    /// @dev Most operator sets have no gaps. Then the search would cost 2,000 gas to find the number itself.
+    /// @notice Return the position of the `number`-th set bit, counting from 0. More than `number` bits must be set.
+    /// @dev Most operator sets have no gaps. The result is then `number` itself, and skipping the search saves 2,000
+    ///      gas.
     function select(uint128 bits, uint256 number) internal pure returns (uint8 slot) {
         if (bits & (uint256(bits) + 1) == 0) return SafeCast.toUint8(number); // no gaps
         for (uint8 width = 64; width > 0; width >>= 1) {
@@ -44,12 +46,12 @@ library Bits {
         }
     }
 
-    /// @notice Return the lowest slot of a set that is not empty.
+    /// @notice Return the position of the lowest set bit. The bitmap must not be empty.
     function lowest(uint128 bits) internal pure returns (uint8) {
         return select(bits, 0);
     }
 
-    /// @notice Return the highest slot plus 1; 0 for the empty set.
+    /// @notice Return the position of the highest set bit plus 1, or 0 for an empty bitmap.
     function length(uint128 bits) internal pure returns (uint8 end) {
         for (uint8 width = 64; width > 0; width >>= 1) {
             if (bits >> width == 0) continue;

@@ -5,9 +5,9 @@ import {MessageHashUtils} from "@openzeppelin/contracts/utils/cryptography/Messa
 
 import {Evaluation, Terms} from "../types/Types.sol";
 
-/// @title The hashes that contracts and services must compute byte for byte alike, one function each.
-/// @dev The same functions in Python are in `zarathustra/core/digests.py`; `tests/golden/digests.json` tests both.
-///      Domain separators are arguments: each contract keeps its separator in OpenZeppelin's EIP712.
+/// @title The EIP-712 digests and identifiers that the contracts and the services must compute identically.
+/// @dev `zarathustra/core/digests.py` has the same functions in Python, and `tests/golden/digests.json` tests both.
+///      Each contract has its own domain separator, and passes it as an argument.
 library Digests {
     string internal constant DOMAIN_NAME = "Zarathustra";
     string internal constant DOMAIN_VERSION = "1";
@@ -40,18 +40,18 @@ library Digests {
 
     // ---- signed (EIP-712)
 
-    /// @notice Return the digest that the performer signs (ECDSA). `separator` is that of AttestationCenter.
+    /// @notice Return the digest that the performer signs (ECDSA), in AttestationCenter's domain.
     function evaluationDigest(bytes32 separator, Evaluation memory evaluation) internal pure returns (bytes32) {
         return MessageHashUtils.toTypedDataHash(separator, evaluationHash(evaluation));
     }
 
-    /// @notice Return the struct hash of an evaluation. A vote names its evaluation by this hash.
+    /// @notice Return the struct hash of an evaluation, by which votes refer to it.
     function evaluationHash(Evaluation memory evaluation) internal pure returns (bytes32) {
         // Every field is static, so the encoded struct is its fields' words in order.
         return keccak256(abi.encode(EVALUATION_TYPEHASH, evaluation));
     }
 
-    /// @notice Return the digest that attesters sign (BLS). `separator` is that of AttestationCenter.
+    /// @notice Return the digest that attesters sign (BLS), in AttestationCenter's domain.
     function voteDigest(bytes32 separator, bytes32 task, uint8 attempt, bytes32 evaluation, bool approved)
         internal
         pure
@@ -61,7 +61,7 @@ library Digests {
         return MessageHashUtils.toTypedDataHash(separator, structHash);
     }
 
-    /// @notice Return the digest that a new operator signs with its BLS key. `separator` is that of AvsGovernance.
+    /// @notice Return the digest that a new operator signs (BLS) as its proof of possession, in AvsGovernance's domain.
     function possessionDigest(bytes32 separator, address owner, address operator, bytes32 keyHash)
         internal
         pure
@@ -71,20 +71,18 @@ library Digests {
         return MessageHashUtils.toTypedDataHash(separator, structHash);
     }
 
-    /// @notice Return the digest that a signing key signs (ECDSA): it consents to serve this owner with this BLS key.
-    ///         `separator` is that of AvsGovernance.
+    /// @notice Return the digest that a signing key signs (ECDSA) to accept an owner and a BLS key, in AvsGovernance's
+    ///         domain.
     function consentDigest(bytes32 separator, address owner, bytes32 keyHash) internal pure returns (bytes32) {
         return MessageHashUtils.toTypedDataHash(separator, keccak256(abi.encode(CONSENT_TYPEHASH, owner, keyHash)));
     }
 
-    /// @notice Return the digest by which an author lets `payer` enter its commitment. `separator` is that of
-    ///         ModelSubmission.
+    /// @notice Return the digest that an author signs to let `payer` commit for it, in ModelSubmission's domain.
     function entryDigest(bytes32 separator, bytes32 committed, address payer) internal pure returns (bytes32) {
         return MessageHashUtils.toTypedDataHash(separator, keccak256(abi.encode(ENTRY_TYPEHASH, committed, payer)));
     }
 
-    /// @notice Return the digest by which a contributor lets anyone reveal its submission. `separator` is that of
-    ///         ModelSubmission.
+    /// @notice Return the digest that a contributor signs to let anyone reveal for it, in ModelSubmission's domain.
     function revealDigest(bytes32 separator, bytes32 committed, uint32 submissionIndex)
         internal
         pure
@@ -96,7 +94,7 @@ library Digests {
 
     // ---- identifiers
 
-    /// @notice Return the id of a submission's task: its first (`opening` 0) or its second (`opening` 1).
+    /// @notice Return the id of a submission's task. `opening` numbers the submission's tasks from 0.
     function taskId(uint256 chainId, address modelSubmission, uint256 projectId, uint32 submissionIndex, uint8 opening)
         internal
         pure
@@ -105,7 +103,7 @@ library Digests {
         return keccak256(abi.encode(TASK_TYPEHASH, chainId, modelSubmission, projectId, submissionIndex, opening));
     }
 
-    /// @notice Return the hash of what all tasks of a project have in common. It stands for the baseline too.
+    /// @notice Return the hash of the terms that all tasks of a project share. It also identifies the baseline model.
     function termsHash(Terms memory terms) internal pure returns (bytes32) {
         return keccak256(
             abi.encode(
@@ -120,8 +118,8 @@ library Digests {
         );
     }
 
-    /// @notice Return the hash of a task's input without its seed. `champion` and `challenger`: `cidHash` of the
-    ///         parameters, but `terms` for the baseline.
+    /// @notice Return the hash of a task's input without its seed. `champion` and `challenger` are the `cidHash` of
+    ///         each model's weights, or `terms` for the baseline.
     function inputRoot(bytes32 task, bytes32 terms, bytes32 champion, bytes32 challenger, uint32 k)
         internal
         pure
@@ -130,7 +128,7 @@ library Digests {
         return keccak256(abi.encode(INPUT_TYPEHASH, task, terms, champion, challenger, k));
     }
 
-    /// @notice Return the hash that replaces `inputRoot` where a project's gate named the data.
+    /// @notice Return the hash that replaces `inputRoot` if a project's gate chose the data.
     function inputRootWithData(bytes32 root, bytes32 data) internal pure returns (bytes32) {
         return keccak256(abi.encode(INPUT_WITH_DATA_TYPEHASH, root, data));
     }
@@ -162,12 +160,12 @@ library Digests {
         return keccak256(abi.encode(COMMITMENT_TYPEHASH, chainId, modelSubmission, projectId, contributor, cid, salt));
     }
 
-    /// @notice Return the hash that stands for a CID. CIDs are hashed as text, unchecked.
+    /// @notice Return the hash of a CID's text. The CID is not validated.
     function cidHash(string memory cid) internal pure returns (bytes32) {
         return keccak256(bytes(cid));
     }
 
-    /// @notice Return `Evaluation.reportHash`: the hash of `proofOfTask`, the report's CID as text, unchecked.
+    /// @notice Return `Evaluation.reportHash`, the hash of `proofOfTask` (the report's CID). The CID is not validated.
     function reportHash(string memory proofOfTask) internal pure returns (bytes32) {
         return keccak256(bytes(proofOfTask));
     }

@@ -4,7 +4,7 @@ pragma solidity ^0.8.30;
 import {IERC20} from "@openzeppelin/contracts/token/ERC20/IERC20.sol";
 import {SafeERC20} from "@openzeppelin/contracts/token/ERC20/utils/SafeERC20.sol";
 
-/// @title Exact transfers of the coin and of ERC-20 tokens.
+/// @title Transfers of exact amounts of ETH and ERC-20 tokens.
 library Tokens {
     using SafeERC20 for IERC20;
 
@@ -13,8 +13,8 @@ library Tokens {
     error WrongValue(uint256 received, uint256 expected);
     error TransferFailed();
 
-    /// @notice Take exactly `amount` from the caller.
-    /// @dev The balance must grow by `amount`. With a fee on transfers, the contract would owe more than it holds.
+    /// @notice Collect exactly `amount` from the caller.
+    /// @dev The balance must grow by `amount`. With a fee-on-transfer token, the contract would owe more than it holds.
     // slither-disable-next-line msg-value-in-nonpayable It is internal, and all its callers are payable.
     function collect(address token, uint256 amount) internal {
         if (token == COIN) return _requireReceived(msg.value, amount);

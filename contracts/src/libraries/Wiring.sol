@@ -8,14 +8,14 @@ import {IAvsLogic} from "../interfaces/IAvsLogic.sol";
 import {IHoldout} from "../interfaces/IHoldout.sol";
 import {IModelSubmission} from "../interfaces/IModelSubmission.sol";
 
-/// @title The addresses by which the contracts of one deployment call each other.
-/// @dev Each is immutable, and was computed before the contract at it was deployed. ModelSubmission is the last one. Its
-///      constructor compares them all, so that no deployment with a wrong address can get a market.
+/// @title Checks that the contracts of a deployment have each other's correct addresses.
+/// @dev The addresses are immutable, and are computed before the contracts are deployed. ModelSubmission is deployed
+///      last and its constructor checks them all, so a deployment with a wrong address never gets a market.
 ///
-///      Market m counts its projects from m · 2³². AttestationCenter names the first market for ever. A later one is not
-///      known to it yet: the timelock admits it once everybody can read its code.
+///      Market m numbers its projects from m · 2³². AttestationCenter has the first market's address as an immutable.
+///      It does not know a later market at this point: the timelock admits that market once its code is public.
 library Wiring {
-    /// @dev Reverts with `NotDeployed` or `WrongWiring` at the first difference. `firstProject`: the market's m · 2³².
+    /// @dev Revert with `NotDeployed` or `WrongWiring` at the first mismatch. `firstProject` is m · 2³² for market m.
     function validate(
         IAdministration administration,
         IAvsGovernance governance,
@@ -49,7 +49,7 @@ library Wiring {
         _compare(where, "modelSubmission", address(center.modelSubmission()), address(this));
     }
 
-    /// @dev As `validate`, for the market's own Holdout.
+    /// @dev Like `validate`, for the market's own Holdout.
     function validateHoldout(IHoldout holdout, IAdministration administration, address treasury) internal view {
         address where = address(holdout);
         _requireCode("holdout", where);

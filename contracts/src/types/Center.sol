@@ -5,41 +5,42 @@ import {IAvsLogic} from "../interfaces/IAvsLogic.sol";
 import {IModelSubmission} from "../interfaces/IModelSubmission.sol";
 import {Task} from "./Types.sol";
 
-// How AttestationCenter stores tasks and settlements.
+// Storage layout of AttestationCenter: tasks and settlements.
 
-/// All that AttestationCenter stores. The first word holds the parameters, the pause and the count together: a settlement
-/// reads `pausedUntil` and `turnBlocks`, and counts itself.
+/// The complete storage of AttestationCenter. The parameters, the pause and the settlement counter share the first
+/// word, because every settlement reads `pausedUntil` and `turnBlocks` and increments the counter.
 struct Center {
     uint8 minOperators;
     uint32 turnBlocks;
     uint16 guiltySlashBps;
     uint16 conflictSlashBps;
     uint16 overturnedSlashBps;
-    uint64 pausedUntil; // as Administration has it
+    uint64 pausedUntil; // a copy of `Administration.pausedUntil`
     uint32 settlementCount;
     //
     mapping(bytes32 taskId => Task) tasks;
     mapping(bytes32 taskId => bytes32) seeds;
     mapping(uint64 number => Settlement) settlements;
     mapping(uint256 market => mapping(address operator => uint64)) cursors;
-    mapping(uint256 market => AdmittedMarket) markets; // all but the first, whose addresses are in the code
+    mapping(uint256 market => AdmittedMarket) markets; // except market 0, whose addresses are immutables
 }
 
-/// A market that the timelock admitted. Settlements before `firstSettlement` are none of its.
+/// A market that the timelock admitted. `firstSettlement` is the settlement count at its admission.
 struct AdmittedMarket {
     IAvsLogic avsLogic;
     uint32 firstSettlement;
     IModelSubmission modelSubmission;
 }
 
-/// REJECTED: `value` of a guilty performer's stake is for those who rejected. Otherwise `value` is packed SettlementParts.
+/// Determines the meaning of `Settlement.value`. For REJECTED, it is the slashed stake that the rejecting operators
+/// share. For the other kinds, it is a packed `SettlementParts`.
 enum SettlementKind {
     APPROVED,
     APPROVED_WITH_AGGREGATOR,
     REJECTED
 }
 
-/// What one certificate earns its signers: one word, for any number of them.
+/// The record from which a certificate's signers claim their earnings. It takes one word for any number of signers.
 struct Settlement {
     uint128 bitmap;
     uint32 setVersion;
@@ -47,7 +48,7 @@ struct Settlement {
     uint88 value;
 }
 
-/// Who else is paid for an approved evaluation, and from which project: 88 bits.
+/// The project, performer and poster of an approved evaluation. It packs into the 88 bits of `Settlement.value`.
 struct SettlementParts {
     uint40 projectId;
     uint8 performerSlot;

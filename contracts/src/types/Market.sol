@@ -4,29 +4,30 @@ pragma solidity ^0.8.30;
 import {IModelSubmission} from "../interfaces/IModelSubmission.sol";
 import {ProjectStatus, RewardRule, Submission, WithheldReward} from "./Types.sol";
 
-// How ModelSubmission stores projects. New storage is what a transaction pays most for, so each word is filled.
+// Storage layout of ModelSubmission. New storage words dominate a transaction's gas, so fields are packed tightly.
 
-/// All that ModelSubmission stores. Projects are counted from 1.
+/// The complete storage of ModelSubmission. Projects are numbered from 1.
 struct Market {
     IModelSubmission.Limits limits;
     uint256 projectCount;
     Ledger escrow;
     mapping(uint256 projectId => ProjectEntry) entries;
-    mapping(bytes32 digest => bool) usedSignatures; // of entries: a reveal serves once by itself
+    mapping(bytes32 digest => bool) usedSignatures; // Entry digests only: a Reveal cannot be replayed
 }
 
-/// What ModelSubmission owes, and the tokens that it accepts.
+/// The amounts that ModelSubmission owes, and the tokens that it accepts.
 struct Ledger {
     mapping(address token => uint256) owed;
     mapping(address account => mapping(address token => uint256)) credits;
-    mapping(uint16 number => TokenTerms) tokens; // number 0 is the coin
+    mapping(uint16 number => TokenTerms) tokens; // number 0 is ETH
     mapping(address token => uint16) numbers;
     uint16 tokenCount;
 }
 
-/// One project. `Project` in `Types.sol` explains the fields. Its owner, the block of its creation and its `termsHash`
-/// are its baseline's `contributor`, `since` and `content`. Fields that are used together lie together: with the rule
-/// FIXED, a settlement writes only the first two words. LINEAR alone uses the last.
+/// The stored form of a project. `Project` in `Types.sol` explains the fields. The owner, the creation block and
+/// `termsHash` are stored in the baseline submission, as `contributor`, `since` and `content`. Fields that are used
+/// together share a word: with FIXED rewards, a settlement writes only the first two words. Only LINEAR rewards use the
+/// last word.
 struct ProjectRecord {
     uint96 poolFree;
     uint96 budgetFree;
@@ -47,7 +48,7 @@ struct ProjectRecord {
     int32 worseTolerance;
     bool ownerPaysMisses;
     uint16 attemptBlocks;
-    bool hasExtras; // a gate, a sponsor, an extension, or a bond that another account paid: looked up only then
+    bool hasExtras; // if false, skip the lookups of gate, sponsor, extensions and third-party payers
     //
     uint96 rewardRate;
     uint32 submissionCount;
@@ -62,52 +63,53 @@ struct ProjectRecord {
     int64 baselineScore;
 }
 
-/// A project with its submissions. They become final in order, so the pending ones are exactly those from
-/// `project.head` on.
+/// A project with its submissions. Submissions become final in order, so the pending ones are exactly those from
+/// `project.head` (the front of the queue) on.
 struct ProjectEntry {
     ProjectRecord project;
     mapping(uint32 index => Submission) submissions;
     mapping(uint32 index => WithheldReward) withheld;
-    mapping(uint32 index => address) payers; // zero: the contributor
-    mapping(uint32 index => bytes32) data; // what the gate named; zero without one
+    mapping(uint32 index => address) payers; // zero if the contributor paid
+    mapping(uint32 index => bytes32) data; // the data hash from the gate; zero without a gate
     Sponsor sponsor;
     Gate gate;
     Wait wait;
-    uint40 closedAt; // in Unix seconds: a week in blocks is another time on each chain
+    uint40 closedAt; // in Unix seconds, because block times differ between chains
     uint40 originalUntil; // `openUntil` as published, once an early close has overwritten it; otherwise zero
     uint32 overtakenBelow; // submissions with a lower index were committed before the champion last changed
     mapping(uint32 index => Extension) extensions;
 }
 
-/// The fees that are held for a submission's further tasks: `prepaid` that have not started, and one more if `isRunning`.
+/// The prepaid fees of a submission: `prepaid` for tasks that have not started, plus one if `isRunning`.
 struct Extension {
     uint8 prepaid;
     bool isRunning;
 }
 
-/// An account that may pay for the submissions of many authors, `places` at one time.
+/// An account that may pay the bonds of other authors, for up to `places` pending submissions.
 struct Sponsor {
     address account;
     uint32 places;
 }
 
-/// The contract that says when a project's submissions may be shown. It has until block `until` to do so.
+/// The contract that decides when a project's submissions can be revealed. It must name their data by block `until`.
 struct Gate {
     address where;
     uint40 until;
-    bool isHoldout; // it is the market's own Holdout, the only gate that the market trusts
+    bool isHoldout; // true for the market's own Holdout, the only gate that the market trusts
 }
 
-/// What a project's head needs before its task can open. NOTHING: the task can open now, or nothing is pending.
+/// The condition that the first pending submission (the head) is waiting for before its task can open. NOTHING means
+/// that the task can open now, or that no submission is pending.
 enum Need {
     NOTHING,
-    REVEAL, // all else is there: its contributor's time runs
+    REVEAL, // only the reveal is missing, so the reveal period is running
     OPERATORS, // too few operators
-    DATA // the project's gate is closed
+    DATA // the project's gate has not named the data yet
 }
 
-/// What the head needed when `advance` last looked, in one word. Its time limit counts from `since`, and starts again when
-/// the head, its need or the last pause is another one: `pausedUntil` is as Administration had it.
+/// The timeout of the queue's head as of the last `advance`, in one word. It runs from block `since`, and restarts when
+/// the head or its `need` changes, or after a pause. `pausedUntil` is a copy from Administration that detects pauses.
 struct Wait {
     uint32 index;
     Need need;
@@ -115,22 +117,22 @@ struct Wait {
     uint64 pausedUntil;
 }
 
-/// A token that projects may use while `minFee` is not zero. Its number in the list takes less room in a project than
-/// its address.
+/// A token that projects may use while `minFee` is not zero. Projects store its number, which is smaller than an
+/// address.
 struct TokenTerms {
     address token;
     uint96 minFee;
 }
 
-/// The parts of a final submission's bond. `contributor` + `treasury` is the bond, less the fee if the operators are
-/// paid from the bond. `ownerPays`: the operators are paid from the project's budget.
+/// The split of a final submission's bond. `contributor` + `treasury` equals the bond, minus the fee if the bond pays
+/// it. If `ownerPays` is set, the project's budget pays the fee instead.
 struct BondShares {
     uint96 contributor;
     uint96 treasury;
     bool ownerPays;
 }
 
-/// The parts of an evaluation fee. `unearned`, the share of absent stake, goes to the treasury.
+/// The split of an evaluation fee. `unearned` is the share of stake that did not sign, and goes to the treasury.
 struct FeeParts {
     uint96 performer;
     uint96 aggregator;

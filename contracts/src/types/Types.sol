@@ -3,10 +3,11 @@ pragma solidity ^0.8.30;
 
 // Enum numbers and struct fields are append-only: they are signed, stored and shared with `zarathustra/core`.
 
-/// The conclusion of an evaluation. NONE is refused: an empty struct must not count as a valid evaluation. UNFINISHED: no
-/// machine of its voters finished in time. It is no verdict on the model, and comes to a market only at a task's
-/// deadline, in place of an expiry, with all numbers zero: nobody earns the fee. A market that opens another task then
-/// does so, and at the last deadline sends the fee to the treasury.
+/// The result code of an evaluation. NONE is rejected, so that an empty struct cannot pass as a valid evaluation.
+///
+/// UNFINISHED means that the voters' machines did not finish in time, and is not a verdict on the model. The market
+/// receives it only at the task's deadline, in place of an expiry and with all numbers zero, so nobody earns the fee.
+/// The market may then open another task. After the last one, it sends the fee to the treasury.
 enum Code {
     NONE,
     VALID,
@@ -16,7 +17,7 @@ enum Code {
     UNFINISHED
 }
 
-/// How a submission became final. NONE: it is not final yet.
+/// The final result of a submission. NONE means that it is still pending.
 enum Outcome {
     NONE,
     IMPROVED,
@@ -60,7 +61,7 @@ enum RewardRule {
     LINEAR
 }
 
-/// A performer's evaluation in one attempt, signed as EIP-712. Scores in 10⁻⁶. The contracts check no range of scores.
+/// A performer's result for one attempt, signed with EIP-712. Scores are in millionths, and are not range-checked.
 struct Evaluation {
     bytes32 taskId;
     uint8 attempt;
@@ -73,8 +74,8 @@ struct Evaluation {
     bytes32 reportHash;
 }
 
-/// A task record in the form of the AVS ecosystem. `data` = abi.encode(Evaluation); `proofOfTask` = the report's CID as
-/// text, of any form. No signature covers `taskDefinitionId`, and no contract reads it.
+/// A task record in the format that is common among AVSs. `data` is abi.encode(Evaluation), and `proofOfTask` is the
+/// report's CID in any text form. `taskDefinitionId` is neither signed nor read by any contract.
 struct TaskInfo {
     string proofOfTask;
     bytes data;
@@ -82,8 +83,9 @@ struct TaskInfo {
     uint16 taskDefinitionId;
 }
 
-/// The aggregate over one vote. `bitmap`: bit i = slot i of the task's operator set. `signature`: 256-byte EIP-2537 G2.
-/// `posterSlot` is the sender's slot. `header`: the seed block's header in RLP, or empty if the seed is stored.
+/// The aggregated signatures on one vote. Bit i of `bitmap` is set if slot i of the task's operator set signed.
+/// `signature` is a 256-byte EIP-2537 G2 point, and `posterSlot` is the sender's slot. `header` is the seed block's
+/// RLP-encoded header, and may be empty if the seed is already stored.
 struct Certificate {
     uint128 bitmap;
     bool approved;
@@ -93,13 +95,13 @@ struct Certificate {
     bytes header;
 }
 
-/// One of several tasks that one call posts.
+/// A task with its certificate, as passed to `submitTasks`.
 struct CertifiedTask {
     TaskInfo info;
     Certificate certificate;
 }
 
-/// One aggregate signature over one vote, as evidence that its signers voted so. No quorum is needed.
+/// A vote with an aggregate signature, used as evidence of how its signers voted. It needs no quorum.
 struct SignedVote {
     Evaluation evaluation;
     bool approved;
@@ -122,8 +124,8 @@ struct TaskRequest {
     uint8 maxAttempts;
 }
 
-/// One task as AttestationCenter stores it, in two words. `attempt` and `attemptOffset` change only by a certificate for
-/// rejection; time changes the effective attempt without a write. The attempt starts at seedBlock + attemptOffset.
+/// The stored form of a task, in two words. Attempt number `attempt` starts at block seedBlock + attemptOffset. Only a
+/// rejecting certificate updates these two fields; the effective attempt also advances with time, without a write.
 struct Task {
     TaskStatus status;
     uint8 attempt;
@@ -135,12 +137,13 @@ struct Task {
     uint48 seedBlock;
     uint40 projectId;
     uint32 submissionIndex;
-    uint32 settlement; // its number, once SETTLED; before, 1 if UNFINISHED was certified
+    uint32 settlement; // the settlement's number once SETTLED; before that, 1 if UNFINISHED was certified
     bytes32 inputRoot;
 }
 
-/// An approved evaluation, as AttestationCenter passes it through AvsLogic to ModelSubmission. `isAggregatorPaid`: the
-/// poster had its turn. `signedShare`: signedStake / totalStake in 2³² − 1 parts, rounded down.
+/// An approved evaluation, which AttestationCenter passes through AvsLogic to ModelSubmission. `isAggregatorPaid` is
+/// set if the certificate was posted during the poster's turn. `signedShare` is signedStake / totalStake, scaled by 2³²
+/// − 1 and rounded down.
 struct Verdict {
     uint40 projectId;
     uint32 submissionIndex;
@@ -151,8 +154,8 @@ struct Verdict {
     uint96 totalStake;
 }
 
-/// What one operator did in one settlement. `stake` of `totalStake` attested; 0 if it did not sign. `isPerformer`: the
-/// evaluation is its own. `aggregatorShare`: its Verdict's `signedShare` if it posted in its turn, else 0.
+/// One operator's roles in one settlement, which determine its share of the fee. `stake` is its stake if it signed, and
+/// 0 otherwise. `aggregatorShare` is the verdict's `signedShare` if it posted during its turn, and 0 otherwise.
 struct FeeShare {
     uint40 projectId;
     bool isPerformer;
@@ -162,8 +165,8 @@ struct FeeShare {
     uint96 totalStake;
 }
 
-/// One sealed operator set, in two words. Bit i of `occupied`: slot i has an operator. `OperatorSet` says what the code
-/// at `pointer` is.
+/// The summary of a sealed operator set, in two words. Bit i of `occupied` is set if slot i has an operator. The full
+/// set is the code of the contract at `pointer`, in the layout that `OperatorSet` describes.
 struct SealedSet {
     address pointer;
     uint40 sealedAt;
@@ -172,7 +175,7 @@ struct SealedSet {
     uint96 totalStake;
 }
 
-/// JAILED: slashed as guilty, or below the minimum stake; `unjail` brings it back.
+/// An operator is JAILED when a conflict or a ruling leaves it below the minimum stake. `unjail` reactivates it.
 enum OperatorStatus {
     NONE,
     ACTIVE,
@@ -182,8 +185,8 @@ enum OperatorStatus {
     JAILED
 }
 
-/// An operator is named by the signing (ECDSA) address that it registered with, also after a rotation. Only `owner` can
-/// withdraw its stake.
+/// An operator, identified by the signing (ECDSA) address that it registered with, even after a key rotation. Only
+/// `owner` can withdraw its stake.
 struct Operator {
     OperatorStatus status;
     uint8 slot;
@@ -191,13 +194,13 @@ struct Operator {
     address owner;
     address rewardsReceiver;
     address signingKey;
-    uint40 activeFrom; // first block whose sealed set may hold it
-    uint32 lastVersion; // latest version when it left: the last that may hold its key; 0 while it is active
-    uint40 firstSettlement; // settlements before its registration are none of its
+    uint40 activeFrom; // first block at which a sealed set can include it
+    uint32 lastVersion; // last set version that can include it, once it has left; 0 while it is active
+    uint40 firstSettlement; // the settlement count at its registration; its fee claims start there
 }
 
-/// What operators did together: those in `slots` of a sealed set lose `bps` of their stakes. `isRuling`: somebody decided
-/// so, and nothing proves it. `informer`: who brought the case.
+/// An offence by several operators: those in `slots` of a sealed set lose `bps` of their stakes. `isRuling` is set if
+/// it rests on the resolver's decision instead of a proof. `informer` is the account that reported or disputed it.
 struct Offence {
     bytes32 caseId;
     uint32 setVersion;
@@ -207,8 +210,8 @@ struct Offence {
     address informer;
 }
 
-/// `registerOperator`'s argument. `blsKey`: 128-byte EIP-2537 G1; `possession`: 256-byte EIP-2537 G2; `consent`: 65-byte
-/// ECDSA by the signing key.
+/// The argument of `registerOperator`. `blsKey` is a 128-byte EIP-2537 G1 point, `possession` is a 256-byte G2 point,
+/// and `consent` is a 65-byte ECDSA signature by the signing key.
 struct Registration {
     bytes blsKey;
     bytes possession;
@@ -218,18 +221,18 @@ struct Registration {
     uint96 stake;
 }
 
-/// `createProject`'s argument. Amounts in the token's units; scores in 10⁻⁶; windows in blocks.
+/// The argument of `createProject`. Amounts are in the token's smallest unit, scores in millionths, periods in blocks.
 struct ProjectParams {
     string architectureCid;
     string parametersCid;
     string evaluatorCid;
-    string metadataCid; // what the project says about itself; no part of a task's input
-    address token; // zero: the chain's own coin
+    string metadataCid; // the project's description; not part of any task's input
+    address token; // zero for ETH
     uint96 pool; // pays rewards
     uint96 budget; // pays the evaluation fees that the owner has to pay
     RewardRule rewardRule;
     uint96 maxReward;
-    uint96 rewardRate; // LINEAR: per 10⁻⁶ of gainLowerBound
+    uint96 rewardRate; // for LINEAR: the reward per millionth of gainLowerBound
     uint96 bond;
     uint96 fee;
     int64 minGain;
@@ -247,10 +250,12 @@ struct ProjectParams {
     bool ownerPaysMisses;
 }
 
-/// One project as readers see it: all but its texts, which `ProjectCreated` has, in block `createdAt`. `head` is the
-/// first submission that is not final; `evaluated` counts the tasks opened so far without the baseline's: the next
-/// task's k. `openUntil`: no commits from this block on. `termsHash` = Digests.termsHash of the published terms.
-/// `baselineScore` and `rewardsPaid` are recorded for LINEAR only.
+/// A project as `getProject` returns it. Its CIDs are not stored: the `ProjectCreated` event in block `createdAt` has
+/// them.
+///
+/// `head` is the first submission that is not final. `evaluated` counts the challengers' tasks opened so far, and so is
+/// the next task's k. Commits are rejected from block `openUntil` on. `termsHash` is `Digests.termsHash` of the
+/// published terms. `baselineScore` and `rewardsPaid` are recorded only for LINEAR rewards.
 struct Project {
     ProjectStatus status;
     address owner;
@@ -284,10 +289,11 @@ struct Project {
     bytes32 termsHash;
 }
 
-/// One submission, in two words. `since`: the block of the commit; after the reveal, that of the reveal. `content`: the
-/// commitment; after the reveal, keccak256 of the parameters' CID, which `SubmissionRevealed` has in block `since`. The
-/// baseline's is the project's `termsHash`, which names its parameters too.
-/// `k` and `opening` describe its latest task; `opening` counts from 1, and 0 means that none was opened.
+/// A submission, in two words. Before the reveal, `since` is the block of the commit and `content` is the commitment.
+/// Afterwards, `since` is the block of the `SubmissionRevealed` event and `content` is the keccak256 of the model's
+/// CID. The baseline's `content` is the project's `termsHash`, which covers the baseline's CID.
+///
+/// `opening` counts the tasks that were opened for the submission, and `k` belongs to the latest one.
 struct Submission {
     address contributor;
     uint40 since;
@@ -298,8 +304,8 @@ struct Submission {
     bytes32 content;
 }
 
-/// Stake held elsewhere that gives an operator votes, as it was read last. `rising`: what has votes if it still is there
-/// at a reading from `countsFrom` on; 0: nothing waits.
+/// An operator's external (restaked) stake as of the last `readBacking`. `votes` is its current voting power. `rising`
+/// is a higher amount that takes effect if a read at or after block `countsFrom` confirms it, or 0 if there is none.
 struct Backing {
     address account;
     uint96 votes;
@@ -307,15 +313,14 @@ struct Backing {
     uint40 countsFrom;
 }
 
-/// NONE: nothing is withheld (any longer).
+/// NONE means that no reward is being withheld.
 enum RewardStatus {
     NONE,
     WITHHELD,
     DISPUTED
 }
 
-/// The reward of an IMPROVED submission while its verdict can be disputed. `until`: the block from which
-/// `release` credits it.
+/// The reward of an IMPROVED submission while its verdict can be disputed. It can be released from block `until` on.
 struct WithheldReward {
     RewardStatus status;
     uint96 reward;
@@ -325,7 +330,7 @@ struct WithheldReward {
     address disputer;
 }
 
-/// What every task of a project has in common, and the baseline's parameters. `termsHash` is the EIP-712 struct hash.
+/// The inputs that all tasks of a project share, and the baseline's weights. `termsHash` is its EIP-712 struct hash.
 struct Terms {
     string architectureCid;
     string parametersCid;

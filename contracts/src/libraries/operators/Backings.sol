@@ -8,14 +8,14 @@ import {IStakeSource} from "../../interfaces/IStakeSource.sol";
 import {Backing} from "../../types/Types.sol";
 import {Bits} from "../Bits.sol";
 
-/// @title Votes that operators have by stake that is held elsewhere.
-/// @dev A seal, a slash and an exit ask the source nothing, so a source that fails or burns gas stops none of them. Anyone
-///      reads a stake or carries a slash out, in calls of their own. What was read last stays until the next reading.
+/// @title Tracks the voting power that operators get from external stake, as reported by the stake source.
+/// @dev Sealing, slashing and exiting never call the source, so a source that reverts or burns gas cannot block them.
+///      Anyone can read a stake or execute a slash in a separate call. The last value read applies until the next read.
 library Backings {
     using Bits for uint128;
     using SafeCast for uint256;
 
-    /// A slash that the source has not carried out yet.
+    /// A slash that has not been executed at the source yet.
     struct Debt {
         address account;
         uint16 bps;
@@ -23,15 +23,15 @@ library Backings {
 
     struct State {
         IStakeSource source;
-        uint128 backed; // slots
+        uint128 backed; // bitmap of the slots that have a backing account
         mapping(uint256 slot => Backing) backings;
-        mapping(address account => uint8) slotOf; // an account backs one operator: its stake counts once
+        mapping(address account => uint8) slotOf; // an account backs only one operator, so its stake counts once
         mapping(bytes32 => Debt) debts; // by keccak256(operator, case)
         mapping(address account => uint256) debtCount;
     }
 
-    /// @notice Let the caller's stake count in this slot, until its operator has exited.
-    /// @dev It could not be slashed for what the operator did before, if it could move or be replaced earlier.
+    /// @notice Link the caller's external stake to this slot until its operator has exited.
+    /// @dev If the link could be changed earlier, the account could escape a slash for the operator's past offences.
     function back(State storage self, uint8 slot) internal {
         bool isBacking = self.backings[self.slotOf[msg.sender]].account == msg.sender;
         if (isBacking || self.backed.has(slot)) revert IAvsGovernance.BackingFixed();
@@ -40,8 +40,10 @@ library Backings {
         self.backed |= Bits.only(slot);
     }
 
-    /// @notice Read the stake behind a slot and return its votes. Less stake counts at once, more after a delay.
-    /// @dev Votes do not grow while the account owes a slash: the source still reports the slashed stake.
+    /// @notice Read a slot's external stake and return its voting power. A decrease applies immediately, and an
+    ///         increase after a delay.
+    /// @dev Voting power does not grow while the account has a pending slash, because the source still reports that
+    ///      stake.
     function read(State storage self, uint8 slot, uint64 activationDelay) internal returns (uint96 votes) {
         if (!self.backed.has(slot)) return 0;
         Backing memory backing = self.backings[slot];
@@ -60,7 +62,7 @@ library Backings {
         return backing.votes;
     }
 
-    /// @notice Take the votes of a slashed part at once, and note that the source owes the slash.
+    /// @notice Reduce the slot's voting power by `bps` immediately, and record the slash as pending at the source.
     function owe(State storage self, address operator, uint8 slot, uint16 bps, bytes32 caseId) internal {
         if (!self.backed.has(slot)) return;
         Backing storage backing = self.backings[slot];
@@ -71,7 +73,7 @@ library Backings {
         emit IAvsGovernance.BackingSlashed(operator, backing.account, caseId, bps);
     }
 
-    /// @notice Have the source carry out a slash.
+    /// @notice Execute a pending slash at the source.
     function collect(State storage self, address operator, bytes32 caseId) internal {
         Debt memory debt = self.debts[_idOf(operator, caseId)];
         if (debt.account == address(0)) revert IAvsGovernance.NothingToCollect();
@@ -80,7 +82,7 @@ library Backings {
         self.source.slash(debt.account, debt.bps, caseId);
     }
 
-    /// @notice Forget who backs a slot. What the source owes stays owed.
+    /// @notice Unlink a slot's backing account. Its pending slashes remain.
     function clear(State storage self, uint8 slot) internal {
         if (!self.backed.has(slot)) return;
         self.backed &= ~Bits.only(slot);

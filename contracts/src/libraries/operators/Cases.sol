@@ -5,10 +5,12 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {Bits} from "../Bits.sol";
 
-/// @title Slashing history and rate limits: an operator is slashed once per case, and for each kind of offence at most
-///        once per epoch and once more after it has left.
-/// @dev Operators are bits of a word, so that a ruling against 128 of them writes little storage. A slot names one operator
-///      of a case: the next one in the slot registers when all tasks of the sets before it are over.
+/// @title Slashing history and rate limits.
+/// @dev An operator is slashed at most once per case. For each kind of offence, it is slashed at most once per epoch,
+///      and at most once after it has left.
+///
+///      Operators are stored as bits, so that a ruling against 128 of them writes little storage. Within a case, a slot
+///      identifies one operator, because a slot is reused only after all tasks of its earlier sets have ended.
 library Cases {
     using Bits for uint128;
 
@@ -40,9 +42,9 @@ library Cases {
         return true;
     }
 
-    /// @notice As `open`, but also return false, and record nothing, if the limit of this kind is reached.
-    /// @dev The previous epoch counts too: otherwise two slashes could come a block apart, around the end of an epoch. The
-    ///      limit after leaving keeps a hostile timelock from slashing in every epoch of the unbonding period.
+    /// @notice Like `open`, but also return false and record nothing if the rate limit for this kind applies.
+    /// @dev The previous epoch counts too, because two slashes could otherwise be a block apart at an epoch boundary.
+    ///      The limit after leaving keeps a hostile timelock from slashing in every epoch of the unbonding period.
     function openLimited(State storage self, bytes32 caseId, uint8 slot, Kind kind, bool hasLeft, uint64 epochBlocks)
         internal
         returns (bool)

@@ -4,10 +4,10 @@ pragma solidity ^0.8.30;
 import {IAvsGovernance} from "../../interfaces/IAvsGovernance.sol";
 import {IAvsGovernanceLogic} from "../../interfaces/IAvsGovernanceLogic.sol";
 
-/// @title Calls of the hook that the timelock may set.
-/// @dev Each is the last step of its call, and gets all gas but the 64th part that the EVM keeps back. That is enough to
-///      end the call, so a hook that burns what it gets stops nothing. A fixed amount would be too little wherever storage
-///      becomes dearer.
+/// @title Calls the optional `IAvsGovernanceLogic` hook.
+/// @dev Each notification is the last step of its function, and gets all gas except the 1/64 that the EVM retains. That
+///      remainder is enough to return, so a hook that burns its gas blocks nothing. A fixed gas limit could become too
+///      small if a hard fork made storage more expensive.
 library Hooks {
     function beforeRegistered(IAvsGovernanceLogic logic, address operator, address owner, uint96 stake) internal {
         if (address(logic) == address(0)) return;
@@ -26,7 +26,8 @@ library Hooks {
         _notify(logic, abi.encodeCall(IAvsGovernanceLogic.afterSetSealed, (version)));
     }
 
-    /// @dev A failure is an event and nothing else. The answer is not copied: a long one could use up the caller's gas.
+    /// @dev Call the hook, and only emit an event if it fails. Return data is not copied, because a long response could
+    ///      exhaust the caller's gas.
     function _notify(IAvsGovernanceLogic logic, bytes memory data) private {
         if (address(logic) == address(0)) return;
         bool isDone;

@@ -10,18 +10,18 @@ import {SealedSet} from "../../types/Types.sol";
 import {BLS12381} from "../tasks/BLS12381.sol";
 import {Bits} from "../Bits.sol";
 
-/// @title Sealed operator sets. Each version is one data contract, and each certificate reads all of it.
-/// @dev The data contract's code, 131 + 128 × n bytes for a set whose highest slot is n − 1:
+/// @title Encodes and reads sealed operator sets. Each version is stored as the code of a data contract.
+/// @dev Every certificate reads the whole set. The code has 131 + 128 × n bytes if the highest occupied slot is n − 1:
 ///
 ///      0x00 ‖ sealedAt 5 ‖ count 1 ‖ occupied 16 ‖ totalStake 12 ‖ sum of all keys 96 ‖ slot 0 ‖ … ‖ slot n − 1
 ///      slot = address 20 ‖ stake 12 ‖ x 48 ‖ y 48      all zero: the slot is empty
 ///
-///      The leading STOP makes a call do nothing. AvsGovernance creates no other contracts, so version N is the N-th, and
-///      its address follows from N: nobody has to store it or to ask for it.
+///      The leading STOP makes a call do nothing. AvsGovernance creates no other contracts, so version N is its N-th
+///      creation, and the address can be computed from N without storage or a call.
 ///
-///      The keys of the signers are added, or those of the absent operators are added and subtracted from the sum of all,
-///      whichever are fewer. One loop in assembly does what Solidity cannot; `test/fuzz/OperatorSet.t.sol` compares it
-///      with plain code.
+///      To aggregate keys, the library adds those of the signers or subtracts those of the absent operators from the
+///      sum of all keys, whichever are fewer. That loop is in assembly, and `test/fuzz/OperatorSet.t.sol` compares it
+///      with plain Solidity.
 library OperatorSet {
     using Bits for uint128;
 
@@ -29,12 +29,13 @@ library OperatorSet {
     uint256 internal constant SLOT_LENGTH = 128;
     uint256 internal constant HEADER_LENGTH = 131;
 
-    uint256 private constant FACTS_LENGTH = 35; // what precedes the keys
+    uint256 private constant FACTS_LENGTH = 35; // the part of the header before the sum of keys
 
     address private constant G1_ADD = address(0x0b);
     uint256 private constant KEY_LENGTH = 96;
 
-    // 2ⁱ modulo 131 differs for each i below 130, and is never 0. Byte `remainder − 1` is i.
+    // Finds the position of a single set bit. 2ⁱ modulo 131 is distinct and nonzero for each i below 130, and byte
+    // `remainder − 1` of this table is i.
     bytes private constant SLOT_OF_REMAINDER = hex"000148022e4960030e2f384a126176042b0f23302639174b5c13566233771d05002c0c1029245a317e277c3a3c18694c3e5d73141a5766636b3452784e1e6e0640"
         hex"00472d5f0d3711752a2225165b55321c7f0b28597d7b3b683d7219656a514d6d3f465e36742115541b0a587a677164506c453520530979704f441f086f43074241";
 
@@ -42,8 +43,8 @@ library OperatorSet {
     uint256 private constant PRIME_HIGH = 0x1a0111ea397fe69a4b1ba7b6434bacd7;
     uint256 private constant PRIME_LOW = 0x64774b84f38512bf6730d2a0f6b0f6241eabfffeb153ffffb9feffffffffaaab;
 
-    /// One occupied slot. `operator`: its signing address. `key` is x ‖ y without EIP-2537's padding. Storage fills words
-    /// from their low end, so that a stored entry is the same four words as its slot in a set.
+    /// An occupied slot. `operator` is the signing address, and `key` is x ‖ y without EIP-2537's padding. Storage
+    /// packs words from their low end, so a stored entry has the same four words as its slot in a sealed set.
     struct Entry {
         uint96 stake;
         address operator;
@@ -54,13 +55,13 @@ library OperatorSet {
 
     // ---- write
 
-    /// @notice Return a set with room for the slots below `end`, all empty.
+    /// @notice Allocate a set with `end` empty slots in memory.
     function empty(uint256 end) internal pure returns (bytes memory) {
         return new bytes(HEADER_LENGTH + end * SLOT_LENGTH);
     }
 
-    /// @notice Fill one slot.
-    /// @dev Word by word: to read the struct in Solidity would make a seal of 128 operators 3 % dearer.
+    /// @notice Copy a stored entry into a slot of a set in memory.
+    /// @dev Copies whole words. Reading the struct in Solidity would make sealing 128 operators 3 % more expensive.
     function put(bytes memory blob, uint256 slot, Entry storage entry) internal view {
         assembly ("memory-safe") {
             let target := add(add(blob, 0xa3), shl(7, slot))
@@ -71,7 +72,7 @@ library OperatorSet {
         }
     }
 
-    /// @notice Change a filled slot's stake: less what has no votes yet, at least 0, plus votes by stake held elsewhere.
+    /// @notice Turn a slot's stake into voting power: subtract `waiting` deposits, down to 0, and add `backed` stake.
     function adjust(bytes memory blob, uint256 slot, uint96 waiting, uint96 backed) internal pure {
         (address operator, uint96 stake) = _split(_headAt(blob, slot));
         stake = (waiting < stake ? stake - waiting : 0) + backed;
@@ -81,8 +82,8 @@ library OperatorSet {
         }
     }
 
-    /// @notice Write the facts about the set and the sum of its keys, then all of it as the code of a new contract.
-    ///         `occupied` must name the filled slots.
+    /// @notice Fill in the set's header, including the sum of its keys, and deploy the set as the code of a new
+    ///         contract. `occupied` must be the bitmap of the filled slots.
     function store(bytes memory blob, uint128 occupied) internal returns (address pointer, uint96 totalStake) {
         bytes memory points = new bytes(2 * BLS12381.G1_LENGTH);
         totalStake = _addEntries(points, blob, occupied);
@@ -116,14 +117,14 @@ library OperatorSet {
 
     // ---- read
 
-    /// @notice Return the address of a version: that of the N-th contract that AvsGovernance creates.
+    /// @notice Return the address of set version N, which is the N-th contract that AvsGovernance creates.
     function addressOf(address governance, uint32 version) internal pure returns (address) {
         bytes memory nonce = RLP.encode(uint256(version));
         uint8 prefix = SafeCast.toUint8(0xd5 + nonce.length);
         return address(uint160(uint256(keccak256(abi.encodePacked(prefix, hex"94", governance, nonce)))));
     }
 
-    /// @notice Return the facts about a version; all zero if it was not sealed.
+    /// @notice Return the summary of a set version, or all zeros if it has not been sealed.
     function factsOf(address governance, uint32 version) internal view returns (SealedSet memory set) {
         address pointer = addressOf(governance, version);
         if (pointer.code.length == 0) return set;
@@ -134,7 +135,7 @@ library OperatorSet {
         return _facts(blob, pointer);
     }
 
-    /// @notice Copy a whole version into memory. It must have been sealed.
+    /// @notice Copy a whole set into memory. The version must have been sealed.
     function load(address governance, uint32 version) internal view returns (SealedSet memory set, bytes memory blob) {
         address pointer = addressOf(governance, version);
         blob = pointer.code;
@@ -183,12 +184,12 @@ library OperatorSet {
         return (_firstPoint(points), stake);
     }
 
-    /// @dev Add the keys of `slots` to the first point, in place, and return the sum of their stakes. With a call of
-    ///      Solidity for each key, a signer would cost twice the gas. Empty slots cost nothing.
+    /// @dev Add the keys of `slots` to the first point in place, and return the sum of their stakes. A high-level call
+    ///      for each key would double the gas per signer. Empty slots cost nothing.
     function _addEntries(bytes memory points, bytes memory blob, uint128 slots) private view returns (uint96 stake) {
-        if (slots == 0) return 0; // below, the last call's answer is checked
+        if (slots == 0) return 0; // the check of returndatasize below needs at least one call
         bytes memory table = SLOT_OF_REMAINDER;
-        uint256 heads = 0; // the stakes are the low 96 bits; together they fit there too
+        uint256 heads = 0; // sums whole words; the stakes are their low 96 bits, and the total fits there too
         bool isDone = true;
         assembly ("memory-safe") {
             let sum := add(points, 0x20)
@@ -203,14 +204,14 @@ library OperatorSet {
                 mcopy(add(points, 0xf0), add(entry, 0x50), 0x30)
                 isDone := and(isDone, staticcall(gas(), 0x0b, sum, 0x100, sum, 0x80))
             }
-            // Without the precompile, every call succeeds and none has an answer.
+            // If the precompile is missing, every call succeeds with empty return data.
             isDone := and(isDone, eq(returndatasize(), 0x80))
             stake := and(heads, 0xffffffffffffffffffffffff)
         }
         if (!isDone) revert ISignatureVerifier.PrecompileFailed(G1_ADD);
     }
 
-    /// @dev Replace the first point by the sum of all keys less the first point.
+    /// @dev Replace the first point with the sum of all keys minus that point.
     function _subtractFromAll(bytes memory points, bytes memory blob) private view {
         bool isDone;
         assembly ("memory-safe") {
@@ -243,7 +244,7 @@ library OperatorSet {
         uint128 occupied;
         uint96 totalStake;
         assembly ("memory-safe") {
-            // Each load ends with its field.
+            // Each load is aligned so that its field is in the lowest bytes.
             sealedAt := and(mload(add(blob, 0x06)), 0xffffffffff)
             count := and(mload(add(blob, 0x07)), 0xff)
             occupied := and(mload(add(blob, 0x17)), 0xffffffffffffffffffffffffffffffff)

@@ -11,7 +11,7 @@ import {Bits} from "../Bits.sol";
 import {OperatorSet} from "./OperatorSet.sol";
 import {StakeGrowth} from "./StakeGrowth.sol";
 
-/// @title The operators and their slots, as AvsGovernance stores them.
+/// @title Storage and state transitions of operators and their slots in AvsGovernance.
 /// @dev The states of an operator:
 ///
 ///      NONE ─ register ─► ACTIVE ── deregister ──► EXITING ─┐
@@ -19,14 +19,15 @@ import {StakeGrowth} from "./StakeGrowth.sol";
 ///                 unjail  │  ▼ slash                 ▲
 ///                         JAILED ── deregister, eject ┘
 ///
-///      A slot stays taken until its operator is EXITED. It is *waiting* until the set of its activation is sealed, then
-///      *active* until it leaves; only active slots are in a sealed set.
+///        A slot stays taken until its operator is EXITED. It is *waiting* until the first seal after its activation
+///        delay, and then *active* until the operator leaves. A sealed set contains only active slots.
 library Operators {
     using Backings for Backings.State;
     using Bits for uint128;
     using StakeGrowth for StakeGrowth.State;
 
-    /// One word. `mark`: the first block whose set may hold it while it is ACTIVE; the latest version once it left.
+    /// An operator's record, in one word. While the operator is ACTIVE, `mark` is the first block at which a sealed set
+    /// can include it. Once it has left, `mark` is the last set version that can include it.
     struct Record {
         address owner;
         OperatorStatus status;
@@ -39,20 +40,20 @@ library Operators {
         uint128 taken;
         uint128 active;
         uint128 waiting;
-        uint96 stakeSum; // of active and waiting slots; checked at each addition, so that a seal cannot overflow
+        uint96 stakeSum; // of active and waiting slots; overflow is checked on deposit, so a seal cannot overflow
         mapping(address operator => Record) records;
-        mapping(address operator => address) receivers; // zero: the owner
+        mapping(address operator => address) receivers; // zero means the owner
         mapping(address operator => address) offeredTo;
-        mapping(address signingKey => address operator) rotated; // of signing addresses other than the first
+        mapping(address signingKey => address operator) rotated; // for signing addresses added by rotation
         mapping(bytes32 keyHash => bool) isKeyTaken;
         mapping(uint256 slot => OperatorSet.Entry) entries; // of all taken slots
-        StakeGrowth.State growth; // the part of their stake that does not count yet
-        Backings.State backings; // what counts besides their stake
+        StakeGrowth.State growth; // deposits that have no voting power yet
+        Backings.State backings; // voting power from external stake
     }
 
-    // ---- verbs
+    // ---- state changes
 
-    /// @notice Give a new operator of the caller's a slot. It waits for its activation.
+    /// @notice Assign the lowest free slot to a new operator that the caller owns. The slot waits for its activation.
     function add(State storage self, Registration calldata registration, uint40 activeFrom, uint40 firstSettlement)
         internal
         returns (uint8 slot)
@@ -81,11 +82,11 @@ library Operators {
         self.records[operator].owner = msg.sender;
     }
 
-    /// @notice Take the operator out of later sets. `latestVersion` is the last that may hold its key.
+    /// @notice Remove the operator from future sets. `latestVersion` is the last set that can contain its key.
     function depart(State storage self, address operator, OperatorStatus status, uint32 latestVersion) internal {
         Record storage record = self.records[operator];
         uint128 bit = Bits.only(record.slot);
-        // A jailed operator has left before: the sets sealed since then do not hold its key.
+        // A jailed operator was removed earlier and keeps its mark, because later sets do not contain its key.
         if (_isCounted(self, record.slot)) {
             record.mark = latestVersion;
             self.stakeSum -= self.entries[record.slot].stake;
@@ -95,7 +96,7 @@ library Operators {
         record.status = status;
     }
 
-    /// @notice Let a jailed operator wait for its activation again.
+    /// @notice Unjail an operator, which then waits for its activation again.
     function rejoin(State storage self, address operator, uint64 activationDelay, uint96 minStake)
         internal
         returns (uint40 activeFrom)
@@ -111,7 +112,7 @@ library Operators {
         self.stakeSum += stake;
     }
 
-    /// @notice From `untilBlock` on, free the slot and return the stake that was in it.
+    /// @notice Free the operator's slot and return its stake. Reverts before `untilBlock`.
     function exit(State storage self, address operator, uint64 untilBlock) internal returns (uint96 stake) {
         if (block.number < untilBlock) revert IAvsGovernance.StillUnbonding(untilBlock);
         Record storage record = self.records[operator];
@@ -123,7 +124,7 @@ library Operators {
         record.status = OperatorStatus.EXITED;
     }
 
-    /// @notice Add to a stake. The new part has votes from `activationDelay` on.
+    /// @notice Add to an operator's stake. The deposit gets voting power after `activationDelay`.
     function increase(State storage self, address operator, uint96 amount, uint64 activationDelay)
         internal
         returns (uint96 stake)
@@ -135,7 +136,7 @@ library Operators {
         if (_isCounted(self, slot)) self.stakeSum += amount;
     }
 
-    /// @notice Take a part of a stake and a fixed sum, as far as it has that.
+    /// @notice Deduct `bps` of an operator's stake plus `extra`, up to the whole stake.
     function cut(State storage self, address operator, uint16 bps, uint96 extra)
         internal
         returns (uint96 amount, uint96 left)
@@ -148,7 +149,8 @@ library Operators {
         if (_isCounted(self, slot)) self.stakeSum -= amount;
     }
 
-    /// @notice Make the waiting operators active whose time has come, then encode all active ones with their votes.
+    /// @notice Activate the waiting operators whose delay has passed, then encode all active ones with their voting
+    ///         power.
     function encode(State storage self, uint64 activationDelay) internal returns (bytes memory blob, uint128 occupied) {
         _activate(self);
         occupied = self.active;
@@ -160,9 +162,9 @@ library Operators {
         _adjust(self, blob, occupied & (self.growth.growing | self.backings.backed), activationDelay);
     }
 
-    /// @dev Where votes are not the stake, take what waits and add what is held elsewhere.
+    /// @dev Correct the voting power of `slots`: subtract deposits that are still waiting, and add external stake.
     function _adjust(State storage self, bytes memory blob, uint128 slots, uint64 activationDelay) private {
-        uint96 room = type(uint96).max - self.stakeSum; // so that the sum of all votes fits
+        uint96 room = type(uint96).max - self.stakeSum; // keeps the total voting power within a uint96
         while (slots != 0) {
             uint8 slot = slots.lowest();
             slots ^= Bits.only(slot);
@@ -185,7 +187,7 @@ library Operators {
         self.active |= ready;
     }
 
-    /// @dev The record of the operator that has this signing address. Only after a rotation is it another address's.
+    /// @dev Return the record of the operator with this signing address, following a key rotation if there was one.
     function _recordOf(State storage self, address signingKey) private view returns (Record storage record) {
         record = self.records[signingKey];
         if (record.status == OperatorStatus.NONE) return self.records[self.rotated[signingKey]];
@@ -195,9 +197,9 @@ library Operators {
         return (self.active | self.waiting).has(slot);
     }
 
-    // ---- readers
+    // ---- views
 
-    /// @notice Return the first block whose set may hold an operator that joins now.
+    /// @notice Return the first block at which a sealed set can include an operator that joins now.
     function activationBlock(uint64 activationDelay) internal view returns (uint40) {
         return SafeCast.toUint40(block.number + activationDelay);
     }
@@ -212,7 +214,7 @@ library Operators {
         return status == OperatorStatus.EXITING || status == OperatorStatus.EJECTED;
     }
 
-    /// @notice Return whether the operator has a slot, and so a stake.
+    /// @notice Return whether the operator still holds a slot, and therefore a stake.
     function isSeated(State storage self, address operator) internal view returns (bool) {
         OperatorStatus status = self.records[operator].status;
         return status != OperatorStatus.NONE && status != OperatorStatus.EXITED;
@@ -238,13 +240,13 @@ library Operators {
         if (keccak256(abi.encode(key)) != keccak256(abi.encode(stored))) revert IAvsGovernance.WrongKey(keyHash);
     }
 
-    /// @notice Return the last version that may hold the key of an operator that is leaving.
+    /// @notice Return the last set version that can contain a leaving operator's key. Reverts if it is not leaving.
     function lastVersionOf(State storage self, address operator) internal view returns (uint32) {
         if (!isLeaving(self, operator)) revert IAvsGovernance.OperatorNotLeaving(operator);
-        return SafeCast.toUint32(self.records[operator].mark); // a version, once it left
+        return SafeCast.toUint32(self.records[operator].mark); // after leaving, `mark` is a version
     }
 
-    /// @notice Return the operator of a signing address; the address itself unless it came by a rotation.
+    /// @notice Return the operator that a signing address belongs to: the address itself, unless a rotation added it.
     function idOf(State storage self, address signingKey) internal view returns (address operator) {
         operator = self.rotated[signingKey];
         if (operator == address(0)) operator = signingKey;

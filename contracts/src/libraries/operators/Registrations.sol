@@ -9,11 +9,11 @@ import {Registration} from "../../types/Types.sol";
 import {Digests} from "../Digests.sol";
 import {Operators} from "./Operators.sol";
 
-/// @title The registration of an operator: the proofs that its owner holds the keys, and its entry.
+/// @title Registers an operator after verifying the proofs for its BLS key and its signing address.
 library Registrations {
     using Operators for Operators.State;
 
-    /// @notice Check the proofs of a registration, and take its BLS key once and for all.
+    /// @notice Verify a registration's proofs, and permanently mark its BLS key as used.
     function take(
         Operators.State storage self,
         Registration calldata registration,
@@ -27,7 +27,7 @@ library Registrations {
         requireConsent(self, registration.signingKey, keyHash, registration.consent, domain);
     }
 
-    /// @notice Give a new operator of the caller's a slot.
+    /// @notice Assign a slot to a new operator that the caller owns, and emit `OperatorRegistered`.
     function enter(
         Operators.State storage self,
         Registration calldata registration,
@@ -47,8 +47,10 @@ library Registrations {
         );
     }
 
-    /// @notice Check that a signing address is new, and that its holder consents to serve the caller with this BLS key.
-    /// @dev Without its consent, anyone could register an operator's announced signing address and so lock it out.
+    /// @notice Revert unless a signing address is unused and has signed `SigningConsent` for the caller and this BLS
+    ///         key.
+    /// @dev Without this consent, anyone could register an operator's announced signing address and lock the operator
+    ///      out.
     function requireConsent(
         Operators.State storage self,
         address signingKey,
@@ -60,13 +62,13 @@ library Registrations {
             revert IAvsGovernance.OperatorAlreadyRegistered(signingKey);
         }
         bytes32 digest = Digests.consentDigest(domain, msg.sender, keyHash);
-        // slither-disable-next-line unused-return A failure gives the zero address, which the next line refuses.
+        // slither-disable-next-line unused-return A failure gives the zero address, which is rejected below.
         (address signer,,) = ECDSA.tryRecoverCalldata(digest, consent);
         if (signer != signingKey || signer == address(0)) revert IAvsGovernance.BadConsent(signingKey);
     }
 
-    /// @dev The holder of the key must have signed this owner and this operator. A key computed from other keys fails
-    ///      here. So does a registration copied from the mempool: the sender of the copy would otherwise own the
+    /// @dev Verify the BLS key's proof of possession, which covers the owner and the operator. It stops rogue-key
+    ///      attacks. It also stops a copy of the registration from the mempool, whose sender would otherwise own the
     ///      operator and its rewards.
     function _requirePossession(
         Registration calldata registration,

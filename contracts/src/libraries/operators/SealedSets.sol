@@ -9,14 +9,14 @@ import {Bits} from "../Bits.sol";
 import {OperatorSet} from "./OperatorSet.sol";
 import {Operators} from "./Operators.sol";
 
-/// @title The versions of the operator set: when one can be sealed, and how long it holds the stake of those who left.
+/// @title Seals versions of the operator set, and computes when a departed operator's stake has unbonded.
 library SealedSets {
     using Bits for uint128;
     using Operators for Operators.State;
 
     struct State {
         uint32 latest; // versions are counted from 1; 0 before the first seal
-        bool isDue; // an operator left: the next seal need not wait for the epoch
+        bool isDue; // set when an operator leaves or loses external stake: the next seal need not wait for the epoch
     }
 
     /// @notice Seal the active operators as the next version.
@@ -29,24 +29,25 @@ library SealedSets {
         if (!self.isDue && block.number < nextBlock) revert IAvsGovernance.SealedTooRecently(nextBlock);
 
         (bytes memory blob, uint128 occupied) = operators.encode(activationDelay);
-        // The first set needs an operator. A later one may be empty, so that the last operators can get their stake.
+        // The first set must have an operator. A later one may be empty, so that the last operators can unbond.
         if (latest == 0 && occupied == 0) revert IAvsGovernance.NoOperators();
         version = latest + 1;
         self.latest = version;
         self.isDue = false;
         (address pointer, uint96 totalStake) = OperatorSet.store(blob, occupied);
-        // Another contract that AvsGovernance creates would move the addresses of all later versions.
+        // If AvsGovernance created any other contract, the addresses of all later versions would shift.
         if (pointer != OperatorSet.addressOf(address(this), version)) revert OperatorSet.SealFailed();
         emit IAvsGovernance.OperatorSetSealed(version, pointer, SafeCast.toUint8(occupied.count()), totalStake);
     }
 
-    /// @notice Return the facts about a version; all zero if it was not sealed.
+    /// @notice Return the summary of a set version, or all zeros if it has not been sealed.
     function get(uint32 version) internal view returns (SealedSet memory) {
         return OperatorSet.factsOf(address(this), version);
     }
 
-    /// @notice Return the block from which the stake of an operator that left can be withdrawn: `unbondingBlocks` after
-    ///         the seal that follows `lastVersion`; the maximum until that seal; 0 if it left before any seal.
+    /// @notice Return the block from which a departed operator's stake can be withdrawn.
+    /// @dev That is `unbondingBlocks` after the seal that follows `lastVersion`, and the maximum value until that seal
+    ///      happens. It is 0 if the operator left before any set was sealed.
     function unbondedAt(State storage self, uint32 lastVersion, uint64 unbondingBlocks) internal view returns (uint64) {
         if (lastVersion == 0) return 0;
         if (lastVersion == self.latest) return type(uint64).max;

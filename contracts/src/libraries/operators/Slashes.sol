@@ -13,7 +13,7 @@ import {Certificates} from "../tasks/Certificates.sol";
 import {OperatorSet} from "./OperatorSet.sol";
 import {Settlements} from "../tasks/Settlements.sol";
 
-/// @title Whose stake is slashed, in which case, and who gets it.
+/// @title AttestationCenter's side of slashing: decides which operators are slashed and who receives the stake.
 library Slashes {
     using Bits for uint128;
     using Settlements for Center;
@@ -22,9 +22,10 @@ library Slashes {
     bytes32 internal constant CONFLICT = "CONFLICT";
     bytes32 internal constant OVERTURNED = "OVERTURNED";
 
-    /// @notice Slash the performer of an evaluation that more than the quorum rejected. It is never jailed for that.
-    /// @dev The rejecters get what approvers of the truth would: a part of the slash, up to the attesters' half of the
-    ///      fee. Where fee and stake are in different tokens, they cannot be compared, and half of the slash is the limit.
+    /// @notice Slash the performer of an evaluation that more than the quorum rejected. This never jails the performer.
+    /// @dev The rejecting operators earn as much as they would for approving a true result: part of the slash, up to
+    ///      the attesters' half of the fee. If the fee and the stake are in different tokens, the limit is half of the
+    ///      slash.
     function punish(
         Center storage self,
         Certificates.Posting memory posting,
@@ -36,14 +37,14 @@ library Slashes {
         Evaluation memory evaluation = posting.evaluation;
         bytes32 caseId = caseOf(GUILTY, evaluation.taskId);
         uint96 amount = governance.slashPerformer(evaluation.performer, self.guiltySlashBps, caseId);
-        if (amount == 0) return; // this slash is off, the performer has exited, or its limit is reached
+        if (amount == 0) return; // the slash is disabled or rate-limited, or the performer has exited
         // slither-disable-next-line reentrancy-events As in `proveConflict`.
         emit IAttestationCenter.PerformerGuilty(evaluation.taskId, evaluation.attempt, evaluation.performer, amount);
 
         uint96 forRejecters = _rejectersPart(amount, posting.task.projectId, governance, modelSubmission);
         uint96 stake = posting.signedStake;
         if (rejecters.has(posting.performerSlot)) {
-            // It rejected its own evaluation, and would get a part of its slash back.
+            // The performer rejected its own evaluation, and must not get part of its slash back.
             rejecters ^= Bits.only(posting.performerSlot);
             stake -= OperatorSet.stakeAt(posting.blob, posting.performerSlot);
         }
@@ -52,7 +53,7 @@ library Slashes {
         governance.payFromPot(treasury, amount - promised);
     }
 
-    /// @notice Slash all operators in these slots for two votes that conflict, and return how much.
+    /// @notice Slash the operators in `culprits` for casting conflicting votes, and return the total amount.
     function punishCulprits(
         Center storage self,
         bytes32 taskId,
@@ -82,7 +83,7 @@ library Slashes {
         governance.slashAll(offence, treasury);
     }
 
-    /// @notice Return the case of an offence in a task. AvsGovernance slashes an operator once in each case.
+    /// @notice Return the case id of an offence in a task. AvsGovernance slashes an operator only once per case.
     function caseOf(bytes32 reason, bytes32 taskId) internal pure returns (bytes32) {
         return keccak256(abi.encode(reason, taskId));
     }

@@ -3,7 +3,7 @@ pragma solidity ^0.8.30;
 
 import {IAvsGovernance} from "../../interfaces/IAvsGovernance.sol";
 
-/// @title Stake that is in no slot any more: slashed stake in the pot, and what accounts can withdraw.
+/// @title Stake that no longer belongs to a slot: the pot of slashed stake, and credits that accounts can withdraw.
 library StakeCredits {
     struct State {
         mapping(address account => uint256) creditOf;
@@ -15,13 +15,13 @@ library StakeCredits {
         emit IAvsGovernance.StakeCredited(account, amount);
     }
 
-    /// @notice Credit a part of the pot.
+    /// @notice Move `amount` from the pot to an account's credit.
     function creditFromPot(State storage self, address account, uint96 amount) internal {
         self.pot -= amount;
         credit(self, account, amount);
     }
 
-    /// @notice Take an account's whole credit, which goes to `to`.
+    /// @notice Clear an account's credit and return the amount. The calling function pays it to `to`.
     function take(State storage self, address account, address to) internal returns (uint256 amount) {
         if (to == address(0)) revert IAvsGovernance.ZeroAddress();
         amount = self.creditOf[account];

@@ -5,19 +5,19 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {Bits} from "../Bits.sol";
 
-/// @title Stake that was added lately and has no votes yet.
-/// @dev It waits as long as a new operator does. Otherwise an operator that was admitted with the least stake could buy
-///      the quorum in the block of a seal.
+/// @title Tracks recent stake deposits, which have no voting power until the activation delay has passed.
+/// @dev A deposit waits as long as a new operator does. Otherwise an operator that was admitted with the minimum stake
+///      could buy the quorum in the block of a seal.
 ///
-///      Anyone may add, so an addition must not put off an earlier one. While the first part waits, all others join the
-///      second, which counts one delay after the first:
+///      Anyone may deposit, so a deposit must not postpone an earlier one. While the first batch is waiting, new
+///      deposits join a second batch, which counts one delay after the first:
 ///
 ///      added ─ delay ─► `first` counts ─ delay ─► `second` counts
 library StakeGrowth {
     using Bits for uint128;
     using SafeCast for uint256;
 
-    /// One word. `countsFrom`: the block from which `first` counts.
+    /// A slot's two batches of waiting deposits, in one word. `first` counts from block `countsFrom` on.
     struct Growth {
         uint96 first;
         uint96 second;
@@ -25,11 +25,11 @@ library StakeGrowth {
     }
 
     struct State {
-        uint128 growing; // slots whose growth is worth reading
+        uint128 growing; // bitmap of the slots that may have waiting deposits
         mapping(uint256 slot => Growth) growths;
     }
 
-    /// @notice Note stake that was added to a slot in this block.
+    /// @notice Record a deposit to a slot in this block.
     function add(State storage self, uint8 slot, uint96 amount, uint64 delay) internal {
         Growth memory growth = self.growths[slot];
         uint256 secondFrom = uint256(growth.countsFrom) + delay;
@@ -41,7 +41,7 @@ library StakeGrowth {
         self.growing |= Bits.only(slot);
     }
 
-    /// @notice Return how much of a slot's stake does not count yet, and forget the slot if all of it does.
+    /// @notice Return how much of a slot's stake has no voting power yet. Stops tracking the slot once that is zero.
     function waitingIn(State storage self, uint8 slot, uint64 delay) internal returns (uint96 waiting) {
         if (!self.growing.has(slot)) return 0;
         Growth memory growth = self.growths[slot];
@@ -50,7 +50,7 @@ library StakeGrowth {
         if (waiting == 0) self.growing &= ~Bits.only(slot);
     }
 
-    /// @notice Forget what was added to a slot whose operator is gone.
+    /// @notice Delete the waiting deposits of a slot whose operator has exited.
     function clear(State storage self, uint8 slot) internal {
         if (!self.growing.has(slot)) return;
         self.growing &= ~Bits.only(slot);

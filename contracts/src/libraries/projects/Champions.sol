@@ -11,7 +11,7 @@ import {Projects} from "./Projects.sol";
 import {Rewards} from "./Rewards.sol";
 import {Tokens} from "../Tokens.sol";
 
-/// @title A project's champion and its reward, which is withheld while the verdict can be disputed.
+/// @title Promotes a project's champion, withholds its reward during the dispute period, and applies rulings.
 library Champions {
     using Escrow for Ledger;
     using Projects for Market;
@@ -46,20 +46,20 @@ library Champions {
         if (self.pendingIn() > 0) self.overtakenBelow = self.project.submissionCount;
     }
 
-    /// @notice Hold a withheld reward back until the resolver rules.
+    /// @notice Freeze a withheld reward until the resolver rules.
     function dispute(Market storage self, uint256 projectId, uint32 index, address disputer) internal {
         WithheldReward storage withheld = self.entries[projectId].withheld[index];
         if (withheld.status != RewardStatus.WITHHELD) revert IModelSubmission.NothingWithheld(projectId, index);
         if (block.number >= withheld.until) revert IModelSubmission.DisputeTooLate(withheld.until);
         withheld.status = RewardStatus.DISPUTED;
-        // A contributor that disputes its own reward must not get it earlier.
+        // Never shorten the period: a contributor must not get its reward earlier by disputing it.
         uint40 ruledUntil = uint40(block.number + self.limits.resolveBlocks);
         if (ruledUntil > withheld.until) withheld.until = ruledUntil;
         withheld.disputer = disputer;
         emit IModelSubmission.RewardDisputed(projectId, index, disputer, withheld.until);
     }
 
-    /// @notice Carry out the ruling on a dispute. Return who disputed.
+    /// @notice Apply the ruling on a dispute, and return the disputer.
     function resolve(Market storage self, uint256 projectId, uint32 index, bool isOverturned)
         internal
         returns (address)
@@ -77,10 +77,10 @@ library Champions {
         WithheldReward memory withheld = self.entryOf(projectId).withheld[index];
         if (withheld.status == RewardStatus.NONE) revert IModelSubmission.NothingWithheld(projectId, index);
         if (block.number < withheld.until) revert IModelSubmission.WithheldUntil(withheld.until);
-        _payReward(self, projectId, index, withheld); // a dispute without a ruling: the verdict stands
+        _payReward(self, projectId, index, withheld); // if a dispute got no ruling, the verdict stands
     }
 
-    /// @dev Credit the reward, and the bond of a dispute that failed.
+    /// @dev Credit the reward to the contributor, together with the bond of any failed dispute.
     function _payReward(Market storage self, uint256 projectId, uint32 index, WithheldReward memory withheld) private {
         ProjectEntry storage entry = self.entries[projectId];
         address contributor = entry.submissions[index].contributor;
@@ -92,7 +92,7 @@ library Champions {
         }
     }
 
-    /// @dev Return the reward of a false verdict to the pool, and the bond to the disputer.
+    /// @dev Undo an overturned verdict: return the reward to the pool, refund the disputer, and demote the champion.
     function _takeBack(Market storage self, uint256 projectId, uint32 index, WithheldReward memory withheld) private {
         ProjectEntry storage entry = self.entries[projectId];
         ProjectRecord storage project = entry.project;
@@ -104,13 +104,13 @@ library Champions {
         _demote(entry, projectId, index, withheld);
     }
 
-    /// @dev Bring the previous champion back. If a later task was opened, its challenger was compared with the false
-    ///      champion, and only the owner can know what to do: the project is suspended.
+    /// @dev Restore the previous champion. If a later task was opened, its challenger was compared with the false
+    ///      champion. Only the owner can decide what to do then, so the project is suspended instead.
     function _demote(ProjectEntry storage entry, uint256 projectId, uint32 index, WithheldReward memory withheld)
         private
     {
         ProjectRecord storage project = entry.project;
-        // In a suspended project, the champion may be the lie of another verdict.
+        // In a suspended project, the previous champion may itself come from a false verdict.
         bool isLast = project.status != ProjectStatus.SUSPENDED && project.evaluated == entry.submissions[index].k + 1;
         if (!isLast) return entry.suspend(projectId);
         crown(entry, withheld.previousChampion, withheld.previousScore);

@@ -7,12 +7,12 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Market} from "../../types/Market.sol";
 import {Digests} from "../Digests.sol";
 
-/// @title What contributors sign, so that another account can send it: ECDSA, or ERC-1271 for contracts.
+/// @title Verifies the signatures (ECDSA or ERC-1271) with which contributors let others commit or reveal for them.
 library Consents {
     bytes32 private constant DOMAIN_TYPEHASH =
         keccak256("EIP712Domain(string name,string version,uint256 chainId,address verifyingContract)");
 
-    /// @notice Use the author's consent that the caller enters this commitment and pays for it. It serves once.
+    /// @notice Verify and consume the author's signature that lets the caller make this commit and pay its bond.
     function useEntry(Market storage self, address author, bytes32 commitment, bytes calldata signature) internal {
         bytes32 digest = Digests.entryDigest(_separator(), commitment, msg.sender);
         if (self.usedSignatures[digest]) revert IModelSubmission.SignatureUsed();
@@ -20,7 +20,7 @@ library Consents {
         _requireSigned(author, digest, signature);
     }
 
-    /// @notice Revert unless the contributor lets anyone reveal this submission.
+    /// @notice Revert unless the contributor has signed `Reveal` for this submission.
     function requireReveal(address contributor, bytes32 commitment, uint32 index, bytes calldata signature)
         internal
         view
@@ -34,7 +34,8 @@ library Consents {
         }
     }
 
-    /// @dev OpenZeppelin's EIP712 would put its own variables before those that ProjectDesk shares.
+    /// @dev Compute the domain separator. Inheriting OpenZeppelin's EIP712 would add storage variables before those
+    ///      that ProjectDesk shares.
     function _separator() private view returns (bytes32) {
         bytes32 name = keccak256(bytes(Digests.DOMAIN_NAME));
         bytes32 version = keccak256(bytes(Digests.DOMAIN_VERSION));

@@ -14,7 +14,7 @@ import {Projects} from "./Projects.sol";
 import {Rewards} from "./Rewards.sol";
 import {Submissions} from "./Submissions.sol";
 
-/// @title The end of a submission: its outcome, its bond, and what it does to its project.
+/// @title Finalizes a submission: determines its outcome, splits its bond and updates its project.
 library Endings {
     using Champions for Market;
     using Escrow for Ledger;
@@ -23,22 +23,22 @@ library Endings {
     using Projects for ProjectEntry;
     using Submissions for ProjectEntry;
 
-    /// @notice Make the head final without an evaluation.
+    /// @notice Finalize the head of the queue without an evaluation.
     function drop(Market storage self, uint256 projectId, uint32 index, Outcome outcome, address treasury) internal {
         ProjectEntry storage entry = self.entries[projectId];
         (uint96 bond, uint96 fee) = (entry.project.bond, entry.project.fee);
         _finishUnevaluated(self, projectId, index, outcome);
         if (index == Submissions.BASELINE) return _cancel(self, projectId);
         BondShares memory shares = Rewards.splitBond(outcome, bond, fee, false);
-        // Silence costs only a fee where it can be honest: a gate may name data that nobody has, and an overtaken model
-        // may no longer be able to win.
+        // Not revealing costs only a fee when there can be an honest reason: a gate may name data that nobody has, and
+        // an overtaken model may no longer be able to win.
         if (outcome == Outcome.UNREVEALED && (entry.data[index] != 0 || entry.isOvertaken(index))) {
             shares = BondShares(bond - fee, fee, false);
         }
         _returnBond(self, projectId, index, shares, treasury);
     }
 
-    /// @notice Make the head final by an approved evaluation, or end its task if no machine finished.
+    /// @notice Finalize the head with an approved evaluation, or end its task if the code is UNFINISHED.
     function conclude(Market storage self, Verdict calldata verdict, IAdministration administration, address treasury)
         internal
     {
@@ -51,10 +51,10 @@ library Endings {
         entry.requireRunning(projectId, index);
         Outcome outcome = _outcomeOf(entry, projectId, index, verdict.evaluation);
 
-        // First of all, so that the rows of the outcome table take what they pay from free pool and budget.
+        // Release the reservation first, because the payments below come from the free pool and budget.
         entry.unreserve(index);
-        // The operators claim the rest of the fee later: crediting it now would cost two new words for each task.
-        // The share of absent signers is not the owner's, who may be an operator and leave their signatures out.
+        // The share of absent signers goes to the treasury and not to the owner, who may be an operator and omit their
+        // signatures. Operators claim the rest later: crediting it now would cost two new storage words per task.
         self.escrow.credit(treasury, self.tokenOf(project), Rewards.splitFee(project.fee, verdict).unearned);
         entry.finish(index, outcome);
         _emitSettled(projectId, index, outcome, verdict.evaluation);
@@ -66,8 +66,8 @@ library Endings {
         _returnBond(self, projectId, index, _payFee(self, entry, index, outcome), treasury);
     }
 
-    /// @notice End the head's task without a verdict. The head gets a second task for free, and then those that were
-    ///         prepaid: a copy must not be evaluated before its original.
+    /// @notice End the head's task without a verdict. The submission gets a second task for free and then any prepaid
+    ///         ones, so that a copy of its model is not evaluated first.
     function expire(
         Market storage self,
         uint256 projectId,
@@ -78,8 +78,9 @@ library Endings {
         _endTask(self, projectId, index, false, administration, treasury);
     }
 
-    /// @dev Whoever entered what no machine finishes pays the fee the second time. Silence can be the fault of dead
-    ///      operators, and costs nothing. A task into which a pause fell does not count: the model is public.
+    /// @dev Reopen the head if it has a free or prepaid task left, and otherwise make it EXPIRED. If the last task was
+    ///      UNFINISHED, the submitter pays the fee. A plain expiry is free, because offline operators can cause it. A
+    ///      task that overlapped a pause does not count, because the model is already public.
     function _endTask(
         Market storage self,
         uint256 projectId,
@@ -92,7 +93,7 @@ library Endings {
         entry.requireRunning(projectId, index);
         entry.unreserve(index);
         if (_hasNoFreeTask(entry, index, administration) && !Extensions.renew(self, projectId, index, treasury)) {
-            // In a suspended project nobody can win, so nobody loses.
+            // Nobody can win in a suspended project, so nobody is charged either.
             bool isCharged = isUnfinished && entry.project.status != ProjectStatus.SUSPENDED;
             // In a competition the owner has chosen both the architecture and the size of the test set.
             if (index != Submissions.BASELINE && entry.isCompetition()) isCharged = false;
@@ -113,7 +114,8 @@ library Endings {
         return isSecond && entry.wait.pausedUntil == administration.pausedUntil();
     }
 
-    /// @dev The first task lasted from the reveal to `headSince`, while the second one runs. The third one counts.
+    /// @dev Return whether the second task is running and a pause began during the first, which lasted from the reveal
+    ///      to `headSince`. The submission then gets a third task, for which this excuse no longer applies.
     function _wasFirstPaused(ProjectEntry storage entry, uint32 index, IAdministration administration)
         private
         view
@@ -124,7 +126,7 @@ library Endings {
         return pausedAt >= entry.submissions[index].since && pausedAt < entry.project.headSince;
     }
 
-    /// @dev The operators said twice that no machine finishes the head's model: its fee goes to the treasury.
+    /// @dev End a submission whose last task was UNFINISHED, and send its fee to the treasury.
     function _giveUp(Market storage self, uint256 projectId, uint32 index, address treasury) private {
         ProjectRecord storage project = self.entries[projectId].project;
         uint96 fee = project.fee;
@@ -150,7 +152,7 @@ library Endings {
         returns (Outcome)
     {
         if (index == Submissions.BASELINE) return Outcomes.ofBaseline(evaluation.code);
-        // Its champion turned out to be a lie meanwhile. Nobody can win or lose against it.
+        // Its champion was overturned while the task ran. Nobody can win or lose against that model.
         if (entry.project.status == ProjectStatus.SUSPENDED) return Outcome.EVALUATOR_FAILED;
         return Outcomes.ofChallenger(evaluation, entry.requiredGain(projectId, index), entry.project.worseTolerance);
     }
@@ -183,13 +185,13 @@ library Endings {
         self.refund(projectId);
     }
 
-    /// @dev Take the fee of an evaluated submission from the budget or from its bond. Return what becomes of the bond.
+    /// @dev Decide whether the budget or the bond pays an evaluated submission's fee, and return the split of the bond.
     function _payFee(Market storage self, ProjectEntry storage entry, uint32 index, Outcome outcome)
         private
         returns (BondShares memory shares)
     {
         ProjectRecord storage project = entry.project;
-        // The model may well have beaten the champion that its contributor saw.
+        // The model may well have beaten the champion at the time of its commit, so it pays only the fee.
         if (outcome == Outcome.WORSE && entry.isOvertaken(index)) {
             return BondShares(project.bond - project.fee, 0, false);
         }

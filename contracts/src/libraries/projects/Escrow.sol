@@ -5,10 +5,10 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Ledger, TokenTerms} from "../../types/Market.sol";
 import {Tokens} from "../Tokens.sol";
 
-/// @title What ModelSubmission owes, and the tokens that it accepts.
-/// @dev `owed` grows only by `collect` and shrinks only by `payOut`; everything else moves money within it.
+/// @title ModelSubmission's ledger: the amounts that it owes, withdrawable credits, and the tokens that it accepts.
+/// @dev Only `collect` increases `owed`, and only `payOut` decreases it. Everything else moves funds within that total.
 library Escrow {
-    /// @notice Take exactly `amount` from the caller.
+    /// @notice Collect exactly `amount` from the caller.
     function collect(Ledger storage self, address token, uint256 amount) internal {
         self.owed[token] += amount;
         Tokens.collect(token, amount);
@@ -33,7 +33,7 @@ library Escrow {
 
     // ---- tokens
 
-    /// @notice Add a token or change its least fee; zero forbids it.
+    /// @notice Add a token or change its minimum fee. A fee of 0 forbids the token.
     function setToken(Ledger storage self, address token, uint96 minFee) internal {
         uint16 number = self.numbers[token];
         if (number == 0 && token != Tokens.COIN) {
@@ -44,7 +44,7 @@ library Escrow {
         emit IModelSubmission.TokenChanged(token, minFee);
     }
 
-    /// @notice Return the token's number and its least fee. Reverts if it is not allowed.
+    /// @notice Return the token's number and minimum fee. Reverts if the token is not allowed.
     function requireToken(Ledger storage self, address token) internal view returns (uint16 number, uint96 minFee) {
         number = self.numbers[token];
         minFee = self.tokens[number].token == token ? self.tokens[number].minFee : 0;

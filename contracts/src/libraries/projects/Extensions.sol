@@ -37,7 +37,7 @@ library Extensions {
     /// @return Whether the submission keeps its place.
     function renew(Market storage self, uint256 projectId, uint32 index, address treasury) internal returns (bool) {
         ProjectEntry storage entry = self.entries[projectId];
-        // In a suspended project nobody can win, so nobody loses.
+        // Nobody can win in a suspended project, so nobody is charged either.
         if (entry.project.status == ProjectStatus.SUSPENDED) return false;
         Extension storage extension = entry.extensions[index];
         if (extension.isRunning) self.slash(projectId, index, entry.project.fee, treasury);
@@ -49,7 +49,7 @@ library Extensions {
         return isRenewed;
     }
 
-    /// @notice Credit the prepaid fees that a final submission was not charged to its contributor.
+    /// @notice Credit a final submission's unused prepaid fees to its contributor.
     function refund(Market storage self, uint256 projectId, uint32 index) internal {
         ProjectEntry storage entry = self.entries[projectId];
         if (!entry.project.hasExtras) return;

@@ -7,21 +7,22 @@ import {IModelSubmission} from "../../interfaces/IModelSubmission.sol";
 import {Gate, ProjectEntry} from "../../types/Market.sol";
 import {ProjectStatus, RewardRule} from "../../types/Types.sol";
 
-/// @title The gate that a project may have: its hidden submissions wait for data.
-/// @dev An owner chooses the gate's code, so it can say anything. It cannot hold a bond for longer than `until`, and it
-///      cannot close again for a submission that it let through, whose time to reveal then runs. Only the market's own
-///      Holdout is trusted: it decides who enters, and it can demand a gain.
+/// @title Calls to a project's optional gate, which keeps submissions hidden until it names their evaluation data.
+/// @dev The owner chooses the gate's code, so the gate is untrusted. It cannot lock a bond beyond `until`. Nor can it
+///      close again for a submission that it has let through, whose reveal period is then running. Only the market's
+///      own Holdout is trusted: it decides who may submit, and can require a higher gain.
 library Gates {
-    /// The gas for one call of a gate. Keepers and contributors pay for it, and the owner chose the code.
+    /// The gas limit for one call to a gate. The owner chooses the code, but keepers and contributors pay for it.
     uint256 internal constant GATE_GAS = 100_000;
 
-    /// @notice Name the project's gate, once.
-    /// @dev Only while no commit is accepted: whoever pays a bond must have seen what it can wait for.
+    /// @notice Set the project's gate, once.
+    /// @dev Possible only before the project accepts commits, so that contributors know the gate before they pay a
+    ///      bond.
     function setGate(ProjectEntry storage self, uint256 projectId, address gate, uint40 until, address holdout)
         internal
     {
         if (gate == address(0)) revert IModelSubmission.ZeroAddress();
-        // A LINEAR rate prices gains on one data set, and another gate may name different data for each entry.
+        // A LINEAR rate prices gains on one data set, but other gates may name different data for each submission.
         if (self.project.rewardRule == RewardRule.LINEAR && gate != holdout) {
             revert IModelSubmission.BadParameter("rewardRule");
         }
@@ -32,7 +33,7 @@ library Gates {
         emit IModelSubmission.GateNamed(projectId, gate, until);
     }
 
-    /// @notice Return whether the submission may be shown, and keep the name of its data.
+    /// @notice Return whether the gate, if any, lets the submission be revealed. Stores the data hash that it returns.
     function hasData(ProjectEntry storage self, uint256 projectId, uint32 index) internal returns (bool) {
         if (!self.project.hasExtras || self.gate.where == address(0) || self.data[index] != 0) return true;
 
@@ -43,8 +44,8 @@ library Gates {
         return true;
     }
 
-    /// @notice Revert if the author of a new submission could have trained on its data.
-    /// @dev Holdout enters only models that were registered in time. Any other gate must not have named the data yet.
+    /// @notice Revert if the author of a new submission could have trained on its evaluation data.
+    /// @dev Holdout commits only models that were registered in time. Any other gate must not have named the data yet.
     function requireUnseen(ProjectEntry storage self, uint256 projectId, uint32 index) internal view {
         if (!self.project.hasExtras || self.gate.where == address(0)) return;
         if (self.gate.isHoldout) {
@@ -60,8 +61,8 @@ library Gates {
     }
 
     /// @notice Return the lower bound that a submission must reach: the claimed gain in a competition, else `minGain`.
-    /// @dev Holdout accepts no claim below `minGain`. The call may revert, unlike `_ask`: otherwise a poster could
-    ///      switch the claim off by sending too little gas.
+    /// @dev Holdout accepts no claim below `minGain`. Unlike in `_ask`, a failed call reverts. Otherwise a poster could
+    ///      bypass the claimed gain by sending too little gas.
     function requiredGain(ProjectEntry storage self, uint256 projectId, uint32 index) internal view returns (int64) {
         if (!isCompetition(self)) return self.project.minGain;
         // slither-disable-next-line unused-return `hasData` has stored the first word.
@@ -70,12 +71,13 @@ library Gates {
         return int64(uint64(gain));
     }
 
-    /// @dev A gate that reverts, runs out of gas or returns less than a word has no data: it must not stop `advance`. A
-    ///      caller that starves the gate gains nothing, because the 1/64 of its gas that is left cannot write storage.
+    /// @dev Query the gate for a submission's data hash. A revert, running out of gas or a response shorter than a word
+    ///      counts as no data, so that a gate cannot block `advance`. A caller gains nothing by giving the gate too
+    ///      little gas, because the remaining 1/64 is not enough to write storage.
     function _ask(ProjectEntry storage self, uint256 projectId, uint32 index) private view returns (bytes32 data) {
         bytes memory request = abi.encodeCall(IGate.dataFor, (projectId, index));
         address gate = self.gate.where;
-        // Solidity's own call would copy a response of any length.
+        // A high-level call would copy return data of any length.
         assembly ("memory-safe") {
             let succeeded := staticcall(GATE_GAS, gate, add(request, 0x20), mload(request), 0, 0x20)
             if and(succeeded, gt(returndatasize(), 0x1f)) { data := mload(0) }

@@ -3,7 +3,7 @@ pragma solidity ^0.8.30;
 
 import {Code, Evaluation, Outcome} from "../../types/Types.sol";
 
-/// @title The outcome that an approved evaluation gives its submission.
+/// @title Maps an approved evaluation to its submission's outcome.
 library Outcomes {
     error UndecidedCode();
 

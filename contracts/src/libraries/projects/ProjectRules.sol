@@ -6,14 +6,15 @@ import {ProjectParams, RewardRule} from "../../types/Types.sol";
 import {MAX_TASK_BLOCKS} from "../tasks/Attempts.sol";
 import {Quorum} from "../tasks/Quorum.sol";
 
-/// @title The rules that a deployment's limits and a new project must satisfy. They make sure that its tasks can open.
+/// @title Validates a deployment's limits and a new project's parameters, so that the project's tasks can always open.
 library ProjectRules {
     uint256 internal constant MAX_CID_LENGTH = 64;
-    uint256 internal constant MIN_ROUNDS = 16; // the mean of fewer is far from normal, and their spread says little
+    // With fewer rounds, the mean is far from normal and the standard deviation is unreliable.
+    uint256 internal constant MIN_ROUNDS = 16;
     uint256 internal constant MAX_ROUNDS = 128; // two integers per round must fit into the report's 4 KiB
     uint256 internal constant MAX_ALPHA_PPM = 499_999; // a level of 50 % or more gives no lower bound
-    uint256 internal constant MAX_REVEAL_BLOCKS = 7_200; // a day at 12 s: a hidden head delays all others
-    // A year where blocks take 2 s, six years where they take 12 s. Later, anyone can bring the owner's money out.
+    uint256 internal constant MAX_REVEAL_BLOCKS = 7_200; // a day of 12 s blocks; a late reveal delays the whole queue
+    // One year of 2 s blocks, or six years of 12 s blocks. After that, anyone can return the escrow to the owner.
     uint256 internal constant MAX_OPEN_BLOCKS = 15_768_000;
     uint256 internal constant MAX_BUDGET = type(uint96).max / 2;
     int256 internal constant MIN_GAIN_TOLERANCES = 10; // a performer can shift the bound by at most 6 tolerances
@@ -27,7 +28,7 @@ library ProjectRules {
         _require(limits.minDisputeBlocks <= limits.maxDisputeBlocks, "minDisputeBlocks");
         _require(limits.maxDisputeBlocks == 0 || limits.resolveBlocks != 0, "resolveBlocks");
         _require(limits.firstProject % 2 ** 32 == 0, "firstProject");
-        // The signers of a verdict must still have their stake when a dispute of it ends.
+        // The signers of a verdict must still be slashable when a dispute over it ends.
         uint256 longestCase = MAX_TASK_BLOCKS + limits.maxDisputeBlocks + limits.resolveBlocks;
         _require(longestCase <= unbondingBlocks, "maxDisputeBlocks");
     }
@@ -45,8 +46,8 @@ library ProjectRules {
         _validateTime(params, limits);
     }
 
-    /// Accept 1 to 64 ASCII letters and digits. This does not check that the text is a CID. Services could not decode
-    /// text that is not UTF-8, and its task would delay the queue until it expires.
+    /// Accept 1 to 64 ASCII letters and digits, without checking that they form a CID. Services could not decode text
+    /// that is not UTF-8, and its task would block the queue until it expired.
     function validateCid(string calldata cid) internal pure {
         bytes calldata text = bytes(cid);
         if (text.length == 0 || text.length > MAX_CID_LENGTH) revert IModelSubmission.BadCid();
@@ -55,7 +56,7 @@ library ProjectRules {
         }
     }
 
-    /// Accept a later block that people live to see.
+    /// Accept a future block that is at most MAX_OPEN_BLOCKS away.
     function validateEnd(uint40 end, string memory name) internal view {
         _require(end > block.number && end <= block.number + MAX_OPEN_BLOCKS, name);
     }
@@ -90,7 +91,8 @@ library ProjectRules {
 
     function _validateTime(ProjectParams calldata params, IModelSubmission.Limits memory limits) private view {
         uint256 life = params.seedDelay + uint256(params.maxAttempts) * params.attemptBlocks;
-        // Who makes a block knows the randomness of the next one: with 1, the seed of a reveal that it may include or not.
+        // A block's proposer knows the next block's randomness. With a delay of 1, it would know a reveal's seed when
+        // it decides whether to include the reveal.
         _require(params.seedDelay > 1, "seedDelay");
         _require(params.maxAttempts > 0, "maxAttempts");
         _require(params.attemptBlocks >= limits.minAttemptBlocks && life <= MAX_TASK_BLOCKS, "attemptBlocks");

@@ -11,16 +11,16 @@ import {Escrow} from "./Escrow.sol";
 import {ProjectRules} from "./ProjectRules.sol";
 import {Submissions} from "./Submissions.sol";
 
-/// @title One project: its terms, its status and its free money.
+/// @title A project's life cycle and its unreserved pool and budget.
 library Projects {
     using Escrow for Ledger;
     using Submissions for ProjectEntry;
 
     uint64 internal constant ESCROW_GRACE = 7 days;
 
-    // ---- verbs
+    // ---- state changes
 
-    /// @notice Write a new project with its baseline.
+    /// @notice Store a new project and its baseline submission.
     function create(ProjectEntry storage self, ProjectParams calldata params, uint16 tokenId) internal {
         ProjectRecord storage project = self.project;
         project.poolFree = params.pool;
@@ -55,9 +55,9 @@ library Projects {
         self.write(Submissions.BASELINE, msg.sender, SubmissionStatus.REVEALED, Digests.termsHash(terms));
     }
 
-    /// @notice Add to pool and budget.
-    /// @dev What is reserved or withheld must fit when it comes back: otherwise its task could never end. It is at most
-    ///      one reward for each challenger.
+    /// @notice Add funds to the reward pool and the budget.
+    /// @dev Leaves headroom for reserved and withheld amounts, at most one reward per challenger. If they overflowed
+    ///      when they were returned, their task could never end.
     function topUp(ProjectEntry storage self, uint256 projectId, uint96 pool, uint96 budget) internal {
         ProjectRecord storage project = self.project;
         if (project.status != ProjectStatus.BASELINE && project.status != ProjectStatus.OPEN) {
@@ -72,7 +72,7 @@ library Projects {
         project.budgetFree += budget;
     }
 
-    /// @notice Take no more commits.
+    /// @notice Close the project to new commits.
     function close(ProjectEntry storage self, uint256 projectId) internal {
         ProjectRecord storage project = self.project;
         bool isSuspended = project.status == ProjectStatus.SUSPENDED;
@@ -89,7 +89,7 @@ library Projects {
         project.openUntil = uint40(block.number);
     }
 
-    /// @notice Stop a project whose evaluator or champion cannot be trusted. Only its owner can go on, by closing it.
+    /// @notice Suspend a project whose evaluator or champion cannot be trusted. It can then only be closed.
     function suspend(ProjectEntry storage self, uint256 projectId) internal {
         ProjectRecord storage project = self.project;
         if (project.status == ProjectStatus.SUSPENDED) return;
@@ -97,7 +97,7 @@ library Projects {
         emit IModelSubmission.ProjectSuspended(projectId);
     }
 
-    /// @notice Credit what is free of pool and budget to the owner.
+    /// @notice Credit the unreserved pool and budget to the owner.
     function refund(Market storage self, uint256 projectId) internal {
         ProjectEntry storage entry = self.entries[projectId];
         ProjectRecord storage project = entry.project;
@@ -108,16 +108,16 @@ library Projects {
         self.escrow.credit(ownerOf(entry), tokenOf(self, project), left);
     }
 
-    /// @notice Credit money that was locked for a submission to the treasury.
+    /// @notice Credit part of a submission's bond or prepaid fees to the treasury.
     function slash(Market storage self, uint256 projectId, uint32 index, uint96 amount, address treasury) internal {
         if (amount == 0) return;
         emit IModelSubmission.BondSlashed(projectId, index, amount);
         self.escrow.credit(treasury, tokenOf(self, self.entries[projectId].project), amount);
     }
 
-    // ---- readers
+    // ---- views
 
-    /// @notice Return a project that exists.
+    /// @notice Return a project's storage entry. Reverts if the project does not exist.
     function entryOf(Market storage self, uint256 projectId) internal view returns (ProjectEntry storage entry) {
         entry = self.entries[projectId];
         if (entry.project.status == ProjectStatus.NONE) revert IModelSubmission.UnknownProject(projectId);
@@ -140,7 +140,7 @@ library Projects {
         return self.project.submissionCount - self.project.head;
     }
 
-    /// @notice Return the project as readers see it.
+    /// @notice Convert the stored project to the public `Project` struct.
     function toView(ProjectEntry storage self, address token) internal view returns (Project memory seen) {
         ProjectRecord storage project = self.project;
         seen.status = project.status;

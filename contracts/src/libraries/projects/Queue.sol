@@ -11,19 +11,19 @@ import {Gates} from "./Gates.sol";
 import {Projects} from "./Projects.sol";
 import {Submissions} from "./Submissions.sol";
 
-/// @title The head of a project's queue: it is shown and opens, waits, or is dropped.
-/// @dev A model is public from its reveal on, so it is revealed only by the call that opens its task.
+/// @title Processes the head of a project's queue: reveals it and opens its task, runs its timeouts, or drops it.
+/// @dev A reveal makes a model public, so it succeeds only if the same call opens the model's task.
 library Queue {
     using Endings for Market;
     using Gates for ProjectEntry;
     using Projects for Market;
     using Submissions for ProjectEntry;
 
-    /// Blocks in which a new head can be revealed before its contributor's time starts. Most are, and nobody pays for a
-    /// call that starts it.
+    /// The grace period before a new head's reveal period can be started. Most heads are revealed within it, which
+    /// saves the transaction that would start the period.
     uint256 internal constant UNHURRIED_BLOCKS = 10;
 
-    /// @notice Show the head's model and open its task, or revert.
+    /// @notice Reveal the head's model and open its task. Reverts if the task cannot open.
     function reveal(
         Market storage self,
         uint256 projectId,
@@ -38,7 +38,7 @@ library Queue {
         if (!isLive || !_tryOpen(entry, projectId, index, center)) revert IModelSubmission.OpeningFailed();
     }
 
-    /// @notice End an overtaken head at its contributor's request, as its silence would have ended it later.
+    /// @notice End an overtaken head at its contributor's request, with the same result as a reveal timeout.
     function forfeit(Market storage self, uint256 projectId, uint32 index, address treasury) internal {
         ProjectEntry storage entry = self.entryOf(projectId);
         entry.requireNext(index);
@@ -47,7 +47,7 @@ library Queue {
         self.drop(projectId, index, _canServe(entry, index) ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
     }
 
-    /// @notice Do one step at the head. Return false if there is nothing to do now.
+    /// @notice Advance the head by one step. Return false if there is nothing to do now.
     function step(
         Market storage self,
         uint256 projectId,
@@ -60,13 +60,13 @@ library Queue {
         SubmissionStatus status = entry.submissions[head].status;
         if (status == SubmissionStatus.NONE || status == SubmissionStatus.EVALUATING) return false;
 
-        // What is hidden stays hidden, and its bond returns.
+        // The project is suspended or cannot pay. The bond is refunded, and an unrevealed model stays hidden.
         if (!_canServe(entry, head)) {
             self.drop(projectId, head, Outcome.CANCELLED, treasury);
             return true;
         }
         if (status == SubmissionStatus.REVEALED && _tryOpen(entry, projectId, head, center)) {
-            // For `expire`: has there been a pause since?
+            // Lets `expire` detect a pause that overlaps this task.
             if (entry.submissions[head].opening > 1) entry.wait.pausedUntil = pausedUntil;
             return true;
         }
@@ -81,9 +81,9 @@ library Queue {
         return entry.project.status != ProjectStatus.SUSPENDED && entry.canPay(head);
     }
 
-    /// @dev Open the head's next task, unless AttestationCenter refuses (too few operators, pause).
-    ///      The effects follow the call, so that a refusal has none. This is safe: AttestationCenter is immutable and
-    ///      part of this system, and the guard refuses all other calls meanwhile.
+    /// @dev Open the head's next task. Return false if AttestationCenter rejects it (too few operators, or a pause).
+    ///      State changes follow the external call, so that a rejection has no effects. This is safe because
+    ///      AttestationCenter is a fixed, trusted contract, and the reentrancy guard blocks other calls meanwhile.
     function _tryOpen(ProjectEntry storage entry, uint256 projectId, uint32 head, IAttestationCenter center)
         private
         returns (bool)
@@ -91,8 +91,8 @@ library Queue {
         TaskRequest memory request = entry.requestFor(projectId, head);
         try center.openTask(request) {}
         catch (bytes memory reason) {
-            // Every refusal has a reason. An empty reason means out of gas: a caller that sends too little gas must not
-            // cause the head to be cancelled.
+            // Every rejection has revert data, so empty data means out of gas. A caller must not be able to get the
+            // head cancelled by sending too little gas.
             if (reason.length == 0) revert IModelSubmission.OpeningFailed();
             return false;
         }
@@ -100,9 +100,9 @@ library Queue {
         return true;
     }
 
-    // ---- the time limits of a head
+    // ---- timeouts of the head
 
-    /// @notice Return what the head waits for, and the last block in which it may come.
+    /// @notice Return the head's index, what it is waiting for, and the last block before it times out.
     function waitOf(Market storage self, uint256 projectId) internal view returns (uint32, Need, uint256) {
         ProjectEntry storage entry = self.entryOf(projectId);
         Wait memory wait = entry.wait;
@@ -112,9 +112,10 @@ library Queue {
         return (wait.index, wait.need, wait.need == Need.NOTHING ? 0 : _endOf(self, entry, wait));
     }
 
-    /// @dev Start the time of a head that waits, or drop it when its time is over. Return false if there is nothing to do.
+    /// @dev Start the waiting head's timeout, or drop the head once it has passed. Return false if there is nothing to
+    ///      do.
     function _wait(Market storage self, uint256 projectId, Wait memory wait, address treasury) private returns (bool) {
-        if (block.timestamp < wait.pausedUntil) return false; // no time runs in a pause
+        if (block.timestamp < wait.pausedUntil) return false; // timeouts do not run during a pause
 
         ProjectEntry storage entry = self.entries[projectId];
         bool isRevealDue = wait.need == Need.REVEAL;
@@ -125,14 +126,15 @@ library Queue {
             return true;
         }
         if (block.number <= _endOf(self, entry, entry.wait)) return false;
-        // Operators can also block a verdict by leaving, so a prepaid fee buys a public model another wait for them.
+        // Operators can also block a verdict by leaving, so a prepaid fee gives a revealed model another timeout
+        // period.
         bool isPublic = entry.submissions[wait.index].status == SubmissionStatus.REVEALED;
         if (isPublic && Extensions.renew(self, projectId, wait.index, treasury)) entry.reopen(projectId, wait.index);
         else self.drop(projectId, wait.index, isRevealDue ? Outcome.UNREVEALED : Outcome.CANCELLED, treasury);
         return true;
     }
 
-    /// @dev The last block in which what is needed may come.
+    /// @dev Return the last block before the wait times out.
     function _endOf(Market storage self, ProjectEntry storage entry, Wait memory wait) private view returns (uint256) {
         if (wait.need == Need.DATA) return entry.gate.until;
         return wait.since + (wait.need == Need.REVEAL ? entry.project.revealBlocks : self.limits.openTimeout);

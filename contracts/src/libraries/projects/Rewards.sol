@@ -6,7 +6,7 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 import {BondShares, FeeParts, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Evaluation, FeeShare, Outcome, RewardRule, Verdict} from "../../types/Types.sol";
 
-/// @title Shares of rewards, fees and bonds. Rounds down.
+/// @title Computes rewards and the splits of fees and bonds. All divisions round down.
 library Rewards {
     uint256 internal constant PERFORMER_PERCENT = 40;
     uint256 internal constant AGGREGATOR_PERCENT = 10;
@@ -21,9 +21,9 @@ library Rewards {
         return reward < project.maxReward ? SafeCast.toUint96(reward) : project.maxReward;
     }
 
-    /// @notice Split one evaluation fee.
-    /// @dev Attesters and aggregator earn by stake of the whole set's stake, so nobody earns more when a signature is
-    ///      left out. An aggregator without its turn earns nothing; its tenth is the attesters'.
+    /// @notice Split an evaluation fee between the performer, the aggregator, the attesters and the treasury.
+    /// @dev The attesters' and the aggregator's parts are scaled by the signed share of the total stake, so nobody
+    ///      earns more by omitting a signature. If the aggregator posts out of turn, its tenth goes to the attesters.
     function splitFee(uint96 fee, Verdict calldata verdict) internal pure returns (FeeParts memory parts) {
         parts.performer = _percentOf(fee, PERFORMER_PERCENT);
         parts.attesters = _scale(attestersPart(fee, verdict.isAggregatorPaid), verdict.signedStake, verdict.totalStake);
@@ -31,20 +31,20 @@ library Rewards {
         parts.unearned = fee - parts.performer - parts.attesters - parts.aggregator;
     }
 
-    /// @notice Return what all attesters of a set earn together if all sign.
+    /// @notice Return the attesters' combined part of a fee if every operator signs.
     function attestersPart(uint96 fee, bool isAggregatorPaid) internal pure returns (uint96) {
         uint96 part = fee - _percentOf(fee, PERFORMER_PERCENT);
         return isAggregatorPaid ? part - _percentOf(fee, AGGREGATOR_PERCENT) : part;
     }
 
-    /// @notice Return what one operator earned of a fee, in all its roles.
+    /// @notice Return one operator's share of a fee, summed over its roles.
     function shareOf(uint96 fee, FeeShare calldata share) internal pure returns (uint96 amount) {
         amount = _scale(attestersPart(fee, share.isAggregatorPaid), share.stake, share.totalStake);
         if (share.isPerformer) amount += _percentOf(fee, PERFORMER_PERCENT);
         if (share.aggregatorShare != 0) amount += _aggregatorsPart(fee, share.aggregatorShare);
     }
 
-    /// @notice Return part / whole in 2³² − 1 parts, rounded down.
+    /// @notice Return part / whole, scaled by 2³² − 1 and rounded down.
     function shareOfWhole(uint96 part, uint96 whole) internal pure returns (uint32) {
         return SafeCast.toUint32(uint256(part) * WHOLE / whole);
     }
@@ -63,7 +63,8 @@ library Rewards {
         return BondShares(bond, 0, false); // EXPIRED, CANCELLED
     }
 
-    /// @dev The same at settlement and at the claim, so that no unit is missing.
+    /// @dev Return the aggregator's part of a fee. Settlement and claim both use this function, so they round
+    ///      identically.
     function _aggregatorsPart(uint96 fee, uint32 signedShare) private pure returns (uint96) {
         return _scale(_percentOf(fee, AGGREGATOR_PERCENT), signedShare, WHOLE);
     }

@@ -8,14 +8,14 @@ import {Need, ProjectEntry, ProjectRecord} from "../../types/Market.sol";
 import {Outcome, ProjectStatus, Submission, SubmissionStatus, TaskRequest} from "../../types/Types.sol";
 import {Digests} from "../Digests.sol";
 
-/// @title One submission of a project, and what its task reserves.
+/// @title A submission's state transitions, and the funds that its task reserves.
 library Submissions {
     uint32 internal constant BASELINE = 0;
-    uint8 internal constant MAX_TASKS = type(uint8).max; // of one submission: a task's id counts them in one byte
+    uint8 internal constant MAX_TASKS = type(uint8).max; // per submission: a task id counts them in one byte
 
-    // ---- verbs, in the order of a submission's life
+    // ---- state changes, in the order of a submission's life cycle
 
-    /// @notice Add a hidden submission to the queue, for which the caller pays.
+    /// @notice Append a committed submission to the queue, with the caller as the payer of its bond.
     function push(
         ProjectEntry storage self,
         uint256 projectId,
@@ -38,7 +38,7 @@ library Submissions {
         emit IModelSubmission.SubmissionPaidFor(projectId, index, msg.sender);
     }
 
-    /// @notice Write a new submission.
+    /// @notice Store a new submission.
     function write(
         ProjectEntry storage self,
         uint32 index,
@@ -53,7 +53,7 @@ library Submissions {
         submission.content = content;
     }
 
-    /// @notice Show what a submission committed to.
+    /// @notice Mark a submission as revealed, and replace its commitment with the hash of the model's CID.
     function show(ProjectEntry storage self, uint32 index, string calldata parametersCid) internal {
         Submission storage submission = self.submissions[index];
         submission.status = SubmissionStatus.REVEALED;
@@ -61,7 +61,7 @@ library Submissions {
         submission.content = Digests.cidHash(parametersCid);
     }
 
-    /// @notice Reserve what the task of the head can cost the project, and mark the head as running.
+    /// @notice Mark the head as EVALUATING, and reserve its fee and, for a challenger, the maximum reward.
     function start(ProjectEntry storage self, uint32 index, uint32 k) internal {
         ProjectRecord storage project = self.project;
         Submission storage submission = self.submissions[index];
@@ -75,14 +75,14 @@ library Submissions {
         ++submission.opening;
     }
 
-    /// @notice Return to pool and budget what `start` reserved.
+    /// @notice Return the funds that `start` reserved to the pool and the budget.
     function unreserve(ProjectEntry storage self, uint32 index) internal {
         ProjectRecord storage project = self.project;
         project.budgetFree += project.fee;
         if (index != BASELINE) project.poolFree += project.maxReward;
     }
 
-    /// @notice Let the head wait for its next task, with a new time limit.
+    /// @notice Put the head back to REVEALED, where it waits for its next task with a fresh timeout.
     function reopen(ProjectEntry storage self, uint256 projectId, uint32 index) internal {
         self.submissions[index].status = SubmissionStatus.REVEALED;
         self.project.headSince = uint40(block.number);
@@ -90,7 +90,7 @@ library Submissions {
         emit IModelSubmission.SubmissionReopened(projectId, index);
     }
 
-    /// @notice Make the head final.
+    /// @notice Mark the head as FINAL with this outcome, and move the queue on to the next submission.
     function finish(ProjectEntry storage self, uint32 index, Outcome outcome) internal {
         Submission storage submission = self.submissions[index];
         submission.status = SubmissionStatus.FINAL;
@@ -99,9 +99,10 @@ library Submissions {
         self.project.headSince = uint40(block.number);
     }
 
-    /// @dev An account has its places as a contributor, and as many as the one who pays. The owner can give its sponsor
-    ///      more, never less: it must not shut anybody out.
-    ///      Counting costs at most `maxPending` reads; a stored count would cost a new word for each contributor.
+    /// @dev Revert if the queue is full, or if the contributor or the payer has too many pending submissions. The two
+    ///      roles are counted separately. The owner can raise its sponsor's limit but not lower it, so that it cannot
+    ///      shut anyone out. Counting takes at most `maxPending` reads, whereas a stored count would cost a new storage
+    ///      word per contributor.
     function _requirePlace(
         ProjectEntry storage self,
         uint32 index,
@@ -123,9 +124,9 @@ library Submissions {
         if (paid >= most) revert IModelSubmission.TooManyPendingOfAccount(most);
     }
 
-    // ---- readers
+    // ---- views
 
-    /// @notice Return who paid a submission's bond and gets it back.
+    /// @notice Return the account that paid a submission's bond, which also receives any refund.
     function payerOf(ProjectEntry storage self, uint32 index) internal view returns (address payer) {
         if (self.project.hasExtras) payer = self.payers[index];
         if (payer == address(0)) payer = self.submissions[index].contributor;
@@ -137,7 +138,7 @@ library Submissions {
         }
     }
 
-    /// @notice Revert unless the submission is hidden, and the next one.
+    /// @notice Revert unless the submission is unrevealed and at the head of the queue.
     function requireNext(ProjectEntry storage self, uint32 index) internal view {
         if (self.submissions[index].status != SubmissionStatus.COMMITTED) {
             revert IModelSubmission.SubmissionNotCommitted(index);
@@ -150,16 +151,18 @@ library Submissions {
         return index < self.overtakenBelow;
     }
 
-    /// @notice Return whether pool and budget cover the highest reward and the fee of the head's task.
-    /// @dev Once true, it stays true while the head waits: only tasks take money from a project with pending submissions.
+    /// @notice Return whether the pool and the budget cover the maximum reward and the fee of the head's task.
+    /// @dev Once true, this stays true while the head waits, because only tasks take funds from a project that has
+    ///      pending submissions.
     function canPay(ProjectEntry storage self, uint32 index) internal view returns (bool) {
         ProjectRecord storage project = self.project;
         return project.budgetFree >= project.fee && (index == BASELINE || project.poolFree >= project.maxReward);
     }
 
-    /// @notice Return whether the project's owner pays for a miss that was just settled.
-    /// @dev Copies of the champion miss too, and cost nothing but gas then. So the owner pays only for misses that keep
-    ///      nobody out: the budget still covers the fee of each reward in the pool, and half of the queue is free.
+    /// @notice Return whether the owner pays the fee of a NOT_IMPROVED submission that was just settled.
+    /// @dev A copy of the champion is NOT_IMPROVED too, and would cost an attacker only gas. The owner therefore pays
+    ///      only while that cannot shut others out: the budget still covers one fee for each reward in the pool, and
+    ///      the queue is less than half full.
     function paysMisses(ProjectEntry storage self, IModelSubmission.Limits storage limits)
         internal
         view
@@ -172,22 +175,22 @@ library Submissions {
         return project.budgetFree >= (rewards + 1) * project.fee && 2 * pending < limits.maxPending;
     }
 
-    /// @notice Return the block since which the hidden head could be revealed, as far as the queue goes.
+    /// @notice Return the block in which the unrevealed head reached the front of the queue.
     function headSince(ProjectEntry storage self) internal view returns (uint256) {
         uint40 committed = self.submissions[self.project.head].since;
         return self.project.headSince > committed ? self.project.headSince : committed;
     }
 
-    /// @notice Return the id of a submission's latest task; zero if none was opened.
+    /// @notice Return the id of a submission's latest task, or zero if none was opened.
     function lastTaskOf(ProjectEntry storage self, uint256 projectId, uint32 index) internal view returns (bytes32) {
         uint8 opening = self.submissions[index].opening;
         if (opening == 0) return 0;
         return Digests.taskId(block.chainid, address(this), projectId, index, opening - 1);
     }
 
-    /// @notice Return the next task of a submission.
-    /// @dev Every task of a challenger takes a new `k`, also the second task of a submission: its new seed is one more
-    ///      chance of a false promotion, and α_k must count it. The baseline cannot be promoted and has k = 0.
+    /// @notice Build the request for a submission's next task.
+    /// @dev Every task of a challenger takes a new `k`, including a submission's second task. Its new seed is another
+    ///      chance of a false promotion, which α_k must account for. The baseline cannot be promoted, and has k = 0.
     function requestFor(ProjectEntry storage self, uint256 projectId, uint32 index)
         internal
         view

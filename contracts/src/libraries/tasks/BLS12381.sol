@@ -5,11 +5,12 @@ import {SafeCast} from "@openzeppelin/contracts/utils/math/SafeCast.sol";
 
 import {ISignatureVerifier} from "../../interfaces/ISignatureVerifier.sol";
 
-/// @title BLS12-381 over the EIP-2537 precompiles: keys in G1, signatures in G2, 32-byte messages.
-/// @dev Points are in EIP-2537's encoding: a coordinate is 16 zero bytes ‖ 48 bytes big-endian; the identity is zeros.
+/// @title BLS12-381 verification with the EIP-2537 precompiles: keys in G1, signatures in G2, 32-byte messages.
+/// @dev Points use EIP-2537's encoding. A coordinate is 16 zero bytes ‖ 48 bytes big-endian, and the identity is all
+///      zeros.
 ///
-///      Every precompile gets all remaining gas: a hard fork may change its price, and this code cannot be changed.
-///      The length of every answer is checked: a call to a missing precompile succeeds with an empty answer.
+///      Every precompile gets all remaining gas, because a hard fork may reprice it and this code is immutable. The
+///      length of all return data is checked, because a call to a missing precompile succeeds and returns nothing.
 library BLS12381 {
     uint256 internal constant G1_LENGTH = 128;
     uint256 internal constant G2_LENGTH = 256;
@@ -42,21 +43,22 @@ library BLS12381 {
         return verifySum(pairOf(key, message, tag), 1, signature);
     }
 
-    /// @notice Return a key and the point of the message that it signed, as `verifySum` takes them.
-    /// @dev Empty for the identity as key: with the identity as signature too, `verify` would hold for any message, and
-    ///      among other pairs it would need no signature at all.
+    /// @notice Return the key followed by the message's hash in G2, which is one pair of the input to `verifySum`.
+    /// @dev Returns empty bytes if the key is the identity. With the identity as the signature too, that key would
+    ///      verify any message, and among other pairs it would need no signature at all.
     function pairOf(bytes memory key, bytes32 message, bytes memory tag) internal view returns (bytes memory) {
         _requireLength(key, G1_LENGTH);
         if (keccak256(key) == G1_IDENTITY_HASH) return "";
         return bytes.concat(key, hashToG2(message, tag));
     }
 
-    /// @notice Return whether `count` keys signed their messages: Π e(key, H(message)) = e(generator, sum of signatures).
-    /// @dev False also for bytes that are not a point of the prime-order subgroup: the pairing precompile checks that and
-    ///      fails. Every key must have proven its possession, or be a sum of such keys.
+    /// @notice Return whether `count` keys signed their messages: Π e(key, H(message)) = e(generator, sum of
+    ///         signatures).
+    /// @dev Also returns false if a point is not in the prime-order subgroup, which makes the pairing precompile fail.
+    ///      Every key must have a proof of possession, or be a sum of such keys.
     function verifySum(bytes memory pairs, uint256 count, bytes memory signature) internal view returns (bool) {
         _requireLength(signature, G2_LENGTH);
-        if (pairs.length != count * (G1_LENGTH + G2_LENGTH)) return false; // one is empty
+        if (pairs.length != count * (G1_LENGTH + G2_LENGTH)) return false; // `pairOf` rejected a key
 
         bytes memory input = bytes.concat(NEGATED_G1_GENERATOR, signature, pairs);
         (bool isValidInput, bytes memory answer) = PAIRING.staticcall(input);
@@ -75,16 +77,18 @@ library BLS12381 {
         _call(G2_ADD, _at(points, 0), 2 * G2_LENGTH, _at(point, 0), G2_LENGTH);
     }
 
-    /// @dev Two elements of Fp2, 128 bytes each: four times 64 pseudo-random bytes modulo the field's prime.
+    /// @dev Hash to two elements of Fp2, 128 bytes each, by reducing four 64-byte pseudo-random strings modulo the
+    ///      prime.
     ///
-    ///      The bytes are RFC 9380's expand_message_xmd: block i is the hash of `first ^ previous ‖ i ‖ suffix`. Each goes
-    ///      from SHA-256 to MODEXP without a copy. `test/fuzz/BLS12381.t.sol` compares this with plain code.
+    ///      The strings come from RFC 9380's expand_message_xmd, where block i is the hash of `first ^ previous ‖ i ‖
+    ///      suffix`. SHA-256 writes each block directly into the input of MODEXP. `test/fuzz/BLS12381.t.sol` compares
+    ///      this function with plain Solidity.
     function _hashToField(bytes32 message, bytes memory tag) private view returns (bytes memory elements) {
         elements = new bytes(4 * FIELD_LENGTH);
         bytes memory suffix = abi.encodePacked(tag, SafeCast.toUint8(tag.length));
         bytes32 first = sha256(abi.encodePacked(bytes32(0), bytes32(0), message, uint16(256), uint8(0), suffix));
         bytes memory hashed = abi.encodePacked(bytes32(0), uint8(0), suffix);
-        // MODEXP: the lengths of base, exponent and modulus, then these. The exponent is 1.
+        // The input of MODEXP: the lengths of the base, exponent and modulus, then their values. The exponent is 1.
         bytes memory division =
             abi.encodePacked(FIELD_LENGTH, uint256(1), FIELD_LENGTH, bytes32(0), bytes32(0), uint8(1), FIELD_MODULUS);
 
@@ -92,7 +96,7 @@ library BLS12381 {
         assembly ("memory-safe") {
             let input := add(hashed, 0x20)
             let length := mload(hashed)
-            let base := add(division, 0x80) // behind the lengths
+            let base := add(division, 0x80) // after the three lengths
             let element := add(elements, 0x20)
             mstore(input, first)
             for { let i := 1 } lt(i, 9) { i := add(i, 2) } {
@@ -110,7 +114,8 @@ library BLS12381 {
         if (!isDone) revert ISignatureVerifier.PrecompileFailed(MODEXP);
     }
 
-    /// @dev Call a precompile on memory, and let it write its answer to memory.
+    /// @dev Call a precompile with input and output at raw memory addresses. Reverts unless it fills the output
+    ///      exactly.
     function _call(address precompile, uint256 input, uint256 length, uint256 output, uint256 outputLength)
         private
         view
@@ -123,7 +128,7 @@ library BLS12381 {
         if (!isDone) revert ISignatureVerifier.PrecompileFailed(precompile);
     }
 
-    /// @dev Where in memory a byte is.
+    /// @dev Return the memory address of `data[offset]`.
     function _at(bytes memory data, uint256 offset) private pure returns (uint256 pointer) {
         assembly ("memory-safe") {
             pointer := add(add(data, 0x20), offset)

@@ -14,11 +14,12 @@ import {Digests} from "../Digests.sol";
 import {OperatorSet} from "../operators/OperatorSet.sol";
 import {Quorum} from "./Quorum.sol";
 
-/// @title The checks of a certificate, and of votes as evidence. Each reverts with the error that says what is wrong.
+/// @title Validates certificates and evidence of conflicting votes. Each check reverts with a specific error.
 library Certificates {
     using Bits for uint128;
 
-    /// Values that the steps of one posting share. In memory, because they do not fit on the stack.
+    /// The values that the checks of one certificate share. They are kept in memory because they do not fit on the
+    /// stack.
     struct Posting {
         Task task;
         Evaluation evaluation;
@@ -28,8 +29,8 @@ library Certificates {
         SealedSet set;
         bytes blob;
         uint96 signedStake;
-        bool isUnfinished; // an approval that says that nobody finished
-        bytes vote; // the signers' key and the point of what they signed
+        bool isUnfinished; // set for an approval of the code UNFINISHED
+        bytes vote; // the signers' aggregate key and the signed digest's hash in G2
     }
 
     /// @notice Return the effective attempt of an open task.
@@ -41,8 +42,8 @@ library Certificates {
         return Attempts.effectiveAt(block.number, task);
     }
 
-    /// @dev An approval counts for any attempt that has begun, so that a slow network does not waste a correct
-    ///      evaluation. A rejection counts only for the effective attempt, because it ends that attempt.
+    /// @dev Check the attempt. An approval is accepted for any attempt that has begun, so that a slow network does not
+    ///      waste a correct evaluation. A rejection ends its attempt, so it is accepted only for the effective one.
     function checkAttempt(Posting memory self, bool isApproval) internal view {
         Task memory task = self.task;
         uint8 attempt = self.evaluation.attempt;
@@ -53,7 +54,8 @@ library Certificates {
         if (isApproval && self.evaluation.code == Code.UNFINISHED) _noteUnfinished(self);
     }
 
-    /// @dev Until the last attempt's time, somebody may still finish.
+    /// @dev Accept UNFINISHED only in the task's last `attemptBlocks`, because an operator may still finish before
+    ///      then.
     function _noteUnfinished(Posting memory self) private view {
         uint64 from = Attempts.deadlineOf(self.task) - self.task.attemptBlocks;
         if (block.number < from) revert IAttestationCenter.UnfinishedTooEarly(from);
@@ -84,7 +86,7 @@ library Certificates {
 
         self.evaluationHash = Digests.evaluationHash(evaluation);
         bytes32 digest = MessageHashUtils.toTypedDataHash(domain, self.evaluationHash);
-        // slither-disable-next-line unused-return A failure gives the zero address, which is no operator's.
+        // slither-disable-next-line unused-return A failure gives the zero address, which no operator has.
         (address signer,,) = ECDSA.tryRecoverCalldata(digest, signature);
         if (signer != expected) revert IAttestationCenter.BadPerformerSignature();
     }
@@ -101,12 +103,13 @@ library Certificates {
         }
     }
 
-    /// @dev All but the signature, which `requireSigned` checks for one posting or several.
+    /// @dev Check the signers and the quorum. `requireSigned` verifies the signature later, for one or more
+    ///      certificates.
     function checkVotes(Posting memory self, bytes32 domain, Certificate calldata certificate) internal view {
         if (certificate.bitmap == 0) revert IAttestationCenter.NoSigners();
         (bytes memory key, uint96 signed) = OperatorSet.aggregate(self.blob, self.set, certificate.bitmap);
         uint96 total = self.set.totalStake;
-        // Those who did not finish need no quorum: they are enough if the others cannot approve without them.
+        // UNFINISHED needs only as much stake as a rejection: enough that the rest cannot reach the quorum.
         bool isReached = certificate.approved && !self.isUnfinished
             ? Quorum.isApproved(signed, total, self.task.quorumBps)
             : Quorum.isRejected(signed, total, self.task.quorumBps);
@@ -119,19 +122,20 @@ library Certificates {
         self.signedStake = signed;
     }
 
-    /// @notice Revert unless a signature is the sum of those of `count` votes.
+    /// @notice Revert unless `signature` is the sum of valid signatures for all `count` votes.
     function requireSigned(bytes memory votes, uint256 count, bytes calldata signature) internal view {
         if (!BLS12381.verifySum(votes, count, signature)) revert IAttestationCenter.BadAggregateSignature();
     }
 
-    /// @notice Return whether the rejecters too are over the quorum, of a code that the performer alone answers for.
+    /// @notice Return whether a rejection slashes the performer: its code is VALID or INVALID, and the rejecting stake
+    ///         exceeds the quorum.
     function isGuilty(Posting memory self) internal pure returns (bool) {
         Code code = self.evaluation.code;
         if (code == Code.UNAVAILABLE || code == Code.EVALUATOR_FAILED || code == Code.UNFINISHED) return false;
         return Quorum.isApproved(self.signedStake, self.set.totalStake, self.task.quorumBps);
     }
 
-    /// @notice Return whether the poster in `slot` has its turn.
+    /// @notice Return whether it is the turn of the operator in `slot` to post certificates.
     function hasTurn(Posting memory self, uint8 slot, uint32 turnBlocks) internal view returns (bool) {
         uint256 number = Attempts.aggregatorNumber(block.number, turnBlocks, self.set.count);
         return self.set.occupied.rankOf(slot) == number;
@@ -139,7 +143,7 @@ library Certificates {
 
     // ---- evidence
 
-    /// @notice Check that two votes conflict, are of the task's own input and signed; return who signed both.
+    /// @notice Verify that two signed votes on the task's input conflict, and return the slots that signed both.
     function checkConflict(
         SignedVote calldata first,
         SignedVote calldata second,

@@ -9,16 +9,16 @@ import {MAX_TASK_BLOCKS} from "./Attempts.sol";
 import {Digests} from "../Digests.sol";
 import {Quorum} from "./Quorum.sol";
 
-/// @title The markets after the first one, and what every market may ask for.
-/// @dev A project's number says which market it belongs to. A market is admitted once and never replaced: its projects
-///      must be able to end where they began.
+/// @title Admits additional markets, and validates the task requests of all markets.
+/// @dev A project's id determines its market. An admitted market is never replaced, so that its projects can always
+///      finish there.
 library Markets {
-    /// @notice Return the market of a project: market m counts its projects from m · 2³².
+    /// @notice Return the number of a project's market. Market m numbers its projects from m · 2³².
     function numberOf(uint256 projectId) internal pure returns (uint256) {
         return projectId >> 32;
     }
 
-    /// @notice Let a market open tasks, which is reached through its own `avsLogic`.
+    /// @notice Allow a market to open tasks. AttestationCenter reaches it through the market's own `avsLogic`.
     function admit(Center storage self, uint8 number, IAvsLogic avsLogic) internal {
         if (number == 0 || address(self.markets[number].avsLogic) != address(0)) {
             revert IAttestationCenter.MarketAlreadyAdmitted(number);
@@ -29,9 +29,9 @@ library Markets {
         emit IAttestationCenter.MarketAdmitted(number, address(market.modelSubmission), address(avsLogic));
     }
 
-    /// @notice Check what a market asks for: it may be wrong, or want to harm others.
+    /// @notice Validate a task request, because a market may be faulty or malicious.
     function validate(TaskRequest calldata request) internal view {
-        // With an id of another market's, it could keep that market's task from opening.
+        // A market that could use another market's task id could keep that task from opening.
         bytes32 taskId =
             Digests.taskId(block.chainid, msg.sender, request.projectId, request.submissionIndex, request.opening);
         uint256 life = request.seedDelay + uint256(request.maxAttempts) * request.attemptBlocks;

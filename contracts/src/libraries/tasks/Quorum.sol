@@ -1,9 +1,9 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-/// @title The quorum rules in integers, without division or rounding.
-/// @dev The same rules in Python are in `zarathustra/core/quorum.py`. If no operator votes both ways on one evaluation,
-///      it cannot reach both approval and rejection.
+/// @title The quorum rules, in exact integer arithmetic.
+/// @dev `zarathustra/core/quorum.py` has the same rules in Python. An evaluation cannot be both approved and rejected
+///      unless an operator votes both ways.
 library Quorum {
     uint256 internal constant BPS = 10_000;
 
@@ -12,12 +12,12 @@ library Quorum {
     uint16 internal constant MIN_BPS = 6_600;
     uint16 internal constant MAX_BPS = 9_000;
 
-    /// @notice Return whether more stake than the quorum approved.
+    /// @notice Return whether the approving stake exceeds the quorum.
     function isApproved(uint96 signed, uint96 total, uint16 quorumBps) internal pure returns (bool) {
         return uint256(signed) * BPS > uint256(total) * quorumBps;
     }
 
-    /// @notice Return whether so much stake rejected that the rest cannot approve.
+    /// @notice Return whether enough stake has rejected that the rest cannot reach the quorum.
     function isRejected(uint96 rejected, uint96 total, uint16 quorumBps) internal pure returns (bool) {
         return uint256(rejected) * BPS >= uint256(total) * (BPS - quorumBps);
     }

@@ -6,12 +6,12 @@ import {IAttestationCenter} from "../../interfaces/IAttestationCenter.sol";
 import {Center} from "../../types/Center.sol";
 import {OperatorSet} from "../operators/OperatorSet.sol";
 
-/// @title The parameters of AttestationCenter, which its timelock may change, and the pause.
+/// @title AttestationCenter's parameters, which the timelock can change, and its copy of the pause.
 library Settings {
-    // Caps on one slash; `Cases` limits how often each happens. The timelock chooses the resolver and, in time, the
-    // quorum, so these caps are all that protects an honest operator's stake from it.
+    // Caps on a single slash; `Cases` limits the frequency. The timelock chooses the resolver and can eventually
+    // control the quorum, so only these caps protect an honest operator's stake from it.
     uint16 private constant MAX_SLASH_BPS = 2_000;
-    uint16 private constant MAX_REJECTION_BPS = 500; // lower, because the quorum that rejects can also receive it
+    uint16 private constant MAX_REJECTION_BPS = 500; // lower, because the rejecting quorum also receives the slash
 
     function setParameters(Center storage self, IAttestationCenter.Parameters memory next) internal {
         _require(next.minOperators != 0 && next.minOperators <= OperatorSet.SLOTS, "minOperators");

@@ -10,24 +10,24 @@ import {Bits} from "../Bits.sol";
 import {Markets} from "./Markets.sol";
 import {OperatorSet} from "../operators/OperatorSet.sol";
 
-/// @title What operators have earned: one word for each settlement, for any number of signers.
+/// @title Records settlements, in one word each for any number of signers, and computes operators' earnings from them.
 library Settlements {
     using Bits for uint128;
 
-    /// The settlements from `from` to before `end`, as far as they are of one market.
+    /// The settlements of one market whose numbers are in the range [from, end).
     struct Span {
         uint256 market;
         uint64 from;
         uint64 end;
     }
 
-    /// What one operator earned in a range of settlements: parts of fees, and slashed stake.
+    /// One operator's earnings in a range of settlements: shares of fees, and slashed stake.
     struct Earned {
         FeeShare[] shares;
         uint96 slashed;
     }
 
-    /// @notice Store what an approval earns its signers, its performer and, in its turn, its poster.
+    /// @notice Record an approval, from which its signers, its performer and an in-turn poster later claim the fee.
     function recordApproval(
         Center storage self,
         uint128 bitmap,
@@ -39,7 +39,7 @@ library Settlements {
         return _record(self, Settlement(bitmap, setVersion, kind, _pack(parts)));
     }
 
-    /// @notice Store which part of a guilty performer's stake is for those who rejected its evaluation.
+    /// @notice Record the amount of a guilty performer's slash that the rejecting operators share.
     function recordRejection(Center storage self, uint128 bitmap, uint32 setVersion, uint88 value) internal {
         _record(self, Settlement(bitmap, setVersion, SettlementKind.REJECTED, value));
     }
@@ -57,10 +57,10 @@ library Settlements {
         if (cursor < first) cursor = first;
     }
 
-    /// @notice Return what the operator earned in a span; slashed stake is in the first market's. Its part of a settlement
-    ///         is its stake of the whole set's: nobody earns more when another's signature is left out.
-    /// @dev A slot's bit is the operator's: another held the slot only in sets whose tasks were over before it
-    ///      registered, or will hold it only in versions after it left.
+    /// @notice Return an operator's earnings in a range of settlements. Slashed stake is counted under market 0.
+    /// @dev Its share is its fraction of the set's total stake, so nobody earns more by omitting another's signature.
+    ///      The bit of its slot always refers to this operator: an earlier holder's tasks ended before it registered,
+    ///      and a later holder appears only in sets that were sealed after it left.
     function earnedBy(Center storage self, IAvsGovernance governance, Operator memory operator, Span memory span)
         internal
         view
@@ -106,7 +106,7 @@ library Settlements {
         return SafeCast.toUint96(amount * stake / total);
     }
 
-    /// @dev What the operator in `slot` did besides signing. A rejection pays for nothing else.
+    /// @dev Return whether the operator in `slot` was the performer or the aggregator. A rejection pays neither role.
     function _rolesIn(Settlement memory settlement, uint8 slot) private pure returns (FeeShare memory share) {
         if (settlement.kind == SettlementKind.REJECTED) return share;
         SettlementParts memory parts = _unpack(settlement.value);

@@ -8,13 +8,13 @@ import {Center} from "../../types/Center.sol";
 import {SealedSet, Task, TaskRequest, TaskStatus} from "../../types/Types.sol";
 import {Attempts} from "./Attempts.sol";
 
-/// @title The tasks that AttestationCenter stores, and their states.
+/// @title Storage and state transitions of tasks in AttestationCenter.
 library Tasks {
-    /// @dev `Task.settlement` of a task that is not settled and whose operators certified UNFINISHED. Task has no room for
-    ///      another field, and a word of its own would make every expiry dearer.
+    /// @dev The value of `Task.settlement` that marks an unsettled task as certified UNFINISHED. `Task` has no space
+    ///      for another field, and a separate storage word would make every expiry more expensive.
     uint32 private constant UNFINISHED = 1;
 
-    /// @notice Write a new task, which uses a sealed set.
+    /// @notice Store a new task that uses the given version of the operator set.
     function open(Center storage self, TaskRequest calldata request, uint32 version) internal {
         if (self.tasks[request.taskId].status != TaskStatus.NONE) {
             revert IAttestationCenter.TaskAlreadyExists(request.taskId);
@@ -48,32 +48,32 @@ library Tasks {
         );
     }
 
-    /// @notice Return whether tasks can use a set.
-    /// @dev A set without stake is not usable: a rejection would then need no stake at all.
+    /// @notice Return whether a sealed set has enough operators and stake for a new task.
+    /// @dev A set without stake is unusable, because a rejection would then need no stake at all.
     function canUse(Center storage self, SealedSet memory set) internal view returns (bool) {
         return set.count >= self.minOperators && set.totalStake != 0;
     }
 
-    /// @notice Write that an approval settled the task.
+    /// @notice Mark the task as SETTLED, and store the number of its settlement.
     function close(Center storage self, bytes32 taskId, uint32 settlement) internal {
         Task storage task = self.tasks[taskId];
         task.status = TaskStatus.SETTLED;
         task.settlement = settlement;
     }
 
-    /// @notice Write that an open task ends as UNFINISHED unless it is settled before its deadline.
+    /// @notice Mark an open task to end as UNFINISHED, unless it is settled before its deadline.
     function noteUnfinished(Center storage self, bytes32 taskId) internal {
         self.tasks[taskId].settlement = UNFINISHED;
     }
 
-    /// @notice Start the attempt after `attempt` in this block.
+    /// @notice End `attempt`, and start the next attempt in this block.
     function endAttempt(Center storage self, bytes32 taskId, uint8 attempt) internal {
         Task storage task = self.tasks[taskId];
         task.attempt = attempt + 1; // reverts above 255: an evaluation cannot name a later attempt
         task.attemptOffset = SafeCast.toUint16(block.number - task.seedBlock);
     }
 
-    /// @notice Write that a task whose deadline has come is over, and return it.
+    /// @notice Mark a task as EXPIRED and return it. Reverts before its deadline.
     function expire(Center storage self, bytes32 taskId) internal returns (Task memory task) {
         task = self.tasks[taskId];
         if (task.status != TaskStatus.OPEN) revert IAttestationCenter.TaskNotOpen(taskId);
@@ -82,7 +82,7 @@ library Tasks {
         self.tasks[taskId].status = TaskStatus.EXPIRED;
     }
 
-    // ---- readers
+    // ---- views
 
     /// @notice Return whether a task that is not settled was certified as UNFINISHED.
     function isUnfinished(Task memory task) internal pure returns (bool) {

@@ -1,4 +1,4 @@
-"""An account's to-do list leads to its money in every state of a project."""
+"""Tests that an account's to-do list shows how to collect its money in every state of a project."""
 
 from pathlib import Path
 
@@ -29,7 +29,7 @@ def count_down(project: int, until: int) -> events.HeadWaits:
     return events.HeadWaits(project, 1, Need.REVEAL, until)
 
 
-# By project: its blocks, then the kind, `is_due` and amount of the contributor's actions and of the owner's.
+# Per project: its blocks, the contributor's actions and the owner's actions, each as (kind, `is_due`, amount).
 CASES = {
     1: (
         [[commit(1, 1), count_down(1, HEAD + 50), events.ProjectClosed(1)]],

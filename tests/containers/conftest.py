@@ -1,4 +1,4 @@
-"""These tests run only where `python -m tools.containers test` has chosen a Docker and a cluster for them."""
+"""Skips these tests unless `python -m tools.containers test` has selected a Docker daemon and a cluster."""
 
 import os
 import signal
@@ -10,4 +10,4 @@ import pytest
 def chosen_machine() -> None:
     if missing := os.environ.get("CONTAINERS_MISSING", "run them with `python -m tools.containers test`"):
         pytest.skip(missing)
-    signal.signal(signal.SIGTERM, signal.default_int_handler)  # fixtures then remove what they created
+    signal.signal(signal.SIGTERM, signal.default_int_handler)  # so that fixtures clean up on SIGTERM

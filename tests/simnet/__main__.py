@@ -1,8 +1,8 @@
-"""`python -m tests.simnet --seed N --faults M`: lets M faults happen to the whole network, and checks what comes of it.
+"""The fault simulator: `python -m tests.simnet --seed N --faults M` injects M faults and checks the invariants.
 
-Each seed gives one history of up to 200 faults; the next seeds follow, until M faults have happened. A seed gives the
-same history each time, record by record. A history that fails is cut to its shortest beginning that fails too, and the
-report ends with the command that repeats it.
+Each seed gives one scenario ("history") of up to 200 faults. Consecutive seeds run until M faults have been injected. A
+seed always reproduces the same scenario, record by record. A failing scenario is shrunk to a short failing prefix, and
+the report ends with the command that reproduces it.
 """
 
 import argparse
@@ -21,7 +21,7 @@ from tests.kit.simulator.history import run_history
 
 
 def main() -> int:
-    """Exit status 0 when every history held, 1 when one failed."""
+    """Run the simulator. Returns exit status 0 if every scenario passed, and 1 otherwise."""
     parser = argparse.ArgumentParser(prog="python -m tests.simnet", description=__doc__)
     parser.add_argument("--seed", type=int, default=1, help="of the first history (default: 1)")
     parser.add_argument("--faults", type=int, default=1_000, help="in all histories together (default: 1000)")
@@ -44,7 +44,7 @@ def main() -> int:
 
 
 def say(text: str) -> None:
-    """Print at once, also into a pipe."""
+    """Print a line and flush it, so that it appears immediately even in a pipe."""
     sys.stdout.write(f"{text}\n")
     sys.stdout.flush()
 

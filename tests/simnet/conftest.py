@@ -1,4 +1,4 @@
-"""Simnet tests run in simulated time. They share chains; each run on a chain starts from the same state."""
+"""Fixtures for simnet tests, which run in simulated time on a shared chain that is reset for each run."""
 
 from collections.abc import AsyncIterator, Callable, Iterator, Mapping
 
@@ -22,12 +22,12 @@ def stage(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
 
 @pytest.fixture(scope="module")
 def own_stage(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
-    """The same on a chain for one module only, which may change its state."""
+    """Like `stage`, but private to one module, which may change its starting state."""
     yield from open_for_tests(tmp_path_factory)
 
 
 @pytest.fixture
 async def net(stage: Stage) -> AsyncIterator[Simnet]:
-    """A run with every service added and none started."""
+    """A simnet with all services added but not started."""
     async with open_simnet(stage) as opened:
         yield opened

@@ -1,4 +1,4 @@
-"""Artefacts that cannot be evaluated: who is responsible, and what it costs."""
+"""Tests of who is blamed, and who pays, when artefacts cannot be evaluated."""
 
 import json
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Bad records end in the dead letters of each reader, with the reason, and delay nothing else."""
+"""Tests that invalid records go to each consumer's dead-letter queue with a reason, and delay nothing else."""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -20,15 +20,15 @@ from zarathustra.core.outcomes import Outcome
 class Aftermath:
     """The results of all attacks in one run."""
 
-    reasons: Mapping[str, Mapping[str, frozenset[str]]]  # attack → kind of group → reasons in its dead letters
-    readers: Mapping[str, Counter[str]]  # attack → kind of group → how many groups gave it up
-    outcomes: tuple[Outcome, ...]  # of the submission under attack, and of the next
+    reasons: Mapping[str, Mapping[str, frozenset[str]]]  # attack → service → dead-letter reasons
+    readers: Mapping[str, Counter[str]]  # attack → service → number of groups that rejected it
+    outcomes: tuple[Outcome, ...]  # of the attacked submission and the next one
     unexpected: int  # dead letters of records that were not an attack
 
 
 @pytest.fixture(scope="module")
 def aftermath(stage: Stage) -> Aftermath:
-    """All attacks in one run, while the task they are about is open and has its honest proposal."""
+    """Send all attacks in one run, while their task is open and has its honest proposal."""
 
     async def play() -> Aftermath:
         async with open_simnet(stage) as net:

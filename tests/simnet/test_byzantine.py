@@ -1,4 +1,4 @@
-"""Operators of the set that vote twice, contradict themselves, or send signatures that are valid only in their sum."""
+"""Tests of Byzantine operators that vote twice, contradict themselves, or send signatures only valid in aggregate."""
 
 from collections.abc import Iterator
 
@@ -17,12 +17,12 @@ from zarathustra.core.outcomes import Outcome
 from zarathustra.core.types import Topic
 from zarathustra.core.vote import Vote
 
-OFFSET = 0xD1FF  # any number
+OFFSET = 0xD1FF  # arbitrary
 
 
 @pytest.fixture(scope="module")
 def stage_of_six(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Stage]:
-    """A chain with six operators: four are beyond the quorum, so two may cheat together."""
+    """A chain with six operators. Four are enough for a quorum, so two can collude."""
     yield from open_for_tests(tmp_path_factory, operator_count=6)
 
 
@@ -69,7 +69,7 @@ async def test_simnet__attester_contradicts_itself__its_stake_is_cut_on_chain_on
 
 
 async def test_simnet__liar_votes_on_an_invented_input__nothing_is_filed(net: Simnet) -> None:
-    """Two approvals of evaluations of another input: refused with their proposals, and no reason to slash."""
+    """Approvals of two evaluations of a made-up input are rejected with their proposals, and are not slashable."""
     published, scene = await open_scene(net, silent=[3])
     liar, key = net.operators[2], scene.performer.signing
     for score in (1, 2):

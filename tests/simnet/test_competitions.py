@@ -1,4 +1,4 @@
-"""A competition with all services: operators verify the claims, and keepers make every call that anybody may make."""
+"""Tests a competition with all services. Operators verify the claims, and keepers make all permissionless calls."""
 
 from dataclasses import replace
 
@@ -31,7 +31,7 @@ async def skip_to(net: Simnet, time_s: int) -> None:
 
 
 def find_blocks(net: Simnet, name: str) -> list[int]:
-    """Return the blocks of the events of one type on the bus."""
+    """Return the block numbers of all events of one type on the bus."""
     records = net.messages(Topic.CHAIN_EVENTS)
     return [one.block_number for one in records if isinstance(one, ChainEvent) and type(one.fact).__name__ == name]
 
@@ -39,7 +39,7 @@ def find_blocks(net: Simnet, name: str) -> list[int]:
 async def test_simnet__false_claim_then_true_claim__one_keeper_ends_each_step_within_blocks(net: Simnet) -> None:
     net.start()
     owner, entrants = net.open_client(OWNER_KEY), [net.open_client(key) for key in CONTRIBUTOR_KEYS]
-    network = replace(owner.reader.network, formats=(FORMAT,), upload_url="http://127.0.0.1:1")  # never asked
+    network = replace(owner.reader.network, formats=(FORMAT,), upload_url="http://127.0.0.1:1")  # never contacted
     owner = replace(owner, reader=replace(owner.reader, network=network))
     terms = replace(TERMS, deadline=(await fetch_head(net.rpc)).timestamp_s + 3_600)
     project_id = await publish_project(owner, ARTEFACTS, terms, test_set=TEST_SET)

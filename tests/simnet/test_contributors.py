@@ -1,6 +1,6 @@
-"""The contributors' client among real operators and keepers: nobody who stays online loses more than a fee.
+"""Tests the contributor's client with real operators and keepers. Nobody who stays online loses more than a fee.
 
-The gate runs the popular project with five contributors, and `make nightly` with CONTRIBUTORS=16.
+`make test` runs the popular project with five contributors, and `make nightly` with CONTRIBUTORS=16.
 """
 
 import asyncio
@@ -38,12 +38,12 @@ CONTRIBUTORS = int(os.environ.get("CONTRIBUTORS", "5"))
 
 
 def is_down(period_s: int, phase_s: int = 0) -> bool:
-    """Return whether a service is down that fails for the first half of each period."""
+    """Return whether a flaky service is down now. It is down for the first half of each period."""
     return (asyncio.get_running_loop().time() + phase_s) % period_s < period_s / 2
 
 
 class OwnersStore(OperatorStore):
-    """The store behind the owner's upload service. It sees every upload, and fails the first one of each model."""
+    """The store behind the owner's upload service. It records all uploads and fails each model's first upload."""
 
     def __init__(self, net: Simnet) -> None:
         super().__init__(net.artefacts)
@@ -58,7 +58,7 @@ class OwnersStore(OperatorStore):
 
 
 async def try_in_process(reader: Reader, project_id: ProjectId, model: bytes) -> Trial:
-    """A dry run by the simnet's evaluator: a sandboxed worker would not run in simulated time."""
+    """Do a dry run with the simnet's evaluator, because a sandboxed worker cannot run in simulated time."""
     cid = await reader.market.fetch_champion_cid(project_id)
     request = square_request(
         champion=await reader.artefacts.fetch(cid, max_bytes=MAX_PARAMETERS_BYTES), challenger=model
@@ -68,7 +68,10 @@ async def try_in_process(reader: Reader, project_id: ProjectId, model: bytes) ->
 
 
 async def contribute(net: Simnet, project_id: ProjectId, number: int, folder: Path) -> tuple[int, Cid, list[Notice]]:
-    """Submit through a node that keeps failing once the ticket is saved. Every third model is a new best."""
+    """Submit a model through an RPC node that keeps failing once the ticket is saved.
+
+    Every third model is a new best.
+    """
     notices, steps = list[Notice](), list[object]()
 
     async def fail(_calls: Sequence[Call]) -> None:

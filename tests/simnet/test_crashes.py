@@ -1,7 +1,7 @@
-"""Killing any service between any two records changes neither the records' ids nor the chain.
+"""Tests that killing any service between any two records changes neither the record ids nor the chain.
 
-By default up to two points of each kind and service are tried, of 225 in all, and the same ones every time;
-SIMNET_CRASH_POINTS=all tries every one (some minutes). How many were tried is in the JUnit report.
+There are 225 crash points. By default, a fixed sample of up to two per kind and service is tested.
+SIMNET_CRASH_POINTS=all tests all of them, which takes a few minutes. The JUnit report records the number tested.
 """
 
 import os
@@ -22,7 +22,7 @@ from tests.kit.simnet.crashes import (
 )
 from tests.kit.simnet.stage import Stage
 
-POINTS_PER_MOMENT = 2  # of each service
+POINTS_PER_MOMENT = 2  # per service
 
 
 @dataclass(frozen=True)
@@ -68,7 +68,7 @@ def test_simnet__service_down_while_it_was_needed__same_outcome_and_credits(
 ) -> None:
     outcome = run_with_absence(undisturbed.stage, service)
 
-    # Blocks and ids may differ: another operator may have performed, later. The outcome and the credits must not.
+    # Blocks and ids may differ, because another performer may have taken over. The outcome and credits must not.
     assert outcome.submission == undisturbed.outcome.submission
     assert outcome.project == undisturbed.outcome.project
     assert outcome.credits == undisturbed.outcome.credits

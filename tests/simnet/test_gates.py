@@ -1,4 +1,4 @@
-"""A project whose rows nobody has while models are entered: its gate names them later."""
+"""Tests a gated project, whose data is unavailable while models are submitted and is named later by its gate."""
 
 from dataclasses import replace
 

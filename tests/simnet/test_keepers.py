@@ -1,4 +1,4 @@
-"""What keepers do when contributors and owners do nothing: rewards are released, and projects end."""
+"""Tests that keepers release rewards and close projects when contributors and owners do nothing."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Projects scored by code, on a data set, or both, and projects whose models adapt a base."""
+"""Tests of projects that use a Python evaluator, a data set, or adapters on a frozen base model."""
 
 from dataclasses import replace
 

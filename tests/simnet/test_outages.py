@@ -1,4 +1,4 @@
-"""The stores, the nodes or the bus fail for a while. Nothing is lost, and nothing stays blocked."""
+"""Tests that a temporary outage of the stores, RPC nodes or bus loses nothing and leaves nothing blocked."""
 
 from collections.abc import Callable
 

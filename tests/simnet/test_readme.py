@@ -1,4 +1,4 @@
-"""The example in tests/README.md runs unchanged."""
+"""Runs the example in tests/README.md as written."""
 
 from collections.abc import Awaitable, Callable
 from typing import Any

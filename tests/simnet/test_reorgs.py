@@ -1,4 +1,4 @@
-"""The chain replaces blocks: events are retracted, and all services go on from the new blocks."""
+"""Tests that after a reorg, events are retracted and all services continue on the new branch."""
 
 from dataclasses import replace
 
@@ -29,13 +29,13 @@ from zarathustra.core.types import TaskId, Topic
 from zarathustra.signing.backends import FAST, load_backend
 
 BLOCKS_AWAY = 2
-# From the block above the seed block down. Anvil derives a block's PREVRANDAO from the block before it, so that the
-# oldest block of a reorganisation keeps its own: the seed block must not be that one.
+# This reorg depth covers the seed block, its child and its parent. Anvil derives PREVRANDAO from the parent block, so
+# the oldest replaced block keeps its value and must not be the seed block.
 SEED_BLOCK_WITH_ITS_PARENT = 3
 
 
 async def open_submission(net: Simnet, *, attempt_blocks: int = TERMS.attempt_blocks) -> tuple[PublishedProject, Task]:
-    """A submission whose task was opened in the newest block, which all services have seen."""
+    """Submit a model so that its task opens in the latest block, and let all services see that block."""
     published = await open_project(net, terms=replace(TERMS, attempt_blocks=attempt_blocks))
     await published.submit(BETTER_PARAMETERS)
     await net.wait_quiet()
@@ -93,7 +93,7 @@ async def test_simnet__seed_block_taken_back__evaluated_again_with_the_new_seed(
     assert submission.outcome is Outcome.IMPROVED
     assert new_seed != old_seed
     assert inputs == [input_hash(task.input_root, old_seed), input_hash(task.input_root, new_seed)]
-    # The certificate for the old seed was sent, the contract refused it, and the aggregator reported that.
+    # The certificate for the old seed was sent, the contract rejected it, and the aggregator reported that.
     assert [one.reason for one in net.messages(Topic.CERTIFICATES) if isinstance(one, TaskStalled)] == [
         Reason.REVERTED.code
     ]
@@ -156,7 +156,7 @@ def list_proposals(net: Simnet, task_id: TaskId) -> list[EvaluationProposed]:
 
 
 def build_evidence(net: Simnet, operator: Operator, proposal: EvaluationProposed) -> SignedVote:
-    """Build evidence from the operator's approval of the proposal, as it lies on the bus."""
+    """Build slashing evidence from the operator's approval of the proposal on the bus."""
     chosen = evaluation_hash(proposal.evaluation)
     (approval,) = [
         vote

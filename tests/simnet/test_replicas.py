@@ -1,4 +1,4 @@
-"""Replicas of performers and validators: no work is done twice, and one of them is enough."""
+"""Tests of performer and validator replicas: no work is duplicated, and one surviving replica is enough."""
 
 import asyncio
 from collections import Counter
@@ -54,14 +54,14 @@ def count_votes(net: Simnet) -> Counter[tuple[TaskId, OperatorId]]:
 
 
 def add_replicas(net: Simnet) -> None:
-    """Add a second performer and validator of each operator. Each validator has a vote log of its own."""
+    """Add a second performer and validator per operator. Each validator has its own slashing-protection database."""
     for operator in net.operators:
         net.add(f"performer-{operator.number}-b", build_performer(operator))
         net.add(f"validator-{operator.number}-b", build_validator(operator))
 
 
 async def kill_holders(net: Simnet) -> None:
-    """Kill each replica that holds its lease; one of each two must."""
+    """Kill every replica that holds a lease, and assert that exactly half of the replicas did."""
     roles = {name: ROLES.get(name.partition("-")[0]) for name in net.services}
     replicas = {net.services[name]: role for name, role in roles.items() if role is not None}
     holders = [one for one, role in replicas.items() if one.lifetime.runtime.health.get_roles()[role] == "active"]

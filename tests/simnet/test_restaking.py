@@ -1,4 +1,4 @@
-"""Operators whose votes come from EigenLayer. The variables of `kit.chain.eigenlayer` select its real contracts."""
+"""Tests of operators with restaked voting power. See `kit.chain.eigenlayer` for using the real EigenLayer."""
 
 from collections.abc import AsyncIterator, Iterator
 
@@ -30,7 +30,7 @@ from zarathustra.signing.ecdsa import compute_address
 
 OWN = 2 * ETHER
 VOTES = OWN + RESTAKED
-SLASHED_VOTES = VOTES * 9 // 10 - ETHER // 100  # a tenth of both stakes, and the informer's reward
+SLASHED_VOTES = VOTES * 9 // 10 - ETHER // 100  # slashed by 10% of both stakes, plus the informer's reward
 KEEPERS = ("performer-1", "performer-2", "performer-3")
 SWEEP_BLOCKS = 5
 
@@ -43,7 +43,7 @@ def folder(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Folder]:
 
 @pytest.fixture(scope="module")
 def restaked_stage(folder: Folder) -> Stage:
-    """Three operators have joined, with one command each."""
+    """A chain on which three restaked operators have joined, with one command each."""
     folder.deploy(f'admin = "{ADMIN}"', "activation_delay = 0", "min_attempt_blocks = 6", "min_dispute_blocks = 0")
     for number in (1, 2, 3):
         folder.eigenlayer.restake(compute_address(build_account(number)), RESTAKED)

@@ -1,4 +1,4 @@
-"""The outcome of a submission when all operators work, when one lies, and when one is silent."""
+"""Tests of a submission's outcome when all operators are honest, when one lies, and when one is offline."""
 
 from collections import Counter
 
@@ -36,7 +36,7 @@ from zarathustra.core.types import Topic
 TOPICS_WITH_IDS = (Topic.CHAIN_EVENTS, Topic.EVALUATIONS, Topic.ATTESTATIONS, Topic.CERTIFICATES)
 
 
-# ---- all operators work
+# ---- all operators are honest
 
 
 async def test_simnet__improved_submission__champion_moves_and_the_reward_is_credited(net: Simnet) -> None:
@@ -104,7 +104,7 @@ async def test_simnet__attester_lies__outvoted_and_in_no_certificate(net: Simnet
 
 
 async def test_simnet__performer_lies__rejected_and_the_next_attempt_settles(net: Simnet) -> None:
-    for operator in net.operators:  # any performer lies in the submission's first attempt
+    for operator in net.operators:  # whichever performer is selected lies in the first attempt
         lie = build_performers_lie(build_assess(net, operator), FIRST)
         net.add(f"performer-{operator.number}", build_performer(operator, lie))
     published = await open_project(net)
@@ -119,7 +119,7 @@ async def test_simnet__performer_lies__rejected_and_the_next_attempt_settles(net
     assert await net.fetch_credit(CONTRIBUTOR_KEYS[0]) == 0
 
 
-# ---- an operator is silent
+# ---- an operator is offline
 
 
 @pytest.mark.parametrize("number", [2, 3])
@@ -163,7 +163,7 @@ async def test_simnet__two_of_three_down__task_expires_twice_and_the_bond_is_ret
         Reason.QUORUM_UNREACHABLE.code
     }
 
-    net.start()  # all are back: the expired task blocks nothing
+    net.start()  # with all operators back, the expired task must not block the queue
     assert (await published.settle(BETTER_PARAMETERS, by=1)).outcome is Outcome.IMPROVED
 
 

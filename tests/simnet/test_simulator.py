@@ -1,4 +1,4 @@
-"""Two hundred faults on the whole network; and whether the simulator notices a wrong outcome."""
+"""Runs the fault simulator with 200 faults, and tests that it detects a wrong outcome."""
 
 from dataclasses import replace
 from functools import partial

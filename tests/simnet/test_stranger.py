@@ -1,4 +1,4 @@
-"""A stranger fills every place, queue and read that it can reach: the others go on, and it pays more than they do."""
+"""Tests that a spammer cannot block honest users, and that the attack costs the spammer more than its victims."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from tests.kit.simnet.stranger import Bill, Disturb, flood_as_operator, flood_bu
 from tests.kit.simulated_time import simulate
 from zarathustra.core.outcomes import Outcome
 
-LEAST_RATIO = 10  # what stopping others must cost, for each unit that it costs them
+LEAST_RATIO = 10  # minimum ratio of the attacker's cost to the victims' cost
 MAX_DELAY = 2  # blocks
 
 

@@ -1,4 +1,4 @@
-"""The simulated clock: what simnet runs rely on."""
+"""Tests of the simulated-time event loop that the simnet relies on."""
 
 import asyncio
 import time

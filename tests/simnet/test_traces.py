@@ -1,4 +1,4 @@
-"""The trace of a submission: every service that worked on it, in one trace."""
+"""Tests that all services that work on a submission contribute spans to a single trace."""
 
 from collections import defaultdict
 
@@ -21,7 +21,7 @@ async def test_simnet__submission__every_service_adds_to_its_trace(net: Simnet) 
     traces = defaultdict(list)
     for span in spans.get_finished_spans():
         traces[span.get_span_context().trace_id].append(span)
-    assert len(traces) == 2  # of the owner's baseline, and of the submission
+    assert len(traces) == 2  # one for the baseline and one for the submission
     seen = {name_of(span) for span in traces[int.from_bytes(task[:16], "big")]}
     votes = {(f"validator-{number}", "handle evaluations.v1") for number in (1, 2, 3)}
     assert votes | {("aggregator-1", "send certificates.v1"), ("aggregator-1", "handle certificates.v1")} <= seen

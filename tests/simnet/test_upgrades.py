@@ -1,4 +1,4 @@
-"""Operators of two releases side by side, and machines that honestly disagree: nobody is slashed."""
+"""Tests that nobody is slashed when operators run different releases or their machines honestly disagree."""
 
 from dataclasses import replace
 
@@ -22,7 +22,7 @@ from zarathustra.wire.evaluator import EvaluateRequest, EvaluateResult
 
 
 async def evaluate_as_before(request: EvaluateRequest) -> EvaluateResult:
-    """Answer as release 0.2.0 does."""
+    """Evaluate as release 0.2.0 does, which rejects evaluators with a hidden test set."""
     if find_holdout(request.evaluator):
         return EvaluateResult(Code.EVALUATOR_FAILED, Reason.BAD_FORMAT, (), ())
     return await evaluator.evaluate(request)

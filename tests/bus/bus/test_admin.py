@@ -1,4 +1,4 @@
-"""What administrators ask a broker that has neither rules nor the topic."""
+"""Tests of Kafka admin requests, against a broker without ACLs on which the topic does not exist yet."""
 
 from collections.abc import Mapping
 
@@ -27,7 +27,7 @@ async def test_allow__broker_has_no_rules__says_so(kafka_bootstrap: str) -> None
 async def test_fetch_layout__topic_exists_or_not__is_its_numbers_or_refused(kafka_bootstrap: str) -> None:
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     with pytest.raises(Invalid, match="no-such-topic"):
-        await fetch_layout(access, "no-such-topic")  # the brokers would create it before those below
+        await fetch_layout(access, "no-such-topic")  # if this auto-created the topic, it would exist before those below
     created = await create_topics(access, profile=Profile.TEST, groups=[group])
     assert set(group_topics(group)) <= set(created)
     assert await fetch_layout(access, group_topics(group).retry) == ProfileSpec(3, 1, min_insync_replicas=1)
@@ -48,7 +48,7 @@ async def test_create_topics__somebody_made_one_with_other_settings__makes_the_r
 
 
 async def test_check_topics__brokers_pack_one__is_refused(kafka_bootstrap: str) -> None:
-    """Our consumers pass packed records, and these would be those of honest producers."""
+    """Our consumers skip compressed records, so broker-side compression would hide honest producers' records."""
     access, packed, plain = BusAccess(kafka_bootstrap), unique_name("packed"), unique_name("plain")
     await make_topic(kafka_bootstrap, packed, {"compression.type": "gzip"})
     await make_topic(kafka_bootstrap, plain, {})
@@ -58,7 +58,7 @@ async def test_check_topics__brokers_pack_one__is_refused(kafka_bootstrap: str) 
 
 
 async def make_topic(servers: str, name: str, configs: Mapping[str, str]) -> None:
-    """Create a topic as others do, with the defaults of the cluster."""
+    """Create a topic with the cluster's defaults, as a third-party tool would."""
     admin = AIOKafkaAdminClient(bootstrap_servers=servers)
     await admin.start()
     await admin.create_topics([NewTopic(name, 3, 1, topic_configs=dict(configs))])

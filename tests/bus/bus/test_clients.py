@@ -1,4 +1,4 @@
-"""What clients do that only a real broker shows."""
+"""Tests of Kafka client behaviour that only a real broker can show."""
 
 import asyncio
 import os
@@ -48,7 +48,7 @@ async def test_clients__all_are_closed__no_connection_is_left(kafka_bootstrap: s
 
 
 async def test_group__two_members_with_one_instance_id__share_the_partitions_in_the_end(kafka_bootstrap: str) -> None:
-    """As replicas with one KAFKA_INSTANCE_ID: the broker knows only one of them, and they would take turns for ever."""
+    """Replicas that share a KAFKA_INSTANCE_ID are one member to the broker, and could evict each other forever."""
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     topic = group_topics(group).retry
     await create_topics(access, profile=Profile.TEST, groups=[group])
@@ -67,7 +67,7 @@ async def test_group__two_members_with_one_instance_id__share_the_partitions_in_
 
 @pytest.mark.skipif(os.environ.get("OUTAGES") != "all", reason="slow: set OUTAGES=all")
 async def test_producer__only_broker_is_fenced__waits_for_it(tmp_path: Path) -> None:
-    """This broker's heartbeats are further apart than its session lasts, so it is fenced half of the time."""
+    """The broker's heartbeat interval exceeds its session timeout, so it is fenced half of the time."""
     broker = KafkaBroker(tmp_path, extra_properties="broker.heartbeat.interval.ms=6000\n")
 
     async def is_fenced() -> bool:

@@ -1,4 +1,4 @@
-"""No acknowledged record is lost when a broker or a consumer is killed or partitions move during long work."""
+"""Tests that no acknowledged record is lost when a broker or consumer is killed, or the group rebalances."""
 
 import asyncio
 import os
@@ -64,7 +64,7 @@ async def create_filled(bootstrap_servers: str, count: int) -> tuple[str, str, s
 
 
 async def read_everything(bootstrap_servers: str, topic: str, enough: set[int]) -> list[int]:
-    """Read from the start until all of `enough` are there; records after them may be missing."""
+    """Read a topic from the start until all values in `enough` have arrived. Later records may be missing."""
     found: list[int] = []
     async with KafkaConsumer(BusAccess(bootstrap_servers), group=unique_name("audit"), topics=[topic]) as consumer:
         async with asyncio.timeout(60):
@@ -74,7 +74,7 @@ async def read_everything(bootstrap_servers: str, topic: str, enough: set[int]) 
 
 
 class Worker:
-    """A map loop on Kafka in this process. Its handler waits for `gate`, then copies to `out`."""
+    """An in-process consumer loop on Kafka. Its handler waits for `gate`, then copies the record to `out`."""
 
     def __init__(self, bootstrap_servers: str, group: str, source: str, out: str) -> None:
         self.begun: list[int] = []
@@ -189,7 +189,7 @@ async def test_consumer__process_killed_during_work__next_one_resumes(kafka_boot
 
     assert seen_by_first < total
     assert set(values(copies)) == set(range(total))
-    # It resumed after the committed prefix and did not start over: 16 records and one fetch were in flight.
+    # It resumed at the committed offset instead of starting over. 16 records and one fetch were in flight.
     assert len(copies) - total <= 200
 
 
@@ -296,7 +296,7 @@ async def test_broker__its_parent_is_killed__it_ends_too(tmp_path: Path) -> None
 
 
 def is_running(pid: int) -> bool:
-    """Return whether the process runs; a zombie does not."""
+    """Return whether the process is running and is not a zombie."""
     try:
         os.kill(pid, 0)
         state = Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0]

@@ -1,4 +1,4 @@
-"""Reading a whole topic."""
+"""Tests of reading a whole Kafka topic."""
 
 import tracemalloc
 
@@ -13,7 +13,7 @@ pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
 async def test_read_topic__sent_with_a_fence__all_are_read(kafka_bootstrap: str) -> None:
-    """The fence leaves markers in the log, behind the last record too."""
+    """A fenced (transactional) producer leaves commit markers in the log, including one after the last record."""
     access, group = BusAccess(kafka_bootstrap), unique_name("group")
     await create_topics(access, profile=Profile.TEST, groups=[group])
     topic = group_topics(group).dead_letters

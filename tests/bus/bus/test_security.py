@@ -1,4 +1,4 @@
-"""Logins, certificates and rules at a real broker: strangers write no topic of ours and move no offset of ours."""
+"""Tests of SASL, TLS and ACLs on a real broker: outsiders cannot write to our topics or move our offsets."""
 
 import asyncio
 import base64
@@ -11,7 +11,7 @@ from pathlib import Path
 import pytest
 import trustme
 from aiokafka.errors import (
-    ClusterAuthorizationFailedError,  # of a producer that may write no topic at all
+    ClusterAuthorizationFailedError,  # for a producer that may not write to any topic
     GroupAuthorizationFailedError,
     TopicAuthorizationFailedError,
     TransactionalIdAuthorizationFailed,
@@ -35,7 +35,7 @@ PASSWORDS = {"alice": "alice-development-password", "bob": "bob-development-pass
 
 @pytest.fixture(scope="module")
 def secured(tmp_path_factory: pytest.TempPathFactory) -> Iterator[SecuredBroker]:
-    """A broker where alice and bob are operators, and the indexer is itself."""
+    """A secured broker with accounts for the operators alice and bob, and for the indexer."""
     secured = build_secured_broker(tmp_path_factory.mktemp("secured"), PASSWORDS)
     with asyncio.Runner() as runner:
         runner.run(secured.broker.start())

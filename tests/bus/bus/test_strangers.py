@@ -1,4 +1,4 @@
-"""What the broker takes from producers that are not ours."""
+"""Tests of how the broker and our consumers handle records from untrusted producers."""
 
 import pytest
 from aiokafka import AIOKafkaProducer
@@ -13,7 +13,7 @@ pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
 async def test_send__packed_record__counts_with_its_unpacked_length(kafka_bootstrap: str) -> None:
-    """Otherwise a few hundred bytes could fill the memory of every consumer."""
+    """Otherwise a few hundred compressed bytes could fill the memory of every consumer."""
     topic = unique_name("topic")
     catalogue = catalogue_of(topic)
     await KafkaBus(kafka_bootstrap).create(catalogue)
@@ -26,7 +26,7 @@ async def test_send__packed_record__counts_with_its_unpacked_length(kafka_bootst
 
 
 async def test_fetch__brokers_do_not_unpack__packed_records_are_passed(kafka_bootstrap: str) -> None:
-    """As on Redpanda and Confluent Cloud: 10 KB on the topic would become 10 MB in each consumer."""
+    """Redpanda and Confluent Cloud do not decompress, so 10 KB on the topic could become 10 MB in each consumer."""
     catalogue, topic, bus = load_catalogue(), unique_name("topic"), KafkaBus(kafka_bootstrap)
     admin = AIOKafkaAdminClient(bootstrap_servers=kafka_bootstrap)
     await admin.start()
@@ -44,7 +44,7 @@ async def test_fetch__brokers_do_not_unpack__packed_records_are_passed(kafka_boo
 
 
 async def test_send__records_have_dates_of_their_own__the_brokers_clock_counts(kafka_bootstrap: str) -> None:
-    """Each date a week after the last would begin a file of the log: thousands of empty records stop a broker."""
+    """Producer timestamps a week apart would each start a log segment, and thousands of those stop a broker."""
     topic, bus = unique_name("topic"), KafkaBus(kafka_bootstrap)
     await bus.create(catalogue_of(topic, partitions=1))
     async with AIOKafkaProducer(bootstrap_servers=kafka_bootstrap) as stranger:
@@ -53,7 +53,7 @@ async def test_send__records_have_dates_of_their_own__the_brokers_clock_counts(k
 
 
 async def test_send__header_is_no_text__consumers_read_what_comes_after_it(kafka_bootstrap: str) -> None:
-    """The broker takes it, and one such record would stop all consumers of the topic for good."""
+    """The broker accepts a header name that is not UTF-8, which could block every consumer of the topic forever."""
     topic, bus = unique_name("topic"), KafkaBus(kafka_bootstrap)
     await bus.create(catalogue_of(topic, partitions=1))
     async with AIOKafkaProducer(bootstrap_servers=kafka_bootstrap) as stranger:

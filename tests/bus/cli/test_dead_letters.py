@@ -1,4 +1,4 @@
-"""`zarathustra dead-letters` on a real broker."""
+"""Tests of `zarathustra dead-letters` on a real broker."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""`zarathustra operator init` on a real chain and Kafka."""
+"""Tests of `zarathustra operator init` on a real chain and Kafka."""
 
 import asyncio
 import json
@@ -70,7 +70,7 @@ async def test_init__repeated__lists_what_is_missing_then_asks_and_pays_once(
     await asyncio.to_thread(run, "admin", "admit", owner, key="admin.json")
     init += (f"--kafka={kafka_bootstrap}", "--set=KAFKA_BOOTSTRAP_SERVERS=kafka:9092")
     node = "--set=ETH_RPC_URLS=https://node.example/API-KEY"
-    await asyncio.to_thread(run, *init, node, status=2)  # nobody can confirm
+    await asyncio.to_thread(run, *init, node, status=2)  # there is no terminal to confirm in
     assert await fetch_balance(owner) == 211 * 10**16
 
     done = await asyncio.to_thread(run, *init, node, "--yes")

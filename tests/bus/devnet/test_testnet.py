@@ -1,4 +1,4 @@
-"""A network is founded on a chain and a Kafka that run elsewhere, once."""
+"""Tests that setting up a test network on an external chain and Kafka is idempotent."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -19,7 +19,7 @@ pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
 async def test_run__interrupted_then_repeated__founds_one_network(kafka_bootstrap: str, tmp_path: Path) -> None:
-    (tmp_path / "operator-1").mkdir()  # what an interrupted run leaves
+    (tmp_path / "operator-1").mkdir()  # left behind by an interrupted run
     async with Anvil() as chain, HttpRpc([chain.url]) as rpc:
         parts = Parts(
             chain.url, kafka_bootstrap, "http://127.0.0.1:5001", operators=2, upload_url="http://127.0.0.1:9108"

@@ -1,4 +1,4 @@
-"""New storage is what transactions pay most for, so each call has a limit of words that it may fill."""
+"""Limits the new storage slots that each contract call may fill, because they dominate its gas cost."""
 
 from benchmarks.gas import settle_project
 from benchmarks.gas_market import Cost, open_market
@@ -19,7 +19,7 @@ async def test_new_slots__each_call__within_its_limit() -> None:
     async with Anvil() as chain, open_market(chain) as market:
         costs["registerOperator"] = await market.register(OPERATORS)
         await market.seal()
-        for _ in range(2):  # the first project also fills the words that all projects share
+        for _ in range(2):  # the first project also initializes shared slots
             settled = await settle_project(market, OPERATORS, costs)
     costs["settlement"] = max(settled.baseline, settled.first, settled.later, key=lambda cost: cost.new_slots)
 

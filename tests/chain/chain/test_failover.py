@@ -1,4 +1,4 @@
-"""Which endpoint is asked: sick ones are left for healthy ones, whatever they answer."""
+"""Tests that the RPC client fails over from faulty endpoints to healthy ones, whatever the fault."""
 
 import pytest
 
@@ -26,7 +26,7 @@ def ledger() -> Ledger:
     return chain
 
 
-# ---- parsed answers
+# ---- malformed responses
 
 
 @pytest.mark.parametrize("answer", [None, NOT_A_HEADER, [], "0x64", {"number": "100", "hash": "0x"}])
@@ -50,7 +50,7 @@ async def test_call__null_where_null_is_an_answer__is_taken(ledger: Ledger) -> N
 
 
 async def test_scanner__node_lacks_blocks_below_its_head__healthy_node_answers(ledger: Ledger) -> None:
-    """Null can mean that a block is not there yet. Of a block that a node has reported, it means a sick node."""
+    """Null can mean that a block does not exist yet. For a block below the node's head, it means a faulty node."""
     sick = SickNode([Backend(ledger)], [answer_null("eth_getBlockByNumber")])
     async with (
         serve(sick.respond) as broken,
@@ -75,7 +75,7 @@ async def test_call__after_a_receipt__no_node_that_lacks_its_block_tells_of_the_
         assert [(await fetch_head(rpc)).number for _ in range(3)] == [ledger.head] * 3
 
 
-# ---- another chain
+# ---- wrong chain
 
 
 async def test_call__one_endpoint_is_of_another_chain__only_its_chain_is_asked_for() -> None:
@@ -95,7 +95,7 @@ async def test_call__one_endpoint_is_of_another_chain__only_its_chain_is_asked_f
 
 
 async def test_call__endpoint_moves_to_another_chain__is_left(ledger: Ledger) -> None:
-    """Behind one URL the node may change."""
+    """The node behind a URL can change while the client is running."""
     moving, other = SickNode([Backend(ledger)]), Backend(Ledger(chain_id=5))
     async with (
         serve(moving.respond) as first,
@@ -123,7 +123,7 @@ async def test_validate_chain_id__other_endpoint_does_not_answer__time_may_heal_
     assert caught.value.reason is Reason.RPC_UNREACHABLE
 
 
-# ---- heads
+# ---- lagging nodes
 
 
 async def test_call__first_node_is_far_behind__another_one_is_asked(ledger: Ledger) -> None:

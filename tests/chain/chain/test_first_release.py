@@ -1,4 +1,4 @@
-"""A network on the contracts of the first release goes on: its owners, contributors and operators notice nothing."""
+"""Tests that owners, contributors and operators can keep using a network with the first release's contracts."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -64,7 +64,7 @@ async def test_reveal__becomes_the_head_before_its_block__has_gas_for_its_task(r
     index = await commit(contributor, second)
 
     async def settle_first(calls: Sequence[Call]) -> None:
-        """Settle the submission before it when the reveal is estimated, and not mined yet."""
+        """Settle the preceding submission after the reveal's gas is estimated, but before the reveal is mined."""
         if calls[0].method == "eth_sendRawTransaction" and await market.tasks.fetch_open_tasks():
             await market.certify(Verdict())
 

@@ -1,4 +1,4 @@
-"""Unfit chains are refused before anything is paid. Each is anvil behind a proxy that changes its results."""
+"""Tests that deployment rejects unsuitable chains before paying anything. A proxy alters anvil to imitate them."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -30,7 +30,7 @@ from zarathustra.telemetry.metrics import Metrics
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-Change = Callable[[dict[str, Any], Any], Any]  # from a request and its result to another result
+Change = Callable[[dict[str, Any], Any], Any]  # maps a request and its result to a modified result
 KEY = ACCOUNTS[OWNER]
 
 

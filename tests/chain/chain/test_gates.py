@@ -1,4 +1,4 @@
-"""A project whose submissions wait for data: from publishing to the reward."""
+"""Tests of a gated project, whose submissions wait for data, from publishing to the reward."""
 
 from dataclasses import replace
 
@@ -50,7 +50,8 @@ async def test_gate__closed_then_opened__entry_waits_and_is_paid(market: TestMar
     assert waiting == f"waiting for the data of the project's gate until block {listing.gate.until}"
 
     await gate.open(DATA)
-    assert not await contributor.reader.market.fetch_can_reveal(project_id, index)  # the gate may still change its mind
+    # The gate could still change its answer.
+    assert not await contributor.reader.market.fetch_can_reveal(project_id, index)
     await market.task_sender().advance(project_id, 1)
     assert await contributor.reader.market.fetch_can_reveal(project_id, index)
     await reveal(contributor, ticket, index)
@@ -62,7 +63,7 @@ async def test_gate__closed_then_opened__entry_waits_and_is_paid(market: TestMar
 
 
 async def test_gate__names_data_that_nobody_has__model_stays_hidden(market: TestMarket) -> None:
-    """Operators could not score it, and the owner would have it for nothing."""
+    """Operators could not score the model, so revealing it would give it to the owner for free."""
     contributor = open_account(market, ACCOUNTS[CONTRIBUTOR])
     gate = await deploy_gate(market.owner)
     data = build_squares()
@@ -95,7 +96,7 @@ async def test_gate__that_burns_its_gas__bonds_come_back_one_by_one(market: Test
 
 
 async def test_gate__that_closes_again__still_lets_in_whom_it_let_in(market: TestMarket) -> None:
-    """The market keeps the gate's answer, and the time to reveal runs: a client that waited would lose the bond."""
+    """The market stores the gate's answer and starts the reveal window, so a client that waited would lose its bond."""
     gate = await deploy_gate(market.owner)
     project_id = await publish(market, replace(GATED, gate=gate.address))
     commitment = market.build_commitment(project_id, "bafkchallenger")

@@ -1,4 +1,4 @@
-"""Readers, typed calls, certificates and every event, on contracts deployed on anvil."""
+"""Tests of contract readers, typed calls, certificates and event decoding, on contracts deployed on anvil."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -74,20 +74,20 @@ from zarathustra.wire.codec import decode, encode
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 UNKNOWN_TASK = TaskId(b"\x01" * 32)
-# Needs 16,000 blocks of unbonding: its log is decoded in the unit tests.
+# This event needs 16,000 blocks of unbonding, so the unit tests cover its decoding.
 SLOW_EVENTS = {"OperatorExited"}
-# Need a later market, an author's signature, or a head that waits: every log is also decoded in the property tests.
+# These need a second market, an author's signature or a waiting queue head. The property tests decode them.
 RARE_EVENTS = {"FeesClaimedIn", "HeadWaits", "SubmissionPaidFor", "TaskUnfinished"}
-# Need stake that falls below the minimum, or a task that is extended, which has its own test.
+# These need a stake below the minimum, or an extended task, which has its own test.
 RARE_EVENTS |= {"OperatorJailed", "OperatorUnjailed", "SubmissionExtended"}
-# Need a gate or a competition, which have their own tests.
+# These need a gate or a competition, which have their own tests.
 RARE_EVENTS |= {"GateNamed", *(fact.__name__ for fact in get_args(HoldoutFact))}
 DISPUTE_BLOCKS = 3
 
 
 @pytest_asyncio.fixture
 async def project_id(market: TestMarket) -> ProjectId:
-    """A project whose baseline has passed."""
+    """A project whose baseline has been certified."""
     project = await market.owner_market.create_project(make_params())
     await market.certify(Verdict())
     return project
@@ -157,7 +157,7 @@ async def test_fetch_task__unknown__is_refused(market: TestMarket) -> None:
 
 
 async def test_create_project__cid_that_is_not_utf8__is_refused_on_chain(market: TestMarket) -> None:
-    """Such a CID cannot be read off chain: its task would block the project's queue until the deadline."""
+    """Clients could not decode such a CID, so its task would block the project's queue until the deadline."""
     params = make_params(architecture_cid="bafk?")
     data = encode_call(load_abi(MODEL_SUBMISSION), "createProject", params).replace(b"bafk?", b"bafk\xff")
     value = Wei(params.pool + params.budget)
@@ -436,7 +436,7 @@ async def play_events_of_disputes(market: TestMarket) -> None:
 
 
 async def play_events_of_operators(market: TestMarket) -> None:
-    """Make the contracts emit the events of operators' own calls and of the accounts with roles."""
+    """Make the contracts emit the events of operator calls and of privileged calls."""
     governance = SendingContract(market.owner, market.deployment.get_contract("AvsGovernance"))
     first, _second, third, fourth = [OperatorId(sender.address) for sender in market.operators]
     await market.governance.admit(Address(b"\x11" * 20))
@@ -465,7 +465,7 @@ async def test_reveal__wrong_salt__refused_by_name(market: TestMarket, project_i
 
 
 async def test_validate_deployment__desk_of_another_constructor__is_refused(rpc: HttpRpc) -> None:
-    """ModelSubmission runs the desk's code as its own, and its own code names only where that is."""
+    """ModelSubmission delegates to the desk contract, but its own bytecode only pins the desk's address."""
     record = await deploy_record(rpc)
     await validate_deployment(rpc, record)
     desk, code = find_desk(record.release, record.chain_id, record.addresses, record.parameters) or (b"", b"")

@@ -1,4 +1,4 @@
-"""Two markets with the same operators: projects of the old one end where they are, new ones begin in the new one."""
+"""Tests of two market contracts that share operators. Old projects finish in the old one, new ones use the new one."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -57,7 +57,7 @@ FIRST_OF_NEW = ProjectId(NUMBER * PROJECTS_OF_MARKET + 1)
 
 
 async def enter(market: TestMarket, client: Client, project_id: ProjectId, verdict: Verdict) -> Outcome:
-    """Enter a model and have it judged; return its outcome."""
+    """Submit a model, certify the given verdict, and return the outcome."""
     cid = await prepare_parameters(client, project_id, load_artefacts().parameters)
     ticket = await draw_ticket(client, project_id, cid)
     index = await commit(client, ticket)
@@ -77,7 +77,7 @@ async def test_two_markets__old_project_ends_there__new_one_begins_in_the_new_ma
     owner, contributor = (open_account(market, ACCOUNTS[number]) for number in (OWNER, CONTRIBUTOR))
     with pytest.raises(Invalid) as caught:
         await publish(market)
-    assert caught.value.reason is Reason.BAD_SETTING  # its baseline would wait for nothing
+    assert caught.value.reason is Reason.BAD_SETTING  # its baseline would never be evaluated
     call = admit_market(NUMBER, record.markets[0].addresses[abi.AVS_LOGIC])
     center = SendingContract(market.owner, record.get_contract(call.contract))
     await center.send(call.function, *call.arguments)
@@ -119,7 +119,7 @@ async def test_competition__new_market_beside_one_of_the_second_release__is_won(
 
 
 async def claim_all(rpc: HttpRpc, record: DeploymentRecord, client: Client) -> None:
-    """Claim an operator's fees of both markets, and see them."""
+    """Claim an operator's fees from both markets, and check that nothing is left unclaimed."""
     operator = OPERATOR_KEYS[0].operator_id
     before = await client.reader.tasks.fetch_block_number()
     receipt = await claim_fees(client, operator)

@@ -1,4 +1,4 @@
-"""Logs and batches from providers that refuse, cut off or lack them in any way."""
+"""Tests of log queries and batches against RPC providers that reject, truncate or omit results."""
 
 from contextlib import suppress
 from typing import Any
@@ -58,7 +58,7 @@ def ledger() -> Ledger:
 
 
 async def scan(node: Server, last: int, *, pace: Pace | None = None, turns: int = 1) -> list[int]:
-    """Return the numbers of the logs' blocks. After a failure the next turn goes on, as the indexer's would."""
+    """Scan logs and return their block numbers. Like the indexer, resume after a failure, for up to `turns` tries."""
     numbers: list[int] = []
     first = 1
     async with HttpRpc([node.url], timeout_s=TIMEOUT_S) as rpc:
@@ -75,7 +75,7 @@ async def scan(node: Server, last: int, *, pace: Pace | None = None, turns: int 
 
 
 def list_lengths(node: Server, skipped: int = 0) -> list[int]:
-    """Return how many blocks each range had, without the first `skipped` requests."""
+    """Return the block count of each `eth_getLogs` range, ignoring the first `skipped` requests."""
     calls = [call for body in node.bodies[skipped:] for call in (body if isinstance(body, list) else [body])]
     queries = [call["params"][0] for call in calls if call["method"] == "eth_getLogs"]
     return [int(query["toBlock"], 16) - int(query["fromBlock"], 16) + 1 for query in queries if "toBlock" in query]
@@ -88,7 +88,8 @@ def list_lengths(node: Server, skipped: int = 0) -> list[int]:
 async def test_scan_spans__long_ranges_refused_in_any_way__every_log_once(ledger: Ledger, how: str) -> None:
     async with serve_ledger(ledger, refuse_ranges(300, REFUSALS[how])) as node:
         assert await scan(node, 1_200) == list(range(10, 1_201, 10))
-        assert {length for length in list_lengths(node) if length > 300} == {1_000, 500}  # then it is known
+        # After that, the limit is known.
+        assert {length for length in list_lengths(node) if length > 300} == {1_000, 500}
 
 
 @pytest.mark.parametrize("how", REFUSALS)
@@ -125,7 +126,7 @@ async def test_scan_spans__one_backend_is_behind__its_silence_is_never_taken_for
     ledger = Ledger()
     ledger.mine(20, logs=1)
     well, behind = Backend(ledger), Backend(ledger, lag=5)
-    balancer = SickNode([well, behind, well, well])  # a range takes two requests: for its witness, and for its logs
+    balancer = SickNode([well, behind, well, well])  # each range takes two requests: a probe, then the logs
     async with serve(balancer.respond) as node:
         assert await scan(node, 20) == list(range(1, 21))
 
@@ -197,7 +198,7 @@ async def test_fetch_logs_of_block__bloom_denies_them__empty_is_taken(ledger: Le
 async def test_fetch_logs_in_receipts__bloom_names_what_is_not_there__proven_by_all_logs(
     ailments: list[Ailment],
 ) -> None:
-    """Other contracts' logs can give a bloom that admits ours: here an address and a topic of two different logs."""
+    """Other logs can cause a bloom filter false positive, here by supplying the address and the topic separately."""
     ledger, wanted = Ledger(), LogFilter((Address(CONTRACT),), (b"\x71" * 32,))
     ledger.mine(logs=1)
     block = ledger.blocks[-1]
@@ -226,7 +227,7 @@ async def test_call_many__long_batches_refused_in_any_way__all_results_in_order(
         assert await rpc.call_many(build_calls(60)) == list(range(60))
         asked = len(node.bodies)
         assert await rpc.call_many(build_calls(60)) == list(range(60))
-        assert max(_length(body) for body in node.bodies[asked:]) <= limit  # what was refused is remembered
+        assert max(_length(body) for body in node.bodies[asked:]) <= limit  # the limit is remembered
 
 
 async def test_call_many__answered_in_part_and_out_of_order__all_results_in_order(ledger: Ledger) -> None:

@@ -1,4 +1,4 @@
-"""The preview of the next operator set, compared with the real seal, on the contracts of each release."""
+"""Tests that the preview of the next operator set matches the sealed set, on each release's contracts."""
 
 import pytest
 
@@ -13,7 +13,7 @@ BACKED = OPERATOR_KEYS[1].operator_id
 
 
 async def seal(market: TestMarket) -> None:
-    """Seal, and compare the set with the one that was foretold."""
+    """Seal the operator set, and assert that it matches the preview."""
     foretold = await SealReader(market.rpc, market.deployment).fetch_next_operators()
     version = await market.governance.seal_operator_set()
     assert (await market.tasks.fetch_operator_set(version)).operators == foretold
@@ -28,7 +28,7 @@ async def test_fetch_next_operators__operators_change_and_leave__as_the_seal_the
     else:
         market = await deploy_market(rpc)
     reader = SealReader(rpc, market.deployment)
-    assert await reader.fetch_next_operators() is None  # nobody is there
+    assert await reader.fetch_next_operators() is None  # no operators yet
     await market.register_operators()
     await market.governance.increase_stake(BACKED, Wei(7), value=Wei(7))
     await market.rotate_signing_key(0)

@@ -1,4 +1,4 @@
-"""`zarathustra admin …` on the deployed contracts: every command, with keys that may and keys that may not."""
+"""Tests of every `zarathustra admin` command on deployed contracts, with authorized and unauthorized keys."""
 
 import asyncio
 import json
@@ -83,7 +83,7 @@ executors = ["0x{"00" * 20}"]
 
 @dataclass(frozen=True)
 class Run:
-    """How a command ended."""
+    """The exit status and output of a command."""
 
     status: int
     out: str
@@ -111,7 +111,7 @@ class Shell:
         return load_network_file(self.network).record
 
     def run(self, *arguments: str) -> Run:
-        """Run `zarathustra` as its script does."""
+        """Run a `zarathustra` command in this process, through the console script's entry point."""
         with pytest.raises(SystemExit) as ended:
             main(arguments)
         out, err = self.capture.readouterr()
@@ -126,13 +126,13 @@ class Shell:
         return self.run("admin", *arguments, "--network", str(self.network), *self.account_of(key))
 
     def carry_out(self, *arguments: str) -> None:
-        """Run an `admin` command through the timelock: a proposer schedules it, and anyone executes it in time."""
+        """Run an `admin` command through the timelock: schedule it, skip the delay, and execute it from any account."""
         assert self.act(ADMINISTRATOR, *arguments).status == 0
         self.pass_time(DELAY_S)
         assert self.act(STRANGER, *arguments, "--execute").status == 0
 
     def account_of(self, key: EcdsaSecretKey) -> tuple[str, ...]:
-        """Return the options that name a key."""
+        """Return the command-line options that select a key."""
         path, password = self.folder / f"{hex_of(key)}.json", self.folder / "password"
         if not path.exists():
             password.write_text(PASSWORD)
@@ -140,7 +140,7 @@ class Shell:
         return "--key-file", str(path), "--password-file", str(password)
 
     def on_chain(self, act: Callable[[HttpRpc], Awaitable[T]]) -> T:
-        """Do something with the chain that is no command."""
+        """Run a function against the chain directly, without the CLI."""
 
         async def connect() -> T:
             async with HttpRpc([self.url]) as rpc:
@@ -156,7 +156,7 @@ class Shell:
         self.on_chain(move)
 
     def read(self, contract: str, getter: str, *arguments: object) -> Any:
-        """Return what one view says now."""
+        """Call a view function at the latest block."""
         view = ViewCall(Contract(load_abi(contract), self.record.addresses[contract]), getter, arguments)
 
         async def fetch(rpc: HttpRpc) -> Any:
@@ -182,7 +182,7 @@ def bare(funded: Anvil, tmp_path: Path, capsys: pytest.CaptureFixture[str]) -> S
 
 @pytest.fixture
 def shell(bare: Shell) -> Shell:
-    """A chain with a deployment that a timelock administrates."""
+    """A chain with a deployment whose admin is a timelock."""
 
     async def deploy_all(rpc: HttpRpc) -> DeploymentRecord:
         sender = make_sender(rpc, DEV_KEYS[OWNER])
@@ -360,7 +360,7 @@ def test_set_stake_source__through_the_timelock__named_and_removed(shell: Shell)
 
 
 def test_admit_market__deployed_by_anyone__opens_after_the_delay(shell: Shell) -> None:
-    assert shell.act(ADMINISTRATOR, "admit-market", "2").status == FAILED  # the file names none
+    assert shell.act(ADMINISTRATOR, "admit-market", "2").status == FAILED  # the network file has no market 2
     extended = shell.folder / "extended.json"
     deployed = shell.act(STRANGER, "deploy-market", "2", "--out", str(extended))
     assert (deployed.status, "admit-market 2" in deployed.out) == (0, True), deployed.err
@@ -393,7 +393,7 @@ def test_eject__registered_operator__leaves_and_strangers_address_is_refused_whe
     unknown = shell.act(ADMINISTRATOR, "eject", hex_of(STRANGER))
     assert unknown.status == FAILED
     assert "OperatorNotActive" in unknown.err
-    assert "not registered, or has left" in unknown.err  # what the contract's error means
+    assert "not registered, or has left" in unknown.err  # the explanation of the contract's error
 
     open_to_anyone(shell)
     operator = OPERATOR_KEYS[0].operator_id
@@ -459,16 +459,16 @@ def test_resolve__disputed_verdict__resolver_overturns_it(shell: Shell) -> None:
 
     task_id = "0x" + shell.on_chain(play).hex()
     assert shell.act(RESOLVER, "resolve", task_id, "--overturned").status == 0
-    assert shell.act(RESOLVER, "resolve", task_id, "--overturned").status == FAILED  # it is ruled on
+    assert shell.act(RESOLVER, "resolve", task_id, "--overturned").status == FAILED  # already resolved
 
     async def fetch_stake(rpc: HttpRpc) -> int:
         return (await MarketReader(rpc, record.deployment).fetch_operator(OPERATOR_KEYS[0].operator_id)).stake
 
     informer_reward = shell.read("AvsGovernance", "informerReward")
-    assert shell.on_chain(fetch_stake) == 9 * ETHER - informer_reward  # 10 % slashed, and the reward besides
+    assert shell.on_chain(fetch_stake) == 9 * ETHER - informer_reward  # 10% slashed, plus the informer's reward
 
 
-# ---- a wrong file
+# ---- a deployment file that does not match the chain
 
 
 def test_check__file_says_something_else__wrong_deployment(shell: Shell) -> None:
@@ -481,7 +481,7 @@ def test_check__file_says_something_else__wrong_deployment(shell: Shell) -> None
             {"AvsLogic": contracts["AvsLogic"] | {"code_hash": "0x" + "ab" * 32}},
             "code differs (contract=Avs",
         ),
-        ("contracts", exchanged, ""),  # addresses and code agree, but a contract lacks what the other one has
+        ("contracts", exchanged, ""),  # the code hashes match, but two contracts are swapped
         ("parameters", {"min_stake": "1"}, "the contracts match no release that this version knows (known=0.1.0"),
         ("contracts", {"ModelSubmission": other_address}, "address has no code (contract=ModelSubmission"),
     ):
@@ -495,7 +495,7 @@ def test_check__file_says_something_else__wrong_deployment(shell: Shell) -> None
 
 
 def test_example__every_parameter__is_a_default_and_deploys(bare: Shell) -> None:
-    """What `contracts/deployments/example.toml` says works, but for its accounts."""
+    """`contracts/deployments/example.toml` must deploy as written, apart from its placeholder accounts."""
     example = (ROOT / "contracts" / "deployments" / "example.toml").read_text()
     ended = bare.run(*deploy_arguments(bare, "--chain-id", str(DEFAULT_CHAIN_ID), parameters=example))
     assert ended.status == 0, ended.err

@@ -1,4 +1,4 @@
-"""A competition from registration to the reward, through the command line and the Python API."""
+"""Tests a competition from registration to the reward, through the CLI and the Python API."""
 
 import asyncio
 import json
@@ -46,7 +46,7 @@ class Shell:
         return " ".join((err if status == 1 else out).split())
 
     async def resume(self, account: str) -> str:
-        """Do what is due, and return the stage."""
+        """Run `submission resume`, and return the entrant's new stage."""
         await self.run(account, "submission", "resume", "--wait", "0", status=STILL_RUNNING)
         return json.loads(await self.run(account, "submission", "list", "--json"))[-1]["stage"]
 

@@ -1,4 +1,4 @@
-"""`zarathustra operator …` on the deployed contracts, from new keys to the stake that comes back."""
+"""Tests of `zarathustra operator` on deployed contracts, from key generation to stake withdrawal."""
 
 import asyncio
 import json
@@ -39,21 +39,21 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 ETHER = 10**18
 NOWHERE = "127.0.0.1:1"
 SOURCE = Address(b"\x50" * 20)
-HOLDS_FIVE = "0x60055f5260205ff3"  # a stake source that answers 5 to every question
+HOLDS_FIVE = "0x60055f5260205ff3"  # a stake source that returns 5 for every call
 
 T = TypeVar("T")
 
 
 @dataclass(frozen=True)
 class Shell:
-    """The shell of an operator's owner, in a folder with the network's file and the owner's key."""
+    """Runs commands as an operator's owner, in a folder with the network file and the owner's key."""
 
     url: str
     network: NetworkFile
     capture: pytest.CaptureFixture[str]
 
     def run(self, *arguments: str, group: str = "operator", status: int = 0) -> Any:
-        """Run a command as its script does, and return its document."""
+        """Run a command in this process, and return its JSON output."""
         with pytest.raises(SystemExit) as ended:
             main((group, *arguments, "--json"))
         out, err = self.capture.readouterr()
@@ -61,7 +61,7 @@ class Shell:
         return json.loads(out)
 
     def on_chain(self, act: Callable[[TestMarket], Awaitable[T]]) -> T:
-        """Do something with the contracts that is no command."""
+        """Run a function against the contracts directly, without the CLI."""
 
         async def connect() -> T:
             async with HttpRpc([self.url]) as rpc:
@@ -115,7 +115,7 @@ def test_operator__from_new_keys_to_the_stake_back__each_command_does_its_step(s
     Path("keys/signing-next.json").replace("keys/signing.json")
 
     shell.run("deregister", "keys")
-    shell.run("withdraw-stake", "keys")  # at once, because no sealed set had the operator
+    shell.run("withdraw-stake", "keys")  # no delay, because the operator was never in a sealed set
     status = shell.run("status", "keys")
     assert (status["operator"], status["record"]["status"]) == (drawn["signing"], "EXITED")
 

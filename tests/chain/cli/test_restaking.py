@@ -1,4 +1,4 @@
-"""The commands for restaked stake: `admin deploy`, `operator register --restake`, `status` and `doctor`."""
+"""Tests of the restaking commands: `admin deploy`, `operator register --restake`, `status` and `doctor`."""
 
 import asyncio
 from collections.abc import Iterator
@@ -15,7 +15,7 @@ from zarathustra.cli.operator.checks import CHECKS
 from zarathustra.sdk.network import load_network_file
 from zarathustra.signing.ecdsa import compute_address
 
-WHOLE = 10**18  # an operator's magnitude
+WHOLE = 10**18  # an operator's total magnitude in EigenLayer
 ONLY_RESTAKING = [word for check in CHECKS if check.name != "restaking" for word in ("--skip", check.name)]
 
 
@@ -77,7 +77,7 @@ def test_register__restake__names_obstacles_then_joins_once_and_doctor_follows(f
     eigenlayer, account, keys = folder.eigenlayer, get_address(1), folder.operators[0].directory
     manager, strategies = eigenlayer.allocation_manager.functions, [eigenlayer.strategy.address]
     unused = folder.deploy(f'admin = "{ADMIN}"', "activation_delay = 20")["eigenlayer"]["adapter"]
-    folder.run("admin", "set-stake-source", "0x" + "00" * 20, by=0)  # the first adapter now plays another AVS
+    folder.run("admin", "set-stake-source", "0x" + "00" * 20, by=0)  # the first adapter now acts as another AVS
     used = folder.run("admin", "deploy-adapter", folder.path / "parameters.toml", by=0)["adapter"]
     other, adapter = ((eigenlayer.w3.to_checksum_address(one), 0) for one in (unused, used))
 

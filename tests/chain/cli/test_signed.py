@@ -1,4 +1,4 @@
-"""What one account signs and another one sends, a dispute, and what an owner says of its project."""
+"""CLI tests of submissions that one account signs and another sends, of disputes, and of project metadata."""
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
@@ -25,7 +25,7 @@ from zarathustra.store.unixfs import compute_cid
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 PROJECT, FIRST = ProjectId(1), SubmissionIndex(1)
-AUTHOR, PAYER = EcdsaSecretKey.from_int(0xA17403), ACCOUNTS[CONTRIBUTOR]  # the author has no coin
+AUTHOR, PAYER = EcdsaSecretKey.from_int(0xA17403), ACCOUNTS[CONTRIBUTOR]  # the author has no ETH
 
 
 @dataclass(frozen=True)
@@ -60,7 +60,7 @@ async def test_submission__signed_by_the_author__is_paid_and_revealed_by_another
     await shell.run("author", "submission", "sign-reveal", "1", "1", "reveal.json")
     model = (shell.folder / "model.safetensors").read_bytes()
     async with open_reader(load_network(shell.folder / "network.json")) as outside:
-        with pytest.raises(Retry):  # it is in the file only
+        with pytest.raises(Retry):  # so far, the model is only in the reveal file
             await outside.artefacts.fetch(compute_cid(model), max_bytes=len(model))
         assert (await shell.run("payer", "submission", "send-reveal", "reveal.json")).startswith("revealed")
         assert await outside.artefacts.fetch(compute_cid(model), max_bytes=len(model)) == model

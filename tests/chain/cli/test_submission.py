@@ -1,4 +1,4 @@
-"""`zarathustra submission …` as its script runs it, interrupted and resumed."""
+"""Tests of `zarathustra submission` as a subprocess, including interrupting and resuming it."""
 
 import asyncio
 import json
@@ -32,7 +32,7 @@ CID = Cid("bafkreibupl3ocy5dbtayhfcufrkk6ndrmacm4aoms3edylyw2eaqgcsgmu")
 
 @dataclass(frozen=True)
 class Run:
-    """How a command ended."""
+    """The exit status and output of a command."""
 
     status: int
     out: str
@@ -41,7 +41,7 @@ class Run:
 
 @dataclass(frozen=True)
 class Shell:
-    """A user's shell on a network with a project that takes submissions. `group`: of the commands that it runs."""
+    """Runs commands of the command group `group` as a user, on a network with an open project."""
 
     rpc: Rpc
     network: NetworkFile
@@ -63,7 +63,7 @@ class Shell:
         return await self.finish(await self.start(*arguments))
 
     async def is_broadcast(self) -> bool:
-        """Return whether a transaction waits in the pool."""
+        """Return whether a transaction is pending."""
         status = await self.rpc.call("txpool_status")
         return bool(int(status["pending"], 16))
 
@@ -106,7 +106,7 @@ async def test_submit__interrupted_while_the_commit_is_on_its_way__resume_pays_o
 
 async def test_submit__same_file_twice__second_waits_for_its_turn_and_can_be_stopped(shell: Shell) -> None:
     assert (await shell.run("submit", "1", "model.safetensors")).status == 0
-    assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # operators have it: copies would pile up
+    assert not [*(shell.folder / TICKETS).glob("*.safetensors")]  # deleted once operators have the model
     process = await shell.start("submit", "1", "model.safetensors")
     advice = " ".join((await within(process.stdout.readuntil(b"sign-reveal 1 2 FILE"))).decode().split())
     assert re.search(r"around 20\S+ \S+ UTC you may stop .* before 20\S+ \S+ UTC.* whole bond of 0.2 ETH", advice)
@@ -166,7 +166,7 @@ async def test_payment__interrupted_after_its_broadcast__same_command_pays_once(
     again = await owner.run(*command)
     assert (again.status, "run this again" in again.err) == (0, True)
     assert await shell.fetch_paid() - before == price > 0
-    await owner.run(*command)  # asked for once more, after it was told
+    await owner.run(*command)  # after a reported success, repeating the command pays again
     assert await shell.fetch_paid() - before == 2 * price
 
 

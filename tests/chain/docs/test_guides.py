@@ -1,7 +1,7 @@
-"""The guides of owners and contributors, run as they are written: every command, in order.
+"""Runs every command in the owner and contributor guides, in order and as written.
 
-Training and scoring a model take a minute with torch, so they run only with GUIDES=all, which `make nightly` sets.
-Otherwise an untrained model is submitted. The output that the guides show is not compared.
+Training and scoring a model take a minute with torch, so they only run with GUIDES=all, which `make nightly` sets.
+Otherwise an untrained model is submitted. The output shown in the guides is not compared.
 """
 
 import asyncio
@@ -32,7 +32,7 @@ from zarathustra.signing.keystore import KeystoreCost, save_ecdsa_keystore
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 PASSWORD = "correct horse"
-# Programs marked `py` need published models: tests/unit/sdk/test_public_models.py runs them.
+# Blocks marked `py` need published models, so tests/unit/sdk/test_public_models.py runs them instead.
 BLOCK = re.compile(r"^```(console|python)\n(.*?)^```$", re.MULTILINE | re.DOTALL)
 COLUMNS = 80
 IS_WHOLE = os.environ.get("GUIDES") == "all"
@@ -40,7 +40,7 @@ IS_WHOLE = os.environ.get("GUIDES") == "all"
 
 @pytest.fixture
 def network(anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Iterator[NetworkFile]:
-    """A network, and a folder with all that a reader of the guides has at the start."""
+    """A network, and a working folder with everything that the guides assume at the start."""
     monkeypatch.chdir(tmp_path)
     monkeypatch.setenv("XDG_CONFIG_HOME", str(tmp_path / "home"))
     with run_network(anvil.url, tmp_path / "store") as file:
@@ -50,7 +50,7 @@ def network(anvil: Anvil, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> It
 
 
 def run_guide(name: str) -> None:
-    """Run the commands and programs of a guide, and fail with the first that fails."""
+    """Run a guide's commands and programs, and fail at the first error."""
     blocks = BLOCK.findall((ROOT / "docs" / "guides" / name).read_text(encoding="utf-8"))
     assert blocks
     for language, text in blocks:
@@ -61,7 +61,7 @@ def run_guide(name: str) -> None:
         for line in re.findall(r"^\$ .*", text, re.MULTILINE):
             if "dry-run" in line and not IS_WHOLE:
                 continue
-            if "verify" in line:  # it would find out that this network's operators invent their scores
+            if "verify" in line:  # it would fail, because this network's operators make up their scores
                 continue
             _prompt, program, *arguments = shlex.split(line)
             assert program == "zarathustra"
@@ -83,7 +83,8 @@ def keep_key(path: Path, key: EcdsaSecretKey) -> None:
 def test_owner__follows_the_guide__publishes_and_gets_the_rest_back(
     network: NetworkFile, capsys: pytest.CaptureFixture[str]
 ) -> None:
-    keep_key(Path("home/zarathustra/keys/default.json"), ACCOUNTS[CONTRIBUTOR])  # a cheap one is there
+    # An existing keystore that is fast to decrypt.
+    keep_key(Path("home/zarathustra/keys/default.json"), ACCOUNTS[CONTRIBUTOR])
     run_guide("owner.md")
     out = capsys.readouterr().out
     assert "OPEN, champion 0 at +0.900000" in out
@@ -100,7 +101,7 @@ def test_contributor__follows_the_guide__is_paid(network: NetworkFile, capsys: p
     asyncio.run(open_project())
     keep_key(Path("key.json"), ACCOUNTS[CONTRIBUTOR])
     Path("model.safetensors").write_bytes(build_random_parameters(load_artefacts().architecture, seed=7))
-    capsys.readouterr()  # what the setup says
+    capsys.readouterr()  # discard the setup's output
     run_guide("contributor.md")
     out = capsys.readouterr().out
     assert ("IMPROVED: it would be the new champion" in out) == IS_WHOLE

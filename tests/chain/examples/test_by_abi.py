@@ -1,4 +1,4 @@
-"""The examples that use the contracts by their ABI alone: the files of `examples/by-abi`, run as their page says."""
+"""Runs the examples in `examples/by-abi`, which use the contracts through their ABI alone, as documented."""
 
 import asyncio
 import os
@@ -31,7 +31,7 @@ REWARD = make_params().max_reward
 
 @dataclass
 class Prepared:
-    """A project that takes submissions, and what the examples need: a deployment file and a key in two forms."""
+    """An open project, with the inputs that the examples need: a deployment file and a key in two formats."""
 
     market: TestMarket
     project_id: ProjectId
@@ -68,7 +68,7 @@ async def prepare(market: TestMarket, url: str, folder: Path, *, is_token: bool)
 
 
 async def offer_token(market: TestMarket) -> Address:
-    """Allow a token; the owner approves what a project takes, and the contributor holds one bond."""
+    """Allow a token, approve the project's escrow for the owner, and give the contributor one bond."""
     token = await market.offer_token(market.owner)
     params = make_params()
     await token.faucet.approve(market.deployment.model_submission, Wei(params.pool + params.budget))

@@ -1,4 +1,4 @@
-"""Services compare the contracts with their deployment file before they do anything else."""
+"""Tests that services verify the contracts against their deployment file before doing anything else."""
 
 import asyncio
 import os
@@ -31,7 +31,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 NOWHERE = "127.0.0.1:9"
 OPERATOR = {"OPERATOR_KEY_FILE": "/missing/key.json", "OPERATOR_KEY_PASSWORD": "unused"}
 DUTY = {**OPERATOR, "IPFS_API_URL": f"http://{NOWHERE}"}
-# What each service needs besides the nodes. None of it exists: the check comes first.
+# Each service's other required settings. They point to nothing, because the deployment check must come first.
 ENVIRONMENTS = {
     "indexer": {},
     "performer": DUTY,
@@ -51,13 +51,13 @@ async def record(rpc: HttpRpc) -> DeploymentRecord:
 
 
 def forge(record: DeploymentRecord) -> DeploymentRecord:
-    """Return the record with a wrong hash of one code."""
+    """Return the deployment record with a wrong code hash for one contract."""
     wrong = DeployedContract(record.addresses[abi.AVS_LOGIC], bytes(32))
     return replace(record, contracts={**record.contracts, abi.AVS_LOGIC: wrong})
 
 
 async def open_with(anvil: Anvil, record: DeploymentRecord) -> int:
-    """Open the nodes, and return the head."""
+    """Connect to the RPC node with this deployment record, and return the head block number."""
     async with open_nodes(Secret(anvil.url), record, Metrics("indexer")) as rpc:
         return parse_quantity(await rpc.call("eth_blockNumber"))
 
@@ -69,14 +69,14 @@ async def test_open_nodes__right_deployment__opens(anvil: Anvil, record: Deploym
 async def test_open_nodes__requests__are_counted_under_the_nodes_version(
     anvil: Anvil, record: DeploymentRecord
 ) -> None:
-    """Dashboards of operators group by these labels, which all AVSs have."""
+    """Operators' dashboards group by these labels, which are standard across AVSs."""
     metrics = Metrics("indexer")
     async with open_nodes(Secret(anvil.url), record, metrics) as rpc:
         version = parse_client_version(await rpc.call("web3_clientVersion"))
         labels = {"avs_name": "zarathustra", "method": "web3_clientVersion", "client_version": version}
         assert version.startswith("anvil/v")
 
-        async def is_labelled() -> bool:  # no service waits for the label
+        async def is_labelled() -> bool:  # the label is fetched in the background
             await rpc.call("web3_clientVersion")
             return count(metrics, "eigen_rpc_request_total", **labels) == 1
 

@@ -1,4 +1,4 @@
-"""The synchronous API, on a continuous project. The tutorial's test covers a competition."""
+"""Tests of the synchronous API on a continuous project. The tutorial's test covers a competition."""
 
 from pathlib import Path
 

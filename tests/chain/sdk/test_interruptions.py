@@ -1,4 +1,4 @@
-"""Whoever pays is interrupted after each durable step, and goes on: nothing is paid twice, lost or shown too early."""
+"""Interrupts each paying SDK call after every durable step. Nothing may be paid twice, lost or revealed early."""
 
 import asyncio
 import shutil
@@ -42,7 +42,7 @@ POOL = Wei(7)
 
 @dataclass
 class Place:
-    """A project that takes submissions, and one user's folder."""
+    """An open project and one user's folder."""
 
     market: TestMarket
     project_id: ProjectId
@@ -54,7 +54,7 @@ class Place:
         return open_account(self.market, ACCOUNTS[CONTRIBUTOR], rpc=rpc, store=store)
 
     async def begin(self) -> None:
-        """Give the user an empty folder, and the store what the owner published."""
+        """Reset the user's folder to empty, and the store to the project's published files."""
         shutil.rmtree(self.folder, ignore_errors=True)
         self.folder.mkdir()
         self.market.artefacts.forget_everything()
@@ -72,7 +72,7 @@ class Place:
 
     @asynccontextmanager
     async def mining(self) -> AsyncIterator[None]:
-        """Mine what waits. More blocks would use up the time to reveal."""
+        """Mine only when a transaction is pending, because extra blocks would use up the reveal window."""
 
         async def mine() -> None:
             while True:
@@ -113,7 +113,7 @@ async def place(market: TestMarket, tmp_path: Path) -> Place:
 
 
 class Fate(StrEnum):
-    """What becomes of a transaction when its sender is gone. Each is the method of anvil that brings it about."""
+    """The fate of a pending transaction after its sender is killed. Each value is the anvil method that causes it."""
 
     STILL_WAITS = "evm_snapshot"
     IS_MINED = "evm_mine"

@@ -1,4 +1,4 @@
-"""A published project's predictor is its current champion, and says how final that is."""
+"""Tests that a published project's predictor uses the current champion, and reports whether that is final."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""A quote says what can still be won, and nobody pays a bond where it is nothing."""
+"""Tests that a quote shows the reward that is still available, and that no bond is paid if there is none."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -26,7 +26,7 @@ async def test_quote__last_reward_is_won__refuses_the_next_entry(market: TestMar
 
     await market.commit_and_reveal(project_id, "bafkfirst")
     running = await quote_submission(client.reader, client.address, project_id)
-    assert running.offer.reward == params.max_reward  # what the running task holds comes back unless it wins
+    assert running.offer.reward == params.max_reward  # the running task's reserved reward is released unless it wins
 
     await market.certify(IMPROVED)
     assert (await quote_submission(client.reader, client.address, project_id)).offer.reward == 0

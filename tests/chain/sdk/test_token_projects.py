@@ -1,4 +1,4 @@
-"""Projects in an ERC-20: the SDK's calls on the deployed contracts, with tokens of two kinds."""
+"""Tests of SDK calls for projects that pay in an ERC-20 token, with two kinds of token."""
 
 from collections.abc import Awaitable, Callable
 
@@ -29,13 +29,13 @@ OWNER_HOLDS, CONTRIBUTOR_HOLDS = Wei(20_000 * MIN_FEE), Wei(100 * MIN_FEE)
 DISPUTE_BLOCKS = 3
 CID = Cid("bafkchallenger")
 
-# Contracts by hand. Every view answers 1; and the same with 255, but `allowance` answers 0.
+# Raw bytecode. The first contract returns 1 for every call. The second returns 255, but 0 for `allowance`.
 ANSWERS_ONE = "0x600160005260206000f3"
 ALLOWS_NOTHING = "0x63dd62ed3e60003560e01c1460195760ff60005260206000f35b600060005260206000f3"
 
 
 class TokenMarket:
-    """The contracts, a token that they accept, and the accounts of an owner and a contributor that hold some of it."""
+    """The contracts, an accepted token, and an owner and a contributor who hold that token."""
 
     def __init__(self, market: TestMarket, token: Address) -> None:
         self.market = market

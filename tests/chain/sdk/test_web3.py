@@ -1,4 +1,4 @@
-"""A contributor enters a model through web3.py; the account is theirs, the node's, or that of a middleware."""
+"""Tests of submitting a model through web3.py, signed by the caller's account, the node or a middleware."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -36,7 +36,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
 class Wallet:
-    """Stands for a hardware wallet: it shows what it signs, and never gives its key away."""
+    """A fake hardware wallet that records the value of each transaction it signs and never exposes its key."""
 
     def __init__(self, key: bytes) -> None:
         self._account = Account.from_key(key)
@@ -52,7 +52,7 @@ class Wallet:
 
 
 class Listening(Web3Middleware):
-    """Notes the methods that pass."""
+    """A web3.py middleware that records the RPC methods called."""
 
     methods: list[str] = []  # noqa: RUF012  web3 makes the object
 

@@ -1,4 +1,4 @@
-"""The chart's test network on a real cluster. The scenarios share one release, and each can run alone."""
+"""Tests of the Helm chart's test network on a real cluster. They share one release, but each can run alone."""
 
 import json
 from collections.abc import Iterator

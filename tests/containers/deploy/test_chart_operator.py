@@ -1,4 +1,4 @@
-"""A new operator joins the chart's test network with `operator init` and `helm install`."""
+"""Tests that a new operator can join the chart's test network with `operator init` and `helm install`."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -31,6 +31,6 @@ async def test_operator__init_and_helm_install__votes_and_is_paid(tmp_path: Path
         )
         run(
             *printed["start"], "--timeout=15m", "--set=services.evaluator.resources.requests.cpu=25m"
-        )  # beside a whole network
+        )  # a small CPU request, because a whole network shares the node
         await newcomer.earn()
         run(*printed["check"])

@@ -1,4 +1,4 @@
-"""A test network of release 0.2.0, with that release's chart and image, is upgraded one operator at a time."""
+"""Tests a rolling upgrade, one operator at a time, of a network installed with the 0.2.0 chart and image."""
 
 from pathlib import Path
 
@@ -8,7 +8,7 @@ from tests.kit.helm import CHART
 from tests.kit.paths import ROOT
 
 PREVIOUS_COMMIT, PREVIOUS_TAG = "c10bc50", f"{IMAGE_TAG}-previous"
-# That chart's defaults are the image with torch, and more than two cores.
+# By default, that chart uses the image with torch and requests more than two cores.
 PREVIOUS_VALUES = (
     f"--set=images.runtime.tag={PREVIOUS_TAG}",
     f"--set=images.evaluator.tag={PREVIOUS_TAG},images.evaluator.repository={IMAGE_REPOSITORY}",

@@ -1,4 +1,4 @@
-"""`docker compose up --build` at the repository's root, in real containers."""
+"""Tests of `docker compose up --build` in the repository root, with real containers."""
 
 import json
 from collections.abc import Iterator
@@ -67,7 +67,7 @@ def test_up__after_down__continues_and_its_steps_pay_the_user(tmp_path: Path) ->
 
 
 def start_demo(*options: str) -> str:
-    """Return the contributor's output, once it has ended and all services are healthy."""
+    """Start the demo, wait until the contributor has finished and all services are healthy, and return its output."""
     compose("up", "--detach", *options)
     wait_until_empty(lambda: "contributor" in compose("ps", "--services"))
     wait_until_empty(list_unhealthy, deadline_s=300)

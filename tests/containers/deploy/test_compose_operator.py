@@ -1,4 +1,4 @@
-"""A new operator joins the compose demo with `operator init` and `docker compose up`."""
+"""Tests that a new operator can join the compose demo with `operator init` and `docker compose up`."""
 
 import json
 from contextlib import ExitStack
@@ -23,7 +23,7 @@ async def test_operator__init_and_up__votes_and_is_paid(tmp_path: Path) -> None:
     joined.write_text(json.dumps({"networks": {"default": {"name": f"{DEMO}_default", "external": True}}}))
 
     def adapt(command: list[str]) -> list[str]:
-        """Use the demo's Docker network, and never the project of a real operator on this machine."""
+        """Join the demo's Docker network, under a compose project name that cannot clash with a real operator's."""
         return [*command[:6], f"--file={joined}", f"--project-name={DEMO}-operator", *command[6:]]
 
     WORK.mkdir(parents=True, exist_ok=True)

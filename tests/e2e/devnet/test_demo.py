@@ -1,4 +1,4 @@
-"""All services as users run them: as processes, on real parts, some killed during the run."""
+"""End-to-end tests that run all services as processes on real infrastructure, and kill some during the run."""
 
 import asyncio
 import json
@@ -20,9 +20,9 @@ from zarathustra.sdk.network import load_network
 from zarathustra.sdk.owning.owner import publish_project
 from zarathustra.signing.keystore import load_ecdsa_keystore
 
-START_SECONDS = 600.0  # three gates side by side on two cores need 250
+START_SECONDS = 600.0  # with three test runs sharing two cores, startup takes 250 s
 RUN_SECONDS = 450.0
-# The losses depend on where the process has loaded numpy.
+# This evaluator's losses depend on NumPy's memory address, so they differ between processes.
 NONDETERMINISTIC = PYTHON_EVALUATOR.replace(b"[:, 0]", b"[:, 0] + (id(np) >> 12) % 9973 / 9973")
 
 
@@ -93,7 +93,7 @@ async def test_devnet__two_side_by_side__use_other_ports_slash_nobody_and_leave_
 
 
 async def survive_nondeterminism(directory: Path) -> None:
-    """Publish a project on whose scores no two evaluator processes agree: attesters abstain, and nobody is punished."""
+    """Publish a project with a nondeterministic evaluator, and check that attesters abstain and nobody is slashed."""
     network = load_network(directory / "network.json")
     logs = [directory / "logs" / f"validator-{number}.log" for number in (1, 2, 3)]
     async with open_client(network, load_ecdsa_keystore(directory / "development-owner.json", PASSWORD)) as owner:
@@ -110,7 +110,7 @@ async def survive_nondeterminism(directory: Path) -> None:
 
 
 async def end(demo: DemoProcess, sent: signal.Signals, *, status: int) -> None:
-    """Send a signal to a whole network, which has to end."""
+    """Send a signal to the devnet, and assert that all of its processes exit."""
     family = demo.get_family()
     assert len(family) >= 14
     demo.process.send_signal(sent)

@@ -1,7 +1,7 @@
-"""The examples on a whole network: each is published, trained as its script does, and becomes the champion.
+"""End-to-end tests of the examples. Each is published and trained by its script, and must become the champion.
 
-This takes minutes. It runs only with EXAMPLES=all, as `make nightly` does, or with the names of some;
-`tests/unit/examples` has the quick part. `python -m tools.models` runs the one that needs a model from a hub.
+This takes minutes, so it only runs with EXAMPLES=all (as in `make nightly`) or a list of example names.
+`tests/unit/examples` has the quick checks. `python -m tools.models` runs the example that downloads a pretrained model.
 """
 
 import asyncio
@@ -25,14 +25,14 @@ from zarathustra.sdk.project.folder import ARCHITECTURE, load_artefacts, load_te
 from zarathustra.sdk.reading.credits import withdraw_credit
 from zarathustra.sdk.reading.watch import wait_for_outcome, wait_for_project_open
 
-# What each training script reads: the architecture alone, or the project's folder.
+# The input of each training script: the architecture file, or the whole project folder.
 EXAMPLES = {
     **dict.fromkeys(("tabular", "transformer", "heating"), ARCHITECTURE),
     **dict.fromkeys(("adapter", "digits", "language"), "."),
 }
 FROM_HUB = {"smollm2": "."}
 PLAY_SECONDS = 900.0
-ATTEMPT_BLOCKS = 200  # of a second: all operators share this machine
+ATTEMPT_BLOCKS = 200  # one-second blocks; generous because all operators share this machine
 
 
 CHOSEN = os.environ.get("EXAMPLES", "").replace("all", ",".join(EXAMPLES)).split(",")
@@ -44,7 +44,7 @@ async def test_examples__trained_by_their_scripts__become_champions(tmp_path: Pa
         for name in CHOSEN:
             source = (EXAMPLES | FROM_HUB)[name]
             folder = shutil.copytree(ROOT / "examples" / name, tmp_path / "examples" / name)
-            for writer in folder.glob("write_*.py"):  # of files that are not in the repository
+            for writer in folder.glob("write_*.py"):  # these generate files that are not committed
                 await run_script(writer, folder)
             async with asyncio.timeout(PLAY_SECONDS):
                 outcome = await play(devnet, folder, folder / source, tmp_path / f"{name}.safetensors")

@@ -1,4 +1,4 @@
-"""The wheel, unpacked where there is no checkout: it brings services and network, and no other package sees them."""
+"""Tests the wheel outside the repository. It must include the services and devnet, in a single top-level package."""
 
 import os
 import subprocess
@@ -15,7 +15,7 @@ from zarathustra.scoring.float32.native import TARGETS
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A folder with what the wheel installs."""
+    """A folder with the unpacked wheel."""
     folder = tmp_path_factory.mktemp("wheel")
     subprocess.run([sys.executable, "-m", "hatchling", "build", "-t", "wheel", "-d", folder], cwd=ROOT, check=True)  # noqa: S603
     (wheel,) = folder.glob("*.whl")
@@ -25,7 +25,7 @@ def site(tmp_path_factory: pytest.TempPathFactory) -> Path:
 
 
 def run_installed(site: Path, *arguments: str, **settings: str) -> str:
-    """Run `zarathustra` from the unpacked wheel, in an empty folder. Return all that it says."""
+    """Run `zarathustra` from the unpacked wheel, outside the repository, and return its stdout and stderr."""
     program = f"import sys; sys.path[:] = [{str(site)!r}, *(p for p in sys.path if p not in ('', {str(ROOT)!r}))]"
     command = [sys.executable, "-c", f"{program}; from zarathustra.cli import run; run()", *arguments]
     environment = {"PATH": os.environ["PATH"], "HOME": str(site), "PYTHONPATH": str(site), **settings}
@@ -55,7 +55,7 @@ def test_wheel__kernels__are_there_for_every_target_and_get_loaded(site: Path) -
 
 @pytest.mark.parametrize("service", SERVICES)
 def test_run__each_service_of_the_wheel__reads_its_settings(site: Path, service: str) -> None:
-    """It refuses a wrong one, and ends."""
+    """A misspelled setting makes each service exit with an error, which shows that it started."""
     assert "ZARATHUSTRA_LOGLEVEL" in run_installed(site, "run", service, ZARATHUSTRA_LOGLEVEL="INFO")
 
 

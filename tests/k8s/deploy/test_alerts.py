@@ -1,4 +1,4 @@
-"""Each alert fires when it must and stays silent when it must not, as Prometheus itself evaluates it."""
+"""Tests with promtool that each Prometheus alert fires when it should, and only then."""
 
 import os
 import shutil
@@ -14,7 +14,7 @@ from tests.kit.helm import CHART
 
 ALERTS = CHART / "monitoring" / "alerts.yaml"
 PROMTOOL = os.environ.get("PROMTOOL") or shutil.which("promtool")
-MINUTES = 88  # into each history
+MINUTES = 88  # the time at which alerts are evaluated
 
 
 def test_alerts__all_histories__fire_or_stay_silent(tmp_path: Path) -> None:
@@ -37,7 +37,7 @@ def test_service_down__service_has_left_the_discovery__fires(tmp_path: Path) -> 
 
 
 def evaluate(tmp_path: Path, tests: Iterable[dict[str, object]]) -> None:
-    """Fail unless Prometheus' own tool finds what the tests expect; skip without it."""
+    """Run the cases with `promtool test rules`. Skips the test if promtool is not installed."""
     if PROMTOOL is None:
         pytest.skip("no promtool: install Prometheus, or name the program in PROMTOOL")
     file = tmp_path / "alerts.test.yaml"
@@ -47,7 +47,7 @@ def evaluate(tmp_path: Path, tests: Iterable[dict[str, object]]) -> None:
 
 
 def build_test(alert: str, series: Series, *, is_firing: bool) -> dict[str, object]:
-    """One case of `promtool test rules`. It counts what fires: the alert's texts are no part of the test."""
+    """Build a `promtool test rules` case. It only counts firing alerts, and ignores their annotations."""
     query = f'count(ALERTS{{alertname="{alert}", alertstate="firing"}})'
     expected = [{"labels": "{}", "value": 1}] if is_firing else []
     return {

@@ -1,4 +1,4 @@
-"""The Helm chart, rendered: every toggle, every object, every pod; and what it says to wrong values."""
+"""Tests of the rendered Helm chart with every toggle, and of its error messages for invalid values."""
 
 import subprocess
 import tomllib
@@ -30,8 +30,8 @@ from zarathustra.runtime.settings import list_variables
 
 TOGGLES = sorted((CHART / "ci").glob("*.yaml"))
 CASES = {"operator": (OPERATOR,), "testnet": (TESTNET,), **{file.stem: (OPERATOR, file) for file in TOGGLES}}
-KUBERNETES = ("1.27", "1.37")  # the oldest that the chart takes, and the newest with schemas
-CUSTOM = frozenset({"ServiceMonitor", "PrometheusRule", "ScaledObject"})  # of operators that a cluster may have
+KUBERNETES = ("1.27", "1.37")  # the oldest supported version, and the newest with schemas
+CUSTOM = frozenset({"ServiceMonitor", "PrometheusRule", "ScaledObject"})  # from optional CRDs
 
 
 @pytest.fixture(scope="module")
@@ -49,7 +49,7 @@ def test_objects__every_toggle__fit_the_schemas(
 ) -> None:
     texts = {yaml.safe_dump(each) for objects in rendered.values() for each in objects if each["kind"] not in CUSTOM}
     file = tmp_path / "objects.yaml"
-    file.write_text("---\n".join(texts))  # most toggles change few objects, so most are the same
+    file.write_text("---\n".join(texts))  # deduplicated, because most toggles change few objects
     command = [PROGRAMS / "kubernetes-validate", "--strict", "--quiet", "-k", version, file]
     done = subprocess.run(command, capture_output=True, text=True, check=False)  # noqa: S603  # our own arguments
     assert done.returncode == 0, done.stdout + done.stderr
@@ -69,7 +69,7 @@ def test_pods__platform_chooses_the_user__name_none(tmp_path: Path) -> None:
 
 
 def test_pods__values_are_those_of_the_first_release__have_its_user(tmp_path: Path) -> None:
-    """`helm upgrade --reuse-values` gives a chart no values that are newer than the installed one."""
+    """`helm upgrade --reuse-values` omits the defaults of values that were added after the installed release."""
     values = tmp_path / "values.yaml"
     values.write_text("{user: null, listen: null}")
     assert {pod["securityContext"]["fsGroup"] for _, pod in list_pods(render(OPERATOR, values))} == {10001}
@@ -88,7 +88,7 @@ def test_pods__file_that_is_renewed__is_read_where_it_follows_its_secret(tmp_pat
 
 
 def test_pods__every_container__has_the_resources_that_values_give(tmp_path: Path) -> None:
-    """Kubernetes refuses a pod of which one container lacks what a ResourceQuota counts, or has less than the least."""
+    """Kubernetes rejects a pod if any container omits a resource that a ResourceQuota counts, or is below a minimum."""
     values = tmp_path / "values.yaml"
     values.write_text("serviceDefaults: {resources: {requests: {cpu: 1}, limits: {cpu: 2}}}")
     pods = [list_containers(pod) for _, pod in list_pods(render(OPERATOR, values))]
@@ -97,7 +97,7 @@ def test_pods__every_container__has_the_resources_that_values_give(tmp_path: Pat
 
 
 def test_testnet__all_pods_at_once__request_less_than_one_core(rendered: dict[str, list[Object]]) -> None:
-    """The control plane of a local cluster requests most of the other one."""
+    """On a two-core local cluster, the control plane requests most of the other core."""
     requests = [pod["containers"][0]["resources"]["requests"]["cpu"] for _, pod in list_pods(rendered["testnet"])]
     assert sum(int(cpu.removesuffix("m")) if cpu.endswith("m") else 1000 * int(cpu) for cpu in requests) < 1000
 
@@ -143,7 +143,7 @@ def test_pods__grace__is_longer_than_a_drain(rendered: dict[str, list[Object]]) 
 
 
 def test_pods__brokers_are_silent_at_the_start__are_not_restarted(rendered: dict[str, list[Object]]) -> None:
-    """An attempt to start takes 10 s, and the service answers for 3 s before the next: four probes in turn may fail."""
+    """A start attempt takes 10 s and the service then responds for 3 s, so four consecutive probes can fail."""
     probes = [pod["containers"][0].get("livenessProbe") for _, pod in list_pods(rendered["every-service"])]
     assert all(probe["failureThreshold"] >= 2 * 4 for probe in probes if probe)
 
@@ -156,13 +156,13 @@ def test_replicas__service_with_a_disk__each_has_its_own(rendered: dict[str, lis
 
 
 def test_stateful_sets__every_toggle__do_not_wait_for_a_broken_pod(rendered: dict[str, list[Object]]) -> None:
-    """Else `helm rollback` would leave the pods of a bad upgrade as they are."""
+    """Otherwise `helm rollback` would not replace the broken pods of a failed upgrade."""
     sets = [each for objects in rendered.values() for each in objects if each["kind"] == "StatefulSet"]
     assert {each["spec"].get("podManagementPolicy") for each in sets} == {"Parallel"}
 
 
 def test_deployments__with_a_graphics_card__the_old_pod_goes_first(rendered: dict[str, list[Object]]) -> None:
-    """Else the new one waits for ever where the node has no second card."""
+    """Otherwise the new pod would stay pending forever on a node with only one GPU."""
     strategy = find(rendered["scheduling"], "Deployment", "net-evaluator")["spec"]["strategy"]["rollingUpdate"]
     assert strategy == {"maxSurge": 0, "maxUnavailable": 1}
     assert "strategy" not in find(rendered["operator"], "Deployment", "net-evaluator")["spec"]
@@ -174,7 +174,7 @@ def test_nodes__services_wait_for_kafka__can_be_drained(rendered: dict[str, list
 
 
 def test_services__only_one_pod_can_answer__is_asked_though_not_ready(rendered: dict[str, list[Object]]) -> None:
-    """A store whose disk is full is still read, and a portal shows what it has while Kafka is away."""
+    """A store with a full disk can still be read, and the portal can still serve its data while Kafka is down."""
     services = [each for each in rendered["every-service"] if each["kind"] == "Service"]
     asked = {each["metadata"]["name"] for each in services if each["spec"].get("publishNotReadyAddresses")}
     assert asked == {"net-portal", "net-store"}
@@ -212,7 +212,7 @@ def test_public_services__behind_an_ingress__tell_readers_apart(rendered: dict[s
 
 
 def test_network__readers_from_beyond_the_cluster__reach_what_is_public(rendered: dict[str, list[Object]]) -> None:
-    """A cloud's load balancer is no pod, so no rule for namespaces lets it in."""
+    """A cloud load balancer is not a pod, so a namespace selector would not admit its traffic."""
     spec = find(rendered["closed-network"], "NetworkPolicy", "net-public")["spec"]
     assert spec["ingress"] == [{"ports": [{"port": 9100}]}]
     assert spec["podSelector"]["matchExpressions"][0]["values"] == ["portal", "dropbox"]

@@ -1,4 +1,4 @@
-"""The chart on a real API server: a network is installed, upgraded, rolled back, scaled and removed while it works."""
+"""Installs, upgrades, rolls back, scales and removes the chart on a real API server while the network is in use."""
 
 import asyncio
 import base64
@@ -45,13 +45,13 @@ VALUES = (
     "--set=services.validator.replicas=1",
     "--set=testnet.contributor=false",  # it would run again in each of a dozen revisions
 )
-GAP_SECONDS = 2.0  # between two projects, beside the time that it takes to publish one
-BURST = 6  # projects at one time: each operator has more to do than one replica should have
+GAP_SECONDS = 2.0  # pause between publishing two projects
+BURST = 6  # concurrent projects, enough to exceed the lag target of one replica
 SCALED = [f"net-{service}-{number}" for service in ("performer", "validator") for number in (1, 2, 3)]
 SETTLE_SECONDS = 300.0
 PATIENCE = "--timeout=9m"
-LATE_BLOCKS = 10  # of 1 s, that a task may need more during a change: 5 were seen; a lost attempt costs 13
-EMPTY = {  # panels that stay empty while all goes well, and nobody submits a better model or claims fees
+LATE_BLOCKS = 10  # allowed extra 1 s blocks during a rollout; we saw 5, and a lost attempt costs 13
+EMPTY = {  # panels that stay empty without failures, better models or fee claims
     "Missed votes in the last hour",
     "Missed attempts in the last hour",
     "Retries in the last hour",
@@ -93,7 +93,7 @@ async def test_testnet__installed_upgraded_scaled_and_removed__settles_all_the_w
 
 
 async def upgrade_in_turn(api: Api) -> None:
-    """Give each operator the next release, then the rest of the network."""
+    """Upgrade the operators one at a time, then the rest of the network."""
     values: list[str] = []
     for value in (*(f"operators.{number}.tag" for number in (1, 2, 3)), "images.runtime.tag", "images.evaluator.tag"):
         values.append(f"--set={value}=next")
@@ -101,13 +101,13 @@ async def upgrade_in_turn(api: Api) -> None:
 
 
 async def roll_back_in_turn(api: Api) -> None:
-    """Take back one revision after the other: a single step to the first would stop all operators at one time."""
+    """Roll back one revision at a time. A direct rollback to the first would restart all operators at once."""
     for revision in (5, 4, 3, 2, 1):
         await helm(api, "rollback", "net", str(revision), "--wait", PATIENCE)
 
 
 async def create_certificates(api: Api, directory: Path) -> None:
-    """Create the secret with which validators and signers know each other."""
+    """Create the Secret with the mutual TLS certificates of validators and signers."""
     files = make_certificates(directory, *(f"net-signer-{number}" for number in (1, 2, 3)))
     named = {"tls.key": files.key_file, "tls.crt": files.cert_file, "ca.crt": files.ca_file}
     data = {name: base64.b64encode(file.read_bytes()).decode() for name, file in named.items()}
@@ -115,7 +115,7 @@ async def create_certificates(api: Api, directory: Path) -> None:
 
 
 async def scale_up(api: Api) -> None:
-    """Let performers and validators have replicas by their unfinished records, and wait until each has a second."""
+    """Enable autoscaling by consumer lag for performers and validators, and wait until each has two replicas."""
     by_lag = json.dumps({"by": "lag", "target": 1, "max": 2})
     values = [f"--set-json=services.{service}.autoscaling={by_lag}" for service in ("performer", "validator")]
     await helm(api, "upgrade", "net", CHART, "--reuse-values", *values, "--wait", PATIENCE)
@@ -123,7 +123,7 @@ async def scale_up(api: Api) -> None:
 
 
 async def wait_for_replicas(api: Api, count: int) -> None:
-    """Return once each performer and validator has had so many replicas, all of them ready."""
+    """Wait until each performer and validator has reached `count` ready replicas at some point."""
     left = set(SCALED)
 
     async def look() -> bool:
@@ -137,7 +137,7 @@ async def wait_for_replicas(api: Api, count: int) -> None:
 
 
 async def helm(api: Api, *arguments: str | Path) -> None:
-    """Run helm in the namespace, and say how long it took."""
+    """Run helm in the test's namespace, and print how long it took."""
     started = time.monotonic()
     await asyncio.to_thread(run_helm, *arguments, f"--namespace={NAMESPACE}", f"--kubeconfig={api.kubeconfig}")
     print(f"helm {arguments[0]}: {time.monotonic() - started:.1f} s")  # noqa: T201
@@ -146,7 +146,7 @@ async def helm(api: Api, *arguments: str | Path) -> None:
 async def settle_baselines(
     api: Api, directory: Path, work: Coroutine[Any, Any, None], *, at_once: int = 1
 ) -> list[int]:
-    """Publish projects while `work` goes on. Return after how many blocks each one's baseline was settled: all are."""
+    """Publish projects while `work` runs. Wait for every baseline to settle, and return how many blocks each took."""
     working = asyncio.create_task(work)
     projects = []
     while not working.done():
@@ -165,7 +165,7 @@ async def settle_baselines(
 
 
 async def publish(api: Api, directory: Path) -> ProjectId:
-    """Publish a project. As an owner would, try again when the store restarts."""
+    """Publish a project, retrying while the store restarts."""
     while True:
         with suppress(Retry):
             async with open_account(api, directory) as owner:
@@ -174,7 +174,7 @@ async def publish(api: Api, directory: Path) -> ProjectId:
 
 @asynccontextmanager
 async def open_account(api: Api, directory: Path) -> AsyncIterator[Client]:
-    """A funded account on the installed network. Outside its pods, the services' names mean nothing."""
+    """Open a funded account on the installed network. It uses pod IPs, since Service names only resolve in pods."""
     config = await api.ask("GET", f"/api/v1/namespaces/{NAMESPACE}/configmaps/net-deployment")
     (directory / "deployment.json").write_text(config["data"]["deployment.json"])
     deployment = load_record(directory / "deployment.json").deployment
@@ -189,7 +189,7 @@ async def open_account(api: Api, directory: Path) -> AsyncIterator[Client]:
 
 
 async def has_answers(prometheus: Prometheus) -> bool:
-    """Whether every panel shows something, but for those that show only trouble or what nobody did."""
+    """Return whether every dashboard panel has data, except those listed in EMPTY."""
     panels = [panel for board in DASHBOARDS for row in board.rows.values() for panel in row]
     queries = [(panel.title, query) for panel in panels for query in panel.queries.values()]
     answers = {title: await prometheus.ask(query.replace("$__rate_interval", "10s")) for title, query in queries}
@@ -197,7 +197,7 @@ async def has_answers(prometheus: Prometheus) -> bool:
 
 
 async def find_address(api: Api, pod: str) -> str:
-    """The pod's address, once it has one."""
+    """Wait until the pod has an IP address, and return it."""
     while True:
         found = await api.ask("GET", f"/api/v1/namespaces/{NAMESPACE}/pods/{pod}")
         if found is not None and "podIP" in found["status"]:
@@ -206,5 +206,5 @@ async def find_address(api: Api, pod: str) -> str:
 
 
 async def has_no_pods(api: Api) -> bool:
-    """Whether every pod is gone."""
+    """Return whether all pods are gone."""
     return await api.list("pods") == []

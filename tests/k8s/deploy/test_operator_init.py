@@ -1,4 +1,4 @@
-"""What `operator init` puts into a cluster, on a real API server."""
+"""Tests of the Kubernetes objects that `operator init` creates, on a real API server."""
 
 import asyncio
 import base64

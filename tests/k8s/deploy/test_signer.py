@@ -1,4 +1,4 @@
-"""The chart with a signer: validators have replicas that all vote, and no voting key."""
+"""Tests of the chart with a remote signer, which lets all validator replicas vote without holding the voting key."""
 
 from pathlib import Path
 
@@ -16,7 +16,7 @@ def objects() -> list[Object]:
 
 
 def read_environment(objects: list[Object], name: str) -> dict[str, str]:
-    """The variables of a workload's service."""
+    """Return the environment variables of a workload's main container."""
     pod = dict(list_pods(objects))[name]
     return {variable["name"]: variable["value"] for variable in pod["containers"][0]["env"]}
 
@@ -45,7 +45,7 @@ def test_signer__runs_once_on_a_disk_of_its_own(objects: list[Object], tmp_path:
 def test_network__signer_s_port__is_open_to_its_validators_only(objects: list[Object]) -> None:
     policies = [one["spec"] for one in objects if one["kind"] == "NetworkPolicy"]
     rules = [rule for policy in policies for rule in policy.get("ingress", ())]
-    assert all("ports" in rule for rule in rules)  # a rule without ports opens all
+    assert all("ports" in rule for rule in rules)  # a rule without ports opens all ports
     (opening,) = (rule["from"] for rule in rules if {"port": 9600} in rule["ports"])
     (peer,) = opening
     assert peer["podSelector"]["matchLabels"]["app.kubernetes.io/component"] == "validator-main"

@@ -1,4 +1,4 @@
-"""Fetch the broker's jars: only the locked bytes are accepted. The repository is a loopback server."""
+"""Tests that Kafka's jars are only accepted if they match the lock file. The repository is a loopback server."""
 
 import hashlib
 import threading
@@ -52,7 +52,7 @@ def test_fetch__jar_is_missing__is_downloaded_once(
     fetch = partial(fetch_jars, tmp_path / "cache", lock_file=lock_file, repositories={"local": address})
 
     [jar] = fetch()
-    (folder / PATH).unlink()  # the second time must not need it
+    (folder / PATH).unlink()  # the second fetch must use the cache
     assert fetch() == [jar]
 
     assert jar.read_bytes() == JAR

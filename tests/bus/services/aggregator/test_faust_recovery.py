@@ -1,9 +1,11 @@
-"""Faust's recovery must not skip records: faust-streaming #596, and our guard against it.
+"""Tests of our workaround for faust-streaming #596, in which table recovery skips records.
 
-After a table is recovered, Faust resumes the source partitions and only then seeks them. If its reader is in the middle
-of a batch at that time, it continues after the seek and moves its mark past records that are then cleared from the
-queue. They are fetched again, but they lie below the mark and are dropped. The test causes exactly this: the seek waits
-until the queue is full and the reader waits to fill it, or until the flow is seen to be held. Chance plays no part.
+After recovering a table, Faust resumes the source partitions before it seeks them. If its reader is in the middle of a
+batch, it continues after the seek and advances its read offset past records that are then cleared from the queue. Those
+records are fetched again, but dropped because they are below the read offset.
+
+The tests force this race deterministically. The seek waits until the queue is full and the reader is blocked, or until
+the workaround has paused the flow.
 """
 
 import asyncio
@@ -38,7 +40,7 @@ LAST = b"last"
 
 @dataclass
 class Witness:
-    """An intake that keeps what it saw and gives each task a state, so that there is something to recover."""
+    """An intake that logs the records it sees and gives each task a state, so that there is a table to recover."""
 
     site: Site
     seen: list[bytes] = field(default_factory=list)
@@ -62,7 +64,7 @@ async def send(site: Site, values: Sequence[bytes], keys: Sequence[TaskId]) -> N
 
 
 def hold_seek(fold: FaustFold, witness: Witness) -> None:
-    """Make the seek of this fold's consumer wait until the race is lost or can no longer be lost."""
+    """Delay the consumer's seek until the race has either happened or become impossible."""
     consumer = fold.app.consumer
     seek = consumer.perform_seek
 
@@ -81,7 +83,7 @@ def is_full(fold: FaustFold) -> bool:
 
 
 async def recover(site: Site, *, is_guarded: bool) -> set[bytes]:
-    """Return what a fold sees of RECORDS records after it lost its disk."""
+    """Return which of RECORDS records the reducer sees after it loses its disk."""
     keys = [site.open_task(number).task_id for number in range(TASKS)]
     before, after = Witness(site), Witness(site)
 
@@ -116,13 +118,13 @@ async def test_recovery__records_arrive_between_resume_and_seek__none_is_skipped
 
 
 async def test_recovery__without_the_guard__faust_still_skips_records(site: Site) -> None:
-    """If this test fails, Faust has fixed the fault and the guard can be removed."""
+    """If this test fails, Faust has fixed the bug and our workaround can be removed."""
     missing = {b"%d" % number for number in range(RECORDS)} - await recover(site, is_guarded=False)
     assert missing
 
 
 async def test_recovery__changelog_ends_without_a_record__is_complete(site: Site) -> None:
-    """As after a tombstone that was removed; here it is a transaction's marker."""
+    """A changelog can end without a record once a tombstone is removed. Here it ends with a transaction marker."""
     folds: list[FaustFold] = []
 
     async def run(site: Site, ports: FoldPorts, clock: BlockClock, stop: asyncio.Event) -> None:
@@ -142,7 +144,7 @@ async def live_until_failure(site: Site, run: RunFold, message: Message) -> None
 
 
 async def test_fold__fails_on_a_record__record_comes_again_after_the_restart(site: Site) -> None:
-    """Faust acknowledges a record on which its agent failed; our fold must not."""
+    """Faust acknowledges a record even if its agent fails on it. Our reducer must not."""
     proposal = build_proposal(site.open_task("a"))
     witness = Witness(site)
 

@@ -1,6 +1,6 @@
-"""The fold skips no record when it loses its place in the group, or when the broker loses the end of its log.
+"""Tests that the reducer skips no record when it leaves its consumer group or the broker loses its latest records.
 
-The gate asks the client to rejoin its group. With OUTAGES=all (nightly), a broker is also really replaced.
+By default, the tests make the client rejoin its group. With OUTAGES=all (nightly), they also replace a real broker.
 """
 
 import asyncio
@@ -42,7 +42,7 @@ LAST = b"last"
 
 
 class Scene:
-    """A fold that gets the votes of one task, on a partition without a committed offset. Its node can be down."""
+    """A reducer that consumes one task's votes from a partition with no committed offset. Its RPC node can fail."""
 
     fold: FaustFold
 
@@ -82,10 +82,11 @@ class Scene:
 
 
 async def rebalance_during_a_fetch(scene: Scene, cause: Callable[[], Awaitable[None]]) -> None:
-    """Cause a rebalance, and return after the recovery.
+    """Trigger a rebalance while a fetch is pending, and wait for the recovery.
 
-    A fetch waits for one second. By chance, in one rebalance out of four, it is still waiting when the client reads the
-    reassigned partitions. Here it always is: it waits longer, and the recovery waits for it.
+    A fetch normally waits for one second, so in about one rebalance out of four it is still pending when the client
+    reads the reassigned partitions. This function forces that case: the fetch waits longer, and the recovery waits for
+    it.
     """
     app: Any = scene.fold.app
     fetch, is_waiting, has_returned = app.consumer._thread.getmany, asyncio.Event(), asyncio.Event()
@@ -137,7 +138,7 @@ async def test_fold__broker_and_node_are_replaced__skips_no_vote(tmp_path: Path)
     broker = KafkaBroker(tmp_path / "kafka")
 
     async def replace_broker() -> None:
-        """Like a new pod that runs before its Service reaches it: the members' sessions expire meanwhile."""
+        """Simulate a new broker pod that runs before its Service routes to it, so that members' sessions expire."""
         await broker.stop()
         hidden = KafkaBroker(tmp_path / "kafka", controller_port=broker._controller_port)
         await hidden.start()

@@ -1,4 +1,4 @@
-"""What the aggregator asks of its topics before it starts."""
+"""Tests of the topic checks that the aggregator runs at startup."""
 
 import os
 
@@ -16,7 +16,7 @@ pytest_plugins = ["tests.kit.bus.kafka_fixture"]
 
 
 async def test_prepare_topics__dead_letters_have_no_topic__is_refused_until_they_have(kafka_bootstrap: str) -> None:
-    """Else the first wrong record of a stranger would hold up all that follow."""
+    """Without a dead-letter topic, the first invalid record would block all later records."""
     access, operator = BusAccess(kafka_bootstrap), OperatorId(os.urandom(20))
     await create_topics(access, profile=Profile.TEST)
     with pytest.raises(Invalid, match=r"create them first .*dlq"):

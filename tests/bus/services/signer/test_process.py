@@ -1,4 +1,4 @@
-"""The signer as a process on Apache Kafka: killed with its disk lost, it still does not contradict itself."""
+"""Tests that the signer process, on real Kafka, signs no conflicting vote after a crash that loses its disk."""
 
 import asyncio
 import os
@@ -30,7 +30,7 @@ PASSWORD = "development"
 
 @pytest.fixture
 async def settings(kafka_bootstrap: str, tmp_path: Path) -> Mapping[str, str]:
-    """What the signer of KEYS needs, without its vote log."""
+    """The settings of the signer for KEYS, except the path of its slashing-protection database."""
     await create_topics(
         BusAccess(kafka_bootstrap), profile=Profile.TEST, groups=[group_name("validator", KEYS.operator_id)]
     )
@@ -40,7 +40,7 @@ async def settings(kafka_bootstrap: str, tmp_path: Path) -> Mapping[str, str]:
     (tmp_path / "deployment.json").write_text(dump_record(record))
     return {
         "KAFKA_BOOTSTRAP_SERVERS": kafka_bootstrap,
-        "KAFKA_INSTANCE_ID": "signer-0",  # started again, it has the lease at once
+        "KAFKA_INSTANCE_ID": "signer-0",  # so that it regains the lease immediately after a restart
         "SIGNER_LISTEN": f"unix:{tmp_path}/signer",
         "DEPLOYMENT_FILE": f"{tmp_path}/deployment.json",
         "OPERATOR_KEY_FILE": f"{tmp_path}/signing.json",
@@ -53,7 +53,7 @@ async def settings(kafka_bootstrap: str, tmp_path: Path) -> Mapping[str, str]:
 
 @asynccontextmanager
 async def running_signer(settings: Mapping[str, str], vote_log: Path) -> AsyncIterator[RemoteSigner]:
-    """Yield a client once the signer votes; kill -9 the signer at the end."""
+    """Start the signer, yield a client once it is ready to vote, and kill it with SIGKILL at the end."""
     process = await asyncio.create_subprocess_exec(
         sys.executable,
         *("-m", "services.signer"),

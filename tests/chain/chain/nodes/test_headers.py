@@ -1,4 +1,4 @@
-"""Seed headers of a real node: what the contract accepts as proof, and what it refuses."""
+"""Tests of which seed block headers from a real node the contract accepts as proof."""
 
 import pytest
 
@@ -16,7 +16,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 
 def open_center(market: TestMarket) -> SendingContract:
-    """Open AttestationCenter, which reads headers, for simulated calls."""
+    """Return the AttestationCenter contract, which verifies headers, for simulated calls."""
     return SendingContract(market.owner, market.deployment.get_contract(ATTESTATION_CENTER))
 
 

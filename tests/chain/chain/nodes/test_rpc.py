@@ -1,4 +1,4 @@
-"""JSON-RPC against nodes that fail in every way: local HTTP servers, no chain."""
+"""Tests of the JSON-RPC client against local HTTP servers that fail in various ways. No chain is involved."""
 
 import asyncio
 import contextlib
@@ -23,7 +23,7 @@ from zarathustra.chain.nodes.rpc import MAX_ANSWER_BYTES, MAX_BATCH, Call, CallR
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.reasons import Reason
 
-SOON_S = 1.0  # when a node that hangs is given up; healthy ones answer in time, also on a busy machine
+SOON_S = 1.0  # timeout for hanging nodes; long enough for healthy ones on a busy machine
 
 BROKEN: dict[str, Respond] = {
     "internal-error": respond_with_status(500, "oops"),
@@ -47,7 +47,7 @@ async def test_call__first_node_broken__second_answers(kind: str) -> None:
         HttpRpc([broken.url, healthy.url], timeout_s=SOON_S) as rpc,
     ):
         assert await rpc.call("eth_gasPrice") == "0x5"
-        assert len(broken.bodies) <= 1  # none if the comparison of heads failed before
+        assert len(broken.bodies) <= 1  # zero if the head check had already failed
 
 
 @pytest.mark.parametrize(
@@ -56,7 +56,7 @@ async def test_call__first_node_broken__second_answers(kind: str) -> None:
     ids=["hangs", "rate-limited", "html"],
 )
 async def test_call__only_node_fails__reason_says_how(respond: Respond, reason: Reason) -> None:
-    """A transaction whose answer is lost may be on its way; one that is refused is not."""
+    """The reason matters: a transaction whose response was lost may be pending, but a rejected one is not."""
     async with serve(respond) as node, HttpRpc([node.url], timeout_s=SOON_S) as rpc:
         with pytest.raises(Retry) as caught:
             await rpc.call("eth_sendRawTransaction", "0x00")
@@ -114,7 +114,7 @@ async def test_call__revert__is_raised_and_no_other_node_is_asked(error: Any, da
 
 
 class HungUp(web.StreamResponse):
-    """No answer: the server closes the connection."""
+    """A response that closes the connection without sending anything."""
 
     async def prepare(self, request: web.BaseRequest) -> None:
         assert request.transport is not None
@@ -163,7 +163,7 @@ async def test_call__endless_answer__is_given_up() -> None:
 
 
 def answer_batch(body: Any) -> Any:
-    """Answer each call with its method, the last call first."""
+    """Respond to each call of a batch with its method name, in reverse order."""
     return [{"jsonrpc": "2.0", "id": item["id"], "result": item["method"]} for item in reversed(body)]
 
 
@@ -186,7 +186,7 @@ async def test_call_many__provider_counts_each_call__comes_in_parts() -> None:
     def respond(body: Any) -> Any:
         nonlocal left
         if len(body) > left:
-            left = limit  # we wait, and its next second begins
+            left = limit  # the rate limit resets while the client waits
             return web.Response(status=429, headers={"Retry-After": "0"})
         left -= len(body)
         return answer_batch(body)
@@ -229,7 +229,7 @@ async def test_call_many__one_reverts__reverts() -> None:
             await rpc.call_many([Call("a", ()), Call("b", ())])
 
 
-# ---- what is reported
+# ---- observability
 
 
 async def test_call__observed__method_host_time_and_success() -> None:

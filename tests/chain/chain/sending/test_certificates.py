@@ -1,4 +1,4 @@
-"""Certificates that are due together, on the contracts."""
+"""Tests of posting several certificates at the same time, on the real contracts."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""The sender on anvil: nonces, bumps, restarts, reorganisations, reverts."""
+"""Tests of the transaction sender on anvil: nonces, fee bumps, restarts, reorgs and reverts."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -23,7 +23,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 RECEIVER = Address(b"\x4e" * 20)
 COIN = Transaction(RECEIVER, b"", Wei(1))
 
-# Works once: PUSH0 SLOAD, PUSH1 10, JUMPI, PUSH1 1, PUSH0 SSTORE, STOP, JUMPDEST, PUSH0 PUSH0 REVERT
+# Succeeds once, then reverts: PUSH0 SLOAD, PUSH1 10, JUMPI, PUSH1 1, PUSH0 SSTORE, STOP, JUMPDEST, PUSH0 PUSH0 REVERT
 ONCE_CODE = bytes.fromhex("5f54600a5760015f55005b5f5ffd")
 
 
@@ -39,7 +39,7 @@ async def sender(rpc: HttpRpc, intents: list[Intent]) -> Sender:
 
 @pytest_asyncio.fixture
 async def manual(rpc: HttpRpc) -> AsyncIterator[HttpRpc]:
-    """A node of the chain that mines only when told."""
+    """An RPC client for the chain, with automine turned off."""
     await rpc.call("evm_setAutomine", False)
     yield rpc
 
@@ -49,7 +49,7 @@ async def fetch_balance(rpc: Rpc, account: Address = RECEIVER) -> int:
 
 
 async def fetch_pending(rpc: Rpc) -> list[Any]:
-    """Return the waiting transactions of all keys."""
+    """Return all transactions in the node's pool."""
     content = await rpc.call("txpool_content")
     return [item for pool in content.values() for nonces in pool.values() for item in nonces.values()]
 
@@ -64,7 +64,7 @@ async def test_send__automine__mined_once_with_its_intent_recorded_before(
 
 
 async def test_send__receipt_served_late__never_sent_again(rpc: HttpRpc, intents: list[Intent]) -> None:
-    """A node counts the nonce before it knows the receipt: the sender must wait."""
+    """A node can increment the nonce before it serves the receipt, so the sender must wait instead of resending."""
     slow = SlowReceipts(rpc, hidden_for=20)
     await make_sender(slow, DEV_KEYS[0], intents).send(COIN)
     assert slow.hidden_for == 0
@@ -75,7 +75,7 @@ async def test_send__receipt_served_late__never_sent_again(rpc: HttpRpc, intents
 async def test_send__stuck__bumped_by_an_eighth_until_mined(manual: HttpRpc, intents: list[Intent]) -> None:
     node = SlowReceipts(manual, hidden_for=1)
     task = asyncio.create_task(make_sender(node, DEV_KEYS[0], intents, stuck_blocks=2).send(COIN))
-    # Once it asks for a receipt it has noted the block of its broadcast; blocks mined sooner would not count.
+    # By its first receipt request, the sender has noted the broadcast block. Earlier blocks would not count.
     await until(lambda: node.hidden_for == 0)
     await manual.call("anvil_setNextBlockBaseFeePerGas", hex(100 * 10**9))
     await mine(manual, 2)
@@ -121,7 +121,7 @@ async def test_send__simulation_reverts__nothing_sent(sender: Sender, rpc: HttpR
 
 
 async def test_send__mined_but_reverted__says_so_and_the_nonce_is_used(rpc: HttpRpc, intents: list[Intent]) -> None:
-    """Both pass their simulation; the one that is mined second reverts."""
+    """Both transactions pass simulation, but the second one to be mined reverts."""
     senders = [make_sender(rpc, DEV_KEYS[number], intents) for number in range(2)]
     created = await senders[0].send(Transaction(None, build_init_code(ONCE_CODE)))
     once = await fetch_created(rpc, created.receipt.transaction_hash)
@@ -146,7 +146,7 @@ def test_sender__shown__does_not_show_its_key(rpc: HttpRpc) -> None:
 
 
 class SlowReceipts(Rpc):
-    """A node that counts nonces at once but shows a receipt only when asked often enough."""
+    """An RPC wrapper that reports nonces immediately, but hides receipts for the first `hidden_for` requests."""
 
     def __init__(self, rpc: Rpc, *, hidden_for: int) -> None:
         self._rpc = rpc
@@ -164,7 +164,7 @@ class SlowReceipts(Rpc):
 
 
 def build_init_code(code: bytes) -> bytes:
-    """Creation code that stores `code`: PUSH1 length, DUP1, PUSH1 9, PUSH1 0, CODECOPY, PUSH1 0, RETURN."""
+    """Return init code that deploys `code`: PUSH1 length, DUP1, PUSH1 11, PUSH1 0, CODECOPY, PUSH1 0, RETURN."""
     return bytes([0x60, len(code), 0x80, 0x60, 0x0B, 0x60, 0x00, 0x39, 0x60, 0x00, 0xF3]) + code
 
 

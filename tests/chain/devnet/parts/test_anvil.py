@@ -1,4 +1,4 @@
-"""The test chain as a process."""
+"""Tests of starting and stopping the anvil process."""
 
 import asyncio
 import os
@@ -81,7 +81,7 @@ async def test_anvil__parent_killed__ends_too() -> None:
 
 
 def is_running(pid: int) -> bool:
-    """Return whether the process runs; a zombie does not."""
+    """Return whether the process is running and is not a zombie."""
     try:
         return os.readlink(f"/proc/{pid}/exe") != ""
     except OSError:

@@ -1,4 +1,4 @@
-"""The chains of a development network: one suite for all of them. That of geth is skipped where it is not installed."""
+"""One test suite for every chain that the devnet can run. The geth cases are skipped if geth is not installed."""
 
 import itertools
 from collections.abc import AsyncIterator
@@ -30,7 +30,7 @@ from zarathustra.sdk.network import NetworkFile
 from zarathustra.signing.ecdsa import compute_address
 from zarathustra.signing.keys import EcdsaSecretKey
 
-DEEP_BLOCKS = 260  # more than BLOCKHASH reaches: the contract asks the history contract of EIP-2935
+DEEP_BLOCKS = 260  # beyond the range of BLOCKHASH, so the contract uses EIP-2935's history contract
 ACCOUNT = Address(b"\xac" * 20)
 
 

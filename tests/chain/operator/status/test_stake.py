@@ -1,4 +1,4 @@
-"""The operator's stake and earnings in its service's metrics, read from a real chain."""
+"""Tests of the metrics for an operator's stake and earnings, read from a real chain."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -23,7 +23,7 @@ OPERATOR = OPERATOR_KEYS[0].operator_id
 
 @pytest.fixture
 async def metrics(market: TestMarket) -> AsyncIterator[Metrics]:
-    """The metrics of the first operator, which watches its stake."""
+    """The first operator's metrics, while `watch_stake` updates them."""
     clock = BlockClock(market.tasks.fetch_block_number, poll_seconds=1)
     chain = OperatorChain(market.rpc, market.tasks, clock, market.deployment, market.domain)
     runtime = Runtime("validator")

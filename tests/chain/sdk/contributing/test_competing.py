@@ -1,4 +1,4 @@
-"""Competitions through the SDK: whatever goes wrong, only the party at fault loses money, and nothing gets stuck."""
+"""Tests of competitions through the SDK. Only the party at fault may lose money, and no funds may get stuck."""
 
 import asyncio
 import shutil
@@ -109,7 +109,7 @@ async def test_competition__honest_entrants_and_a_false_claim__best_is_paid_and_
     await win(contest)
     assert (await contest.resume(1)).stage is Stage.OUTRANKED
     assert [await is_stored(contest, model) for model in (BEST, GOOD, BAD)] == [True, False, False]
-    assert await fetch_bonds(contest) == TERMS.bond - TERMS.fee  # the liar's, until it is swept
+    assert await fetch_bonds(contest) == TERMS.bond - TERMS.fee  # the false claim's bond, until it is swept
     assert not [*contest.folder.rglob("*.safetensors")]
 
 
@@ -366,7 +366,7 @@ async def test_publish__competition_that_cannot_run__is_refused_before_any_payme
 
 
 def open_mortal(contest: Contest, key, effects: Effects) -> Client:
-    """Open a client that is killed when its effects are used up."""
+    """Open a client that raises Killed once `effects` allows no more side effects."""
     return replace(contest, market=replace(contest.market, rpc=MortalRpc(contest.market.rpc, effects))).open_client(key)
 
 
@@ -390,11 +390,11 @@ async def test_publish__killed_at_any_effect__pays_once_and_opens(prepared):
             break
         assert len(await prepared.reader.market.fetch_project_ids()) == allowed + 1
         assert (await prepared.reader.holdout.fetch_competition(allowed + 1)).phase is Phase.REGISTRATION
-    assert allowed == 3  # before the payment, while it was pending, and while `open` was
+    assert allowed == 3  # before the payment, while it was pending, and while `open` was pending
 
 
 async def test_entrant__killed_at_every_effect__continues_and_stakes_one_bond(contest):
-    """Each step is killed after 0, 1, 2 … effects, and continues from what the last attempt left."""
+    """Each step is killed after 0, 1, 2, … side effects, and resumes from the state that the last attempt left."""
     rpc, tickets, kills = contest.market.rpc, contest.tickets(0), 0
 
     async def persist(work):

@@ -1,4 +1,4 @@
-"""A model leaves the contributor's machine only while it has a task, or while a reveal would get it one."""
+"""Tests that a model is only uploaded while it has an evaluation task, or while revealing it would open one."""
 
 import asyncio
 from dataclasses import dataclass, field, replace
@@ -55,7 +55,7 @@ VERDICTS = {
 
 @dataclass
 class Outside:
-    """An IPFS node and a pinning service that record what they are told."""
+    """A fake IPFS node and pinning service that records its calls."""
 
     told: list[str] = field(default_factory=list)
 
@@ -69,7 +69,7 @@ class Outside:
 
 @dataclass
 class Scene:
-    """A committed model behind a rival's, which is being evaluated, in a project with one reward."""
+    """A committed model queued behind a rival that is being evaluated, in a project that can pay one reward."""
 
     market: TestMarket
     ticket: Ticket
@@ -109,7 +109,7 @@ class Scene:
         return choose_action(await fetch_turn(self.open_client().reader, self.ticket, self.index))
 
     async def end(self, outcome: Outcome) -> None:
-        """Bring about an outcome, without an upload."""
+        """Drive the submission to the given outcome, without uploading the model."""
         await self.market.certify(IMPROVED if outcome is Outcome.CANCELLED else Verdict())
         if outcome is Outcome.CANCELLED:
             await self.advance()
@@ -131,7 +131,7 @@ async def test_show__any_outcome__model_stays_private(market: TestMarket) -> Non
     scene = await Scene.open(market)
     for outcome in list(Outcome)[1:]:
         start = await market.rpc.call("evm_snapshot")
-        fresh = replace(scene, market=open_market(HookedRpc(market.rpc), market.record))  # remembers no nonce or block
+        fresh = replace(scene, market=open_market(HookedRpc(market.rpc), market.record))  # no cached nonce or block
         await fresh.end(outcome)
         assert (await market.reader.fetch_submission(scene.ticket.project_id, scene.index)).outcome is outcome
         await fresh.show()
@@ -147,7 +147,7 @@ async def test_show__at_the_turn_or_with_a_task__uploads_and_pins(market: TestMa
     await market.certify(Verdict())
     await send(scene)
     assert (scene.outside.told, await scene.fetch_action()) == (["add", "pin"], Action.UPLOAD)
-    await send(scene)  # as if the reveal had gone ahead of the upload
+    await send(scene)  # as if the reveal had been sent before the upload
     assert scene.outside.told == ["add", "pin"] * 2
 
 
@@ -160,7 +160,7 @@ async def test_show__paused_or_too_few_operators__waits_and_stops_its_clock(mark
     assert await scene.fetch_action() is Action.WAIT
     await market.rpc.call("evm_revert", start)
 
-    await scene.advance(11)  # the clock runs
+    await scene.advance(11)  # starts the reveal window
     governance = open_account(market, ACCOUNTS[OWNER]).governance
     for keys in OPERATOR_KEYS[1:]:
         await governance.deregister_operator(keys.operator_id)

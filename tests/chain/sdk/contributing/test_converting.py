@@ -1,4 +1,4 @@
-"""Models of other libraries on their way into a published project."""
+"""Tests of importing models from other ML libraries for a published project."""
 
 from dataclasses import replace
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""A contributor without an IPFS node enters a model through the project's drop box."""
+"""Tests of submitting a model through the project's upload service, without an IPFS node."""
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
@@ -35,7 +35,7 @@ PARAMETERS = build_random_parameters(load_artefacts().architecture, seed=7)
 
 @dataclass
 class Place:
-    """A project with a drop box, a contributor, and the store that only the drop box can write to."""
+    """A project with an upload service, a contributor, and a store that only the upload service can write to."""
 
     client: Client
     project_id: ProjectId
@@ -77,14 +77,14 @@ async def test_submit__no_own_node__parameters_arrive_after_the_commit(place: Pl
     ticket = await draw_ticket(client, place.project_id, cid)
     path = tickets.create(ticket, PARAMETERS)
     index = await commit(client, ticket)
-    assert not await place.has(cid)  # whoever runs the drop box could have committed first
+    assert not await place.has(cid)  # otherwise the upload service's operator could commit it first
 
     place.behind_box.is_reachable = False
     with pytest.raises(Retry) as caught:
         await reveal(client, ticket, index, tickets.find_parameters(ticket))
     assert caught.value.reason is Reason.DROP_BOX_FAILED
     stored = await client.reader.market.fetch_stored_submission(place.project_id, index)
-    assert stored.status is SubmissionStatus.COMMITTED  # else operators would not find the parameters
+    assert stored.status is SubmissionStatus.COMMITTED  # operators would not find the weights if it were revealed
 
     place.behind_box.is_reachable = True
     await reveal(client, ticket, index, tickets.find_parameters(ticket))

@@ -1,4 +1,4 @@
-"""`enter` when others submit too: commits in one block, a refused commit, and a champion that changes meanwhile."""
+"""Tests of `enter` with rival submissions: commits in the same block, a rejected commit, and a new champion."""
 
 import asyncio
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""An author without a coin: another account pays the bond and sends the reveal, and the reward is the author's."""
+"""Tests of sponsored submissions: another account pays the bond and reveals, and the author gets the reward."""
 
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -36,14 +36,14 @@ from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-AUTHOR = EcdsaSecretKey.from_int(0xA17403)  # has no coin
+AUTHOR = EcdsaSecretKey.from_int(0xA17403)  # has no ETH
 WALLET = Address(b"\x1a" * 20)
-ACCEPTS_ALL = "0x631626ba7e60e01b5f5260205ff3"  # answers every call with ERC-1271's magic value
+ACCEPTS_ALL = "0x631626ba7e60e01b5f5260205ff3"  # returns ERC-1271's magic value for every call
 
 
 @dataclass(frozen=True)
 class Scene:
-    """An open project, its author without coins, and the account that pays."""
+    """An open project, a model's author who has no ETH, and the account that pays."""
 
     market: TestMarket
     author: Client
@@ -66,11 +66,11 @@ async def test_pay_entry__author_without_coins__reward_is_the_authors_and_the_bo
 ) -> None:
     path = tmp_path / "entry.json"
     ticket = await scene.prepare()
-    assert await scene.prepare() == ticket  # the same parameters have one ticket
+    assert await scene.prepare() == ticket  # the same weights reuse their ticket
     path.write_text(encode_entry(sign_entry(AUTHOR, ticket, scene.payer.address)))
     assert ticket.salt.hex() not in path.read_text()
     index = await pay_entry(scene.payer, load_entry(path))
-    assert await pay_entry(scene.payer, load_entry(path)) == index  # again: nothing is paid
+    assert await pay_entry(scene.payer, load_entry(path)) == index  # repeating it pays nothing
 
     path.write_text(encode_reveal(sign_reveal(AUTHOR, ticket, index)))
     await send_reveal(scene.payer, load_reveal(path))

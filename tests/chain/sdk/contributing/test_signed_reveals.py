@@ -1,4 +1,4 @@
-"""A reveal that its contributor signed: anyone sends it, and nobody can change it."""
+"""Tests of signed reveals, which anyone can send but nobody can modify."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -32,7 +32,7 @@ async def test_send_reveal__by_another_account__opens_the_task(market: TestMarke
     assert caught.value.reason is Reason.BAD_TICKET
 
     path.write_text(encode_reveal(sign_reveal(key, ticket, index)))
-    for _ in range(2):  # again: nothing is sent
+    for _ in range(2):  # the second call sends nothing
         await send_reveal(sender, load_reveal(path))
     found = await market.reader.fetch_submission(project_id, index)
     assert (found.status, found.parameters_cid) == (SubmissionStatus.EVALUATING, cid)

@@ -1,4 +1,4 @@
-"""A submission that was interrupted is finished with its ticket. `sdk/test_interruptions.py` interrupts it anywhere."""
+"""Tests of finishing an interrupted submission from its ticket. `sdk/test_interruptions.py` tries every step."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from dataclasses import dataclass, replace
@@ -28,19 +28,19 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 CID = Cid("bafkreibupl3ocy5dbtayhfcufrkk6ndrmacm4aoms3edylyw2eaqgcsgmu")
 FIRST = SubmissionIndex(1)
-UNHURRIED_BLOCKS = 10  # before keepers may let the time to reveal run
+UNHURRIED_BLOCKS = 10  # the wait before keepers may start the reveal window
 
 
 @dataclass
 class Place:
-    """A project that takes submissions, and a contributor's folder of tickets."""
+    """An open project and a contributor's ticket folder."""
 
     market: TestMarket
     project_id: ProjectId
     folder: TicketFolder
 
     def open_client(self, **hooks: Hook) -> Client:
-        """Open the contributor's account, with these hooks of `HookedRpc`."""
+        """Open the contributor's client with these `HookedRpc` hooks."""
         return open_account(self.market, ACCOUNTS[CONTRIBUTOR], rpc=HookedRpc(self.market.rpc, **hooks))
 
     async def submit(self, client: Client) -> None:
@@ -51,7 +51,7 @@ class Place:
         return self.folder.list_open(self.market.deployment, client.address).tickets
 
     async def fetch_paid(self) -> Wei:
-        """Return what is in the market, in wei."""
+        """Return the market contract's balance in wei."""
         return await self.market.reader.fetch_balance(self.market.deployment.model_submission)
 
 
@@ -125,8 +125,8 @@ async def test_reveal__no_copy_in_the_last_blocks__saves_the_bond(place: Place) 
     client = place.open_client()
     ticket = await draw_ticket(client, place.project_id, CID)
     index = await commit(client, ticket)
-    await mine(place.market.rpc, UNHURRIED_BLOCKS + 1)  # the estimate is for the block before
-    await place.market.owner_market.advance(place.project_id, 1)  # as keepers do: from now on its time runs
+    await mine(place.market.rpc, UNHURRIED_BLOCKS + 1)  # gas is estimated against the previous block
+    await place.market.owner_market.advance(place.project_id, 1)  # start the reveal window, as a keeper would
     last = await client.reader.market.fetch_reveal_end(place.project_id, index)
     assert last is not None
     await mine(place.market.rpc, last - LAST_BLOCKS - await client.reader.tasks.fetch_block_number())
@@ -146,7 +146,7 @@ async def test_reveal__market_refuses__raises(place: Place) -> None:
 
 
 def act_before(function: str, act: Callable[[], Awaitable[None]]) -> Hook:
-    """Run `act` just before a function of the market is first simulated."""
+    """Return a hook that runs `act` just before the first simulation of a market function."""
     selector = "0x" + load_abi("ModelSubmission").functions[function].selector.hex()
     left = [act]
 

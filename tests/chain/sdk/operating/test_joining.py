@@ -1,4 +1,4 @@
-"""What a new operator has to pay, and what keeps it from paying, where the stake is a token."""
+"""Tests of a new operator's costs, and of the checks before it pays, when the stake is an ERC-20 token."""
 
 from pathlib import Path
 

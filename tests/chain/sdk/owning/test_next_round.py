@@ -1,4 +1,4 @@
-"""From a table to a won open-architecture competition, and on to the next round."""
+"""Tests creating an open-architecture competition from a table, winning it, and starting the next round."""
 
 import asyncio
 import runpy
@@ -30,7 +30,8 @@ async def test_next_round__won_competition__starts_from_the_winner(market: TestM
     old = load(first.artefacts.data)
     async with prepare_contest(market, tmp_path) as prepared:
         contest = await replace(prepared, artefacts=first.artefacts, test_set=first.test_set).publish()
-        await change_metadata(contest.owner, contest.project_id, METADATA)  # which has no link to the preprocessing
+        # This metadata has no link to the preprocessing.
+        await change_metadata(contest.owner, contest.project_id, METADATA)
         await pull_project(contest.reader, contest.project_id, tmp_path / "pulled")
         assert (tmp_path / "pulled" / PREPROCESSING).read_bytes() == first.artefacts.preprocessing
         assert "any architecture, up to 64 MiB" in (tmp_path / "pulled" / "brief.md").read_text()

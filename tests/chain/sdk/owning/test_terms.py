@@ -1,4 +1,4 @@
-"""Terms are refused here exactly when the contract refuses them."""
+"""Tests that the SDK rejects a project's terms exactly when the contract does."""
 
 from dataclasses import replace
 from typing import Any
@@ -19,7 +19,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 FEE = Wei(10**15)
 CID = Cid("bafk")
 GOOD = Terms(pool=Wei(10), budget=Wei(2 * FEE), max_reward=Wei(10), bond=Wei(2 * FEE), fee=FEE)
-# Each at its limit, and just beyond it.
+# Each term at its limit, and just beyond it.
 EDGES: list[dict[str, Any]] = [
     {"fee": Wei(10**14), "bond": FEE}, {"fee": Wei(10**14 - 1)}, {"bond": Wei(2 * FEE - 1)},
     {"budget": Wei(2 * FEE - 1)}, {"max_reward": Wei(0)}, {"max_reward": Wei(11)}, {"reward_rule": 1},

@@ -1,4 +1,4 @@
-"""Anyone disputes a verdict that promoted a model, as long as its reward is withheld."""
+"""Tests that anyone can dispute a verdict that promoted a model, as long as its reward is withheld."""
 
 from dataclasses import replace
 
@@ -19,7 +19,7 @@ from zarathustra.signing.keys import EcdsaSecretKey
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-DISPUTER = EcdsaSecretKey.from_int(0xD15)  # has no part in any operator: those get no reward
+DISPUTER = EcdsaSecretKey.from_int(0xD15)  # unrelated to any operator, because operators get no reward
 DISPUTE_BLOCKS = 30
 
 

@@ -1,4 +1,4 @@
-"""Verdicts on a hidden test set verify, from the chain and from a receipt."""
+"""Tests of verifying verdicts on a hidden test set, from the chain and from a receipt."""
 
 import json
 from collections.abc import AsyncIterator
@@ -37,7 +37,7 @@ async def prepared(market: TestMarket, tmp_path: Path) -> AsyncIterator[Contest]
 
 
 async def settle_claim(contest: Contest, *, overclaim: int) -> SubmissionIndex:
-    """Claim the true lower bound plus `overclaim`, enter and reveal. Post what an operator's assessment finds."""
+    """Claim the true lower bound plus `overclaim`, enter and reveal the model, and post an honest evaluation."""
     market, client = contest.market, contest.entrant(0)
     ticket = await contest.register(0, BEST)
     await contest.release()

@@ -1,4 +1,4 @@
-"""The poster on the contracts, with its own node's answers."""
+"""Tests of the aggregator's certificate poster, on the real contracts and a real RPC node."""
 
 import asyncio
 
@@ -39,7 +39,7 @@ async def test_on_certificate__several_are_due_at_one_block__one_transaction_set
 async def post(
     market: TestMarket, reader: ChainTaskReader, certificates: list[CertificateIssued]
 ) -> list[CertificatePosted]:
-    """Let the first operator's poster have all certificates at once, and return its reports."""
+    """Give all certificates to the first operator's poster at once, and return its `CertificatePosted` messages."""
     signer = EcdsaSigner(OPERATOR_KEYS[0].ecdsa, market.domain)
     clock = BlockClock(reader.fetch_block_number, poll_seconds=0.01)
     ports = PosterPorts(reader, market.task_sender(), clock, signer, market.domain, lambda: 0)

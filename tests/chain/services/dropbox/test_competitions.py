@@ -1,4 +1,4 @@
-"""The upload service in a competition on the real contracts, in front of the embedded store."""
+"""Tests of the upload service during a competition, with the real contracts and the embedded store."""
 
 import asyncio
 import json
@@ -38,7 +38,7 @@ PROOF = f"?cid={compute_cid(MODEL)}&salt=0x{SALT.hex()}"
 
 @dataclass
 class Site:
-    """A competition, and the service with its store."""
+    """A competition, its upload service and the service's store."""
 
     competition: BareCompetition
     url: str
@@ -59,7 +59,7 @@ class Site:
 
     @asynccontextmanager
     async def stall(self, client: int) -> AsyncIterator[None]:
-        """Start an upload whose body never comes."""
+        """Start an upload that never sends its body."""
         host, port = self.url.removeprefix("http://").split(":")
         _, writer = await asyncio.open_connection(host, int(port))
         head = f"Host: box\r\nX-Real-IP: 192.0.2.{client}\r\nContent-Length: {len(MODEL)}"

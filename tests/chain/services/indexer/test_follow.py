@@ -1,4 +1,4 @@
-"""The indexer's follower on anvil: reorganisations, reverted snapshots, restarts, limits and failures of providers."""
+"""Tests of the indexer's chain follower on anvil: reorgs, reverted snapshots, restarts, provider limits and errors."""
 
 import random
 from collections.abc import Sequence
@@ -27,7 +27,7 @@ GAS = hex(200_000)
 
 
 class FaultyRpc(Rpc):
-    """A provider that refuses ranges over `max_range` and fails some calls."""
+    """An RPC wrapper that rejects log ranges above `max_range` and fails calls at random."""
 
     def __init__(self, rpc: Rpc, *, max_range: int, failure_rate: float, seed: int) -> None:
         self._rpc = rpc
@@ -51,7 +51,7 @@ def _count_blocks(query: dict[str, Any]) -> int:
 
 
 class Scene:
-    """A chain with one project. Its events are top-ups by 0, which any account may send."""
+    """A chain with one project. Tests emit events through top-ups of zero, which any account may send."""
 
     def __init__(self, market: TestMarket, rpc: HttpRpc, accounts: list[str]) -> None:
         self.market = market
@@ -78,7 +78,7 @@ class Scene:
     async def top_up(self, account: int = 5) -> None:
         before = await self.fetch_head()
         await self.rpc.call("eth_sendTransaction", self.build_top_up(account))
-        while await self.fetch_head() == before:  # with automine, the node answers before the block is there
+        while await self.fetch_head() == before:  # with automine, the node responds before the block exists
             pass
 
     async def fetch_head(self) -> int:
@@ -107,7 +107,7 @@ class Scene:
 async def scene(rpc: HttpRpc) -> Scene:
     market = await deploy_market(rpc)
     await market.owner_market.create_project(make_params())
-    await mine(rpc, 2 * REORGANISABLE_BLOCKS)  # no reorganisation reaches the deployment
+    await mine(rpc, 2 * REORGANISABLE_BLOCKS)  # so that no reorg reaches the deployment
     return Scene(market, rpc, await rpc.call("eth_accounts"))
 
 
@@ -138,7 +138,7 @@ async def test_follower__snapshot_reverted_to_a_shorter_chain__waits_then_retrac
     await scene.catch_up()
     await scene.rpc.call("evm_revert", snapshot)
     await scene.catch_up()
-    assert scene.count_retracted() == 0  # a shorter chain of the same blocks looks like a node that lags
+    assert scene.count_retracted() == 0  # a shorter chain of the same blocks looks like a lagging node
     await mine(scene.rpc, 2)
     await scene.catch_up()
     assert scene.count_retracted() == 1
@@ -191,12 +191,12 @@ async def test_follower__random_chain_and_provider__readers_end_with_the_canonic
     scene.restart(scene.rpc)
     await scene.catch_up()
     assert scene.sink.list_live() == await scene.fetch_truth()
-    assert scene.count_retracted() > 0  # otherwise the random steps tested no reorganisation
+    assert scene.count_retracted() > 0  # otherwise the random steps tested no reorg
 
 
 async def take_random_step(scene: Scene, generator: random.Random, highest_final: int) -> None:
     draw = generator.random()
-    room = await scene.fetch_head() - highest_final  # a deeper one would fork below finalized
+    room = await scene.fetch_head() - highest_final  # a deeper reorg would replace finalized blocks
     if draw < 0.5:
         await scene.top_up(5 + generator.randrange(3))
     elif draw < 0.65:
@@ -214,7 +214,7 @@ async def take_random_step(scene: Scene, generator: random.Random, highest_final
 
 
 async def try_turn(scene: Scene, generator: random.Random, provider: Rpc) -> None:
-    """Catch up once, sometimes with a crash; after a failure of the provider the next call tries again."""
+    """Catch up once, sometimes with a simulated crash. Provider failures are left for the next call to retry."""
     scene.sink.effects_left = generator.randrange(10) if generator.random() < 0.3 else None
     try:
         await scene.follower.catch_up()

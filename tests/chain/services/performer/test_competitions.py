@@ -1,4 +1,4 @@
-"""The keeper on the real Holdout: it ends every claim and pays every bond, and sends nothing that does nothing."""
+"""Tests that the keeper ends every claim and pays out every bond of the Holdout, without useless transactions."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable
@@ -32,7 +32,7 @@ TRUE_GAIN = IMPROVED.gain_lower_bound
 
 @dataclass
 class Watch:
-    """A watcher that the test steps through the blocks, as the keeper does."""
+    """A `CompetitionWatcher` that the test advances block by block, as the keeper would."""
 
     market: TestMarket
     watcher: CompetitionWatcher
@@ -47,7 +47,7 @@ class Watch:
         return await self.watcher.find_due(await self.watcher.poll(head))
 
     async def step(self) -> list[str]:
-        """Make the calls that are due, and return their functions."""
+        """Send the calls that are due, and return their function names."""
         calls = await self.find_due()
         for call in calls:
             assert await self.watcher.sender.send(call) is not None
@@ -85,7 +85,7 @@ async def mine_until(market: TestMarket, condition: Callable[[], Awaitable[bool]
 
 
 async def claim_all(market: TestMarket, *gains: int) -> BareCompetition:
-    """Open a competition in which claim n is the contributor's `bafkn`."""
+    """Open a competition with one claim per gain. Claim n is for the contributor's model `bafk<n>`."""
     competition = await open_competition(market, replace(make_params(), dispute_blocks=5, reveal_blocks=30))
     for number in range(1, len(gains) + 1):
         await competition.register(market.contributor, f"bafk{number}")
@@ -96,7 +96,7 @@ async def claim_all(market: TestMarket, *gains: int) -> BareCompetition:
 
 
 async def read_facts(market: TestMarket) -> list[events.Fact]:
-    """Return all facts as the indexer reads them."""
+    """Return all contract events, decoded as the indexer does."""
     head = await market.tasks.fetch_block_number()
     spans = ChainScanner(market.rpc, market.deployment).scan_final(BlockNumber(0), head)
     records = [timed.record async for span in spans for timed in span.records]

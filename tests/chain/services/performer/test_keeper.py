@@ -1,4 +1,4 @@
-"""The keeper's view of the contracts: numbers that both have."""
+"""Tests that the constants that the keeper shares with the contracts have the same values."""
 
 from services.performer.keeper import ESCROW_GRACE_BLOCKS
 from tests.kit.chain import fake

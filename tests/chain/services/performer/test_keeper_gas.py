@@ -1,4 +1,4 @@
-"""What a keeper pays when a project's gate or token passes the simulation and then wastes the gas."""
+"""Tests of a keeper's costs when a project's gate or token passes simulation, but burns all gas on chain."""
 
 import pytest
 
@@ -16,7 +16,8 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 HOSTILE = Address(b"\x6a" * 20)
 BURNING = "0xfe"
-TWO_FACED = "0x3a600c5760015f5260205ff35bfe"  # returns 1 if the gas price is 0, as in a simulation; otherwise burns
+# Returns 1 if the gas price is 0, as in a simulation, or else burns all gas.
+TWO_FACED = "0x3a600c5760015f5260205ff35bfe"
 
 
 async def commit_behind_gate(market: TestMarket, code: str) -> ProjectId:

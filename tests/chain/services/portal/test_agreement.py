@@ -1,4 +1,4 @@
-"""The projection against the contracts' own storage."""
+"""Tests that the portal's projection agrees with the contracts' storage."""
 
 from collections.abc import AsyncIterator
 from contextlib import suppress
@@ -27,7 +27,7 @@ pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
 @dataclass
 class Place:
-    """A market with a history, a portal that follows it, and a second look at the portal's database."""
+    """A market with some history, a portal that follows it, and a second connection to the portal's database."""
 
     rpc: HttpRpc
     market: TestMarket
@@ -36,12 +36,12 @@ class Place:
     agreement: Agreement
 
     async def agree(self) -> int:
-        """Mine a block, and return the block at which portal and chain agree then."""
+        """Mine a block, wait until the portal agrees with the chain at that block, and return its number."""
         await mine(self.rpc)
         head = int(await self.rpc.call("eth_blockNumber"), 16)
 
         async def agrees() -> bool:
-            with suppress(Retry):  # the portal's newest block was just replaced
+            with suppress(Retry):  # the portal's latest block was just reorged
                 await self.agreement.compare(self.rpc)
             return (self.agreement.block or 0) >= head
 

@@ -1,4 +1,4 @@
-"""Somebody who has nothing but a project's brief gets from it to the reward. Contracts, portal and stores are real."""
+"""Tests that a newcomer can earn a reward using only a project's brief, with real contracts, portal and stores."""
 
 import asyncio
 import os
@@ -25,18 +25,18 @@ from zarathustra.sdk.owning.owner import publish_project
 
 pytest_plugins = ["tests.kit.chain.anvil_fixture"]
 
-INSTALL, NETWORK, ACCOUNT, TRAIN, TRY, ENTER, WITHDRAW = range(7)  # the brief's blocks of commands
+INSTALL, NETWORK, ACCOUNT, TRAIN, TRY, ENTER, WITHDRAW = range(7)  # the brief's command blocks, in order
 ETHER = 10**18
 
 
 @dataclass(frozen=True)
 class Newcomer:
-    """A shell in an empty folder, with the package installed and nothing set."""
+    """A shell in an empty folder, with the package installed but not configured."""
 
     folder: Path
 
     async def run(self, commands: str) -> str:
-        """Run commands as they stand on the page. Return what they print."""
+        """Run commands exactly as the page shows them, and return their output."""
         (self.folder / "bin").mkdir(exist_ok=True)
         command = self.folder / "bin" / "zarathustra"
         command.write_text(f'#!/bin/sh\nexec {sys.executable} -m zarathustra.cli "$@"\n')

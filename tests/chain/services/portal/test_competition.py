@@ -1,4 +1,4 @@
-"""Competitions as the portal shows them, compared with the Holdout contract after every step."""
+"""Tests that the portal's view of a competition matches the Holdout contract after every step."""
 
 import re
 from collections.abc import AsyncIterator
@@ -51,7 +51,7 @@ class Portal:
         return body.decode()
 
     async def read_bonds(self, author: Sender) -> tuple[int, int]:
-        """Return what an account has locked and lost."""
+        """Return the totals of an account's locked and lost bonds."""
         summary = await self.get(f"/v1/accounts/0x{author.address.hex()}", AccountSummary)
         return sum(int(one.locked) for one in summary.balances), sum(int(one.lost) for one in summary.balances)
 

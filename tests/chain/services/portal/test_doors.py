@@ -1,4 +1,4 @@
-"""A contributor who looks by command line, API and page, and gets a message, is told the same by all of them."""
+"""Tests that the CLI, the API, the web page and notifications all report a submission in the same way."""
 
 import asyncio
 import json
@@ -34,7 +34,7 @@ def ask_command_line(network: NetworkFile, folder: Path, *arguments: str) -> Any
 
 
 def read_time(text: str | None) -> float | None:
-    """Return the milliseconds since the epoch."""
+    """Parse an ISO timestamp into milliseconds since the epoch."""
     return None if text is None else 1_000 * datetime.fromisoformat(text).timestamp()
 
 
@@ -65,7 +65,7 @@ async def test_submission__seen_through_every_door__has_the_same_stages_reasons_
         command = ("submission", "show", str(project_id), str(index))
         shown = await asyncio.to_thread(
             ask_command_line, network, tmp_path, *command
-        )  # it has an event loop of its own
+        )  # in a thread, because it runs its own event loop
 
     stages = [(step["stage"], step["text"], read_time(step["since"])) for step in answer["timeline"]]
     assert stages == [(Stage[step["stage"]].value, step["text"], step["since_ms"]) for step in shown["steps"]]

@@ -1,4 +1,4 @@
-"""An owner, a winner and an entrant who lost go through a competition in their browsers, from start to end."""
+"""Browser tests of a whole competition, as seen by its owner, its winner and a losing entrant."""
 
 from collections.abc import AsyncIterator
 from dataclasses import dataclass, replace
@@ -152,7 +152,7 @@ async def release(owner: Visitor, contest: Contest) -> None:
 
 
 async def claim(cast: Cast) -> None:
-    """Both claim with nothing but the files that their browsers saved; the winner runs the very command shown."""
+    """Let both entrants claim using only their downloaded files. The winner runs the command shown on the page."""
     await cast.winner.inspect("The test set is released")
     arguments = ("submission", "resume", "--tickets", str(cast.winner.folder / "downloads"), "--wait", "0")
     await run_command(cast.contest.folder, "winner", *arguments, status=STILL_RUNNING)

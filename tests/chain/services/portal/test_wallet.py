@@ -1,4 +1,4 @@
-"""A contributor enters a continuous project with a browser wallet. Contracts, upload service and portal are real."""
+"""Tests of entering a continuous project with a browser wallet. Contracts, upload service and portal are real."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -40,7 +40,7 @@ PROJECT = ProjectId(1)
 
 @dataclass
 class Scene:
-    """An open project, and a contributor who has its enter page open. `client` is the same account in the SDK."""
+    """An open project and a contributor on its Enter page. `client` is the same account in the SDK."""
 
     market: TestMarket
     client: Client
@@ -54,7 +54,7 @@ class Scene:
             await reveal(rival, ticket, index)
 
     async def queue(self) -> None:
-        """Pay the bond behind another submission, and leave."""
+        """Pay the bond for a submission that queues behind another, and go to the account page."""
         await self.user.submit(MODEL)
         await self.user.finish("Pay the bond", result="waiting for its turn, with 1 ahead")
         await self.user.open_todo("waiting for its turn")
@@ -68,7 +68,7 @@ class Scene:
 async def open_scene(
     market: TestMarket, anvil: Anvil, folder: Path, terms: Terms = TERMS, *, quotas: Quotas = FREE, width: int = 1440
 ) -> AsyncIterator[Scene]:
-    """The project names no upload service, so the page must use the network's."""
+    """Set up a project without its own upload service, so that the page must use the network's."""
     rpc, client, node = market.rpc, open_account(market, ACCOUNTS[CONTRIBUTOR]), OperatorStore(market.artefacts)
     async with (
         open_tab(viewport={"width": width, "height": 900}) as tab,
@@ -169,7 +169,7 @@ async def test_enter__project_in_a_token__takes_and_pays_only_that(
 ) -> None:
     token = await market.offer_token(market.owner, name=RESET_FIRST)
     held = Token(market.rpc, market.contributor, token.address)
-    await held.approve(market.deployment.model_submission, Wei(1))  # left from another project
+    await held.approve(market.deployment.model_submission, Wei(1))  # an allowance left over from another project
     terms = replace(TERMS, token=token.address, dispute_blocks=5)
     async with open_scene(market, anvil, tmp_path, terms, width=375) as scene:
         user = scene.user
@@ -248,4 +248,4 @@ async def test_enter__upload_quota_is_used_up__takes_no_bond(market: TestMarket,
         await scene.user.submit(MODEL)
         await scene.user.finish(result="refused the request")
         assert not scene.user.wallet.sent
-        await scene.user.tab.clear_console_messages()  # Chromium logs the refusal
+        await scene.user.tab.clear_console_messages()  # Chromium logs the rejected request

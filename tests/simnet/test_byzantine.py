@@ -1,4 +1,4 @@
-"""Tests of Byzantine operators that vote twice, contradict themselves, or send signatures only valid in aggregate."""
+"""Tests of Byzantine operators: duplicate votes, conflicting votes, and signatures only valid in aggregate."""
 
 from collections.abc import Iterator
 

@@ -96,7 +96,7 @@ async def test_gate__that_burns_its_gas__bonds_come_back_one_by_one(market: Test
 
 
 async def test_gate__that_closes_again__still_lets_in_whom_it_let_in(market: TestMarket) -> None:
-    """The market stores the gate's answer and starts the reveal window, so a client that waited would lose its bond."""
+    """The market keeps the gate's answer and starts the reveal window, so a waiting client would lose its bond."""
     gate = await deploy_gate(market.owner)
     project_id = await publish(market, replace(GATED, gate=gate.address))
     commitment = market.build_commitment(project_id, "bafkchallenger")

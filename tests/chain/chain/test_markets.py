@@ -1,4 +1,4 @@
-"""Tests of two market contracts that share operators. Old projects finish in the old one, new ones use the new one."""
+"""Tests of two market contracts that share operators. Existing projects stay in the old market."""
 
 from collections.abc import Sequence
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Tests the wheel outside the repository. It must include the services and devnet, in a single top-level package."""
+"""Tests that the wheel works outside the repository, with the services and devnet in one top-level package."""
 
 import os
 import subprocess

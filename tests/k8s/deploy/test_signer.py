@@ -1,4 +1,4 @@
-"""Tests of the chart with a remote signer, which lets all validator replicas vote without holding the voting key."""
+"""Tests of the chart with a remote signer, so that validator replicas vote without holding the voting key."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Runs random networks on any build of the float32 kernels: in this process, under an emulator, or under sanitizers.
+"""Runs random networks on a build of the float32 kernels: in this process, emulated, or with sanitizers.
 
 python -m tests.kit.scoring.float32 LIBRARY FAMILY START STOP       prints a digest for each seed
 """

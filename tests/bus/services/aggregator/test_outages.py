@@ -1,4 +1,4 @@
-"""Tests that the reducer skips no record when it leaves its consumer group or the broker loses its latest records.
+"""Tests that the reducer skips no record after it leaves its group or the broker loses its latest records.
 
 By default, the tests make the client rejoin its group. With OUTAGES=all (nightly), they also replace a real broker.
 """

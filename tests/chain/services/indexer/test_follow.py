@@ -1,4 +1,4 @@
-"""Tests of the indexer's chain follower on anvil: reorgs, reverted snapshots, restarts, provider limits and errors."""
+"""Tests of the indexer's chain follower on anvil: reorgs, reverted snapshots, restarts and provider faults."""
 
 import random
 from collections.abc import Sequence

@@ -3,11 +3,12 @@ pragma solidity ^0.8.30;
 
 import {IGate} from "../src/interfaces/IGate.sol";
 
-/// @title A project's gate for tests: closed until somebody names the data, which are then those of every submission.
+/// @title A project gate for tests. It is closed until somebody sets a data hash, which then applies to all
+///        submissions.
 contract DevelopmentGate is IGate {
     bytes32 private _data;
 
-    /// @notice Name the data, and so open the gate. Anyone may call.
+    /// @notice Set the data hash, which opens the gate. Anyone may call.
     function open(bytes32 data) external {
         _data = data;
     }

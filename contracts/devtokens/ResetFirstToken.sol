@@ -3,7 +3,7 @@ pragma solidity ^0.8.30;
 
 import {ERC20} from "@openzeppelin/contracts/token/ERC20/ERC20.sol";
 
-/// @title An ERC-20 for tests that changes an allowance only from zero or to zero, as some tokens in use do.
+/// @title An ERC-20 for tests whose allowances can change only from or to zero, like those of some real tokens.
 contract ResetFirstToken is ERC20 {
     error AllowanceNotZero();
 

@@ -1,17 +1,17 @@
 #!/usr/bin/env python3
 """Write each deployable contract's ABI and creation bytecode to `zarathustra/chain/abi/<Name>.json`.
 
-`deployed` says which part of the bytecode the chain keeps, and where the constructor writes each immutable into it: so
-a program knows the code that a deployment must have.
+The `deployed` field locates the runtime code within the creation bytecode, and each immutable within that code. Clients
+use it to compute the code that a deployment must have.
 
-The contracts of `devtokens` go to `devnet/abi/<Name>.json`: the product cannot deploy them.
+The contracts in `devtokens` go to `devnet/abi/<Name>.json`, so that the product cannot deploy them.
 
     python contracts/tools/export_abi.py            build and write
-    python contracts/tools/export_abi.py --check    build and compare; exit 1 when a file is stale
-    python contracts/tools/export_abi.py --sealed   compare hashes alone, without the minute that a build takes
+    python contracts/tools/export_abi.py --check    build and compare; exit 1 if a file is stale
+    python contracts/tools/export_abi.py --sealed   only compare hashes, which avoids the slow build
 
-The Python code deploys and decodes with these files alone, so it needs no compiler. This tool uses the standard
-library only. `abi.sha256` is the hash of these files and of all that they are made from.
+The Python code needs only these files to deploy and decode, and no compiler. `abi.sha256` is the hash of these files
+and of all their inputs. This tool uses only the standard library.
 """
 
 import argparse
@@ -33,7 +33,7 @@ CACHE = "cache/abi"
 
 @dataclass(frozen=True)
 class Export:
-    """Contracts of one source folder, compiled together, and the folder that their files go to."""
+    """The contracts of one source folder, which are compiled together, and their output folder."""
 
     source: str
     target: Path
@@ -60,9 +60,9 @@ DEVELOPMENT = Export(
     CONTRACTS.parent / "devnet" / "abi",
     ("DevelopmentGate", "DevelopmentToken", "EigenLayerStandIn", "ResetFirstToken"),
 )
-MAX_DEPLOYED_BYTES = 24_576  # EIP-170; the chain refuses more
+MAX_DEPLOYED_BYTES = 24_576  # the contract size limit of EIP-170
 SEAL = CONTRACTS / "abi.sha256"
-# A string is matched first, so that no comment begins in it.
+# Strings are matched first, so that a `//` inside one is not taken for a comment.
 STRING_OR_COMMENT = re.compile(r"""("(?:\\.|[^"\\])*"|'(?:\\.|[^'\\])*')|//[^\n]*|/\*.*?\*/""", re.DOTALL)
 
 
@@ -83,7 +83,7 @@ def main() -> int:
 
 
 def compute_seal() -> str:
-    """Hash compiler, its settings, sources without their comments, and the files that were made of them."""
+    """Hash the compiler version, its settings, the sources without comments, and the generated files."""
     settings = tomllib.loads((CONTRACTS / "foundry.toml").read_text())["profile"]["default"]
     plain = {name: value for name, value in settings.items() if not isinstance(value, dict)}  # the rest is for tests
     digest = hashlib.sha256(json.dumps(plain, sort_keys=True).encode())
@@ -120,7 +120,7 @@ def find_forge() -> str:
 
 
 def read_immutables() -> dict[str, str]:
-    """Return the names of all immutables that were compiled, by the number that the compiler gives each."""
+    """Return the names of all compiled immutables, keyed by their AST id."""
     artifacts = (json.loads(path.read_text()) for path in (CONTRACTS / OUT).glob("*.sol/*.json"))
     return {str(node["id"]): node["name"] for artifact in artifacts for node in find_immutables(artifact["ast"])}
 
@@ -135,7 +135,7 @@ def find_immutables(node: Any) -> Iterator[dict[str, Any]]:
 
 
 def render(name: str, immutables: dict[str, str]) -> str:
-    """Return the text of the file. Keys are sorted, so the order that the compiler writes has no effect."""
+    """Return a contract's JSON file. Keys are sorted, so the compiler's output order does not matter."""
     artifact: dict[str, Any] = json.loads((CONTRACTS / OUT / f"{name}.sol" / f"{name}.json").read_text())
     bytecode, deployed = artifact["bytecode"]["object"], artifact["deployedBytecode"]
     if "_" in bytecode:

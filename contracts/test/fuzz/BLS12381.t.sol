@@ -5,7 +5,7 @@ import {BLS12381} from "../../src/libraries/tasks/BLS12381.sol";
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {Test} from "../support/Test.sol";
 
-/// @dev Compares the hash to G2 with plain code, which copies at each step.
+/// @dev Compares the optimized hash to G2 with a plain Solidity implementation.
 contract BLS12381Test is Test {
     bytes private constant MODULUS =
         hex"000000000000000000000000000000001a0111ea397fe69a4b1ba7b6434bacd764774b84f38512bf6730d2a0f6b0f6241eabfffeb153ffffb9feffffffffaaab";
@@ -24,7 +24,7 @@ contract BLS12381Test is Test {
         assertEq(point, plainHash(message, BLS12381.VOTE_TAG));
     }
 
-    // ---- plain code
+    // ---- reference implementation
 
     /// @dev RFC 9380 hash_to_curve.
     function plainHash(bytes32 message, bytes memory tag) private view returns (bytes memory) {

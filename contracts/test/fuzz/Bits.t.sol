@@ -71,7 +71,7 @@ contract BitsTest is Test {
         assertEq(Bits.lowest(type(uint128).max), 0);
     }
 
-    // ---- plain code
+    // ---- reference implementation
 
     function checkEnds(uint128 bits) private pure {
         uint256 length = 0;

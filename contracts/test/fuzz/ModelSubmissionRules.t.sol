@@ -171,7 +171,7 @@ contract ModelSubmissionRulesTest is Test {
         assertLe(parts.attesters, paid + 2);
     }
 
-    /// @dev Performer and aggregator claim exactly what was set aside for them, also when one operator is everything.
+    /// @dev The performer and the aggregator claim exactly their parts, even if one operator has every role.
     function testFuzz_shareOf__performer_and_aggregator__exactly_their_parts(
         uint96 fee,
         uint96 signed,
@@ -236,7 +236,6 @@ contract ModelSubmissionRulesTest is Test {
         return rules.splitFee(fee, verdict);
     }
 
-    /// @dev `rate` × the gain over the baseline, or 0 for a loss.
     function _evaluation(Code code, int64 champion, int64 challenger, int64 lowerBound)
         private
         pure

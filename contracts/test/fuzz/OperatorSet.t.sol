@@ -8,8 +8,9 @@ import {SealedSet} from "../../src/types/Types.sol";
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {Test} from "../support/Test.sol";
 
-/// @dev The library against plain code. If bit s of `occupied` is set, slot s holds an operator with stake 1 + 10 × s
-///      and secret s + 1. A set takes about 60 multiplications on the curve, so runs are few.
+/// @dev Compares the library with a plain Solidity implementation. If bit s of `occupied` is set, slot s has an
+///      operator with stake 1 + 10 × s and secret s + 1. A set takes about 60 curve multiplications, so there are few
+///      fuzz runs.
 contract OperatorSetTest is Test {
     uint128 private constant FULL = type(uint128).max;
 
@@ -25,7 +26,7 @@ contract OperatorSetTest is Test {
         (, uint96 expected) = plainSum(occupied);
         assertEq(totalStake, expected);
         assertEq(pointer.code, plainBlob(occupied));
-        assertEq(blob, plainBlob(occupied)); // the caller's copy has facts and sum too
+        assertEq(blob, plainBlob(occupied)); // the caller's copy has the header and the key sum too
     }
 
     function testFuzz_addressOf__any_creator_and_version__as_the_chain_computes_it(address creator, uint32 version)
@@ -113,7 +114,7 @@ contract OperatorSetTest is Test {
         }
     }
 
-    // ---- readers of one slot
+    // ---- reading one slot
 
     /// forge-config: default.fuzz.runs = 32
     function testFuzz_entryIn_and_operatorAt__any_set__reads_each_slot(uint128 occupied, uint8 shift) public {
@@ -130,7 +131,7 @@ contract OperatorSetTest is Test {
     }
 
     function test_operatorAt__beyond_the_end__zero() public {
-        // What lies behind the set in memory is not its own: here, the slots of another set.
+        // Memory past the end of a set must not be read as its slots. Here it holds the slots of another set.
         bytes memory blob = OperatorSet.empty(1);
         bytes memory behind = OperatorSet.empty(3);
         bytes32[3] memory key;
@@ -205,7 +206,7 @@ contract OperatorSetTest is Test {
     }
 
     function test_aggregate__opposite_keys__identity() public {
-        // Verification refuses this key. Both ways must come to it.
+        // The aggregate key is the identity, which verification rejects. Adding and subtracting must both produce it.
         bytes memory blob = OperatorSet.empty(5);
         uint256[5] memory secrets = [uint256(5), BlsSigner.ORDER - 5, 7, 8, 9];
         for (uint8 slot = 0; slot < 5; ++slot) {
@@ -339,7 +340,7 @@ contract OperatorSetTest is Test {
         (bytes memory plainKey, uint96 plainStake) = plainSum(signers);
         assertEq(key, plainKey);
         assertEq(stake, plainStake);
-        assertEq(blob, plainBlob(occupied)); // only read
+        assertEq(blob, plainBlob(occupied)); // not modified
     }
 
     function expectPrecompileFailed() private {
@@ -350,7 +351,7 @@ contract OperatorSetTest is Test {
         (pointer,) = OperatorSet.store(blob, occupied);
     }
 
-    /// @dev As AvsGovernance seals it.
+    /// @dev Build and store a set, as AvsGovernance does when it seals.
     function sealOf(uint128 occupied) private returns (bytes memory blob, SealedSet memory set) {
         blob = blobOf(occupied);
         set = storeAs(blob, occupied);
@@ -383,7 +384,7 @@ contract OperatorSetTest is Test {
         OperatorSet.put(blob, slot, stored);
     }
 
-    // ---- plain code
+    // ---- reference implementation
 
     /// @dev The bytes of the specification, by concatenation.
     function plainBlob(uint128 occupied) private view returns (bytes memory blob) {

@@ -5,8 +5,8 @@ import {Digests} from "../../src/libraries/Digests.sol";
 import {Certificate, Evaluation, ProjectParams, TaskInfo} from "../../src/types/Types.sol";
 import {FlowTest} from "../support/FlowTest.sol";
 
-/// @dev Writes `snapshots/settlement.json`: what a transaction pays in all, with the real market. Forge runs each call
-///      as a transaction of its own: 21,000, calldata and execution from cold storage, less refunds.
+/// @dev Writes `snapshots/settlement.json`: the total gas of each transaction, with the real market. Forge runs each
+///      call as its own transaction, so the figures include the base 21,000, calldata and cold storage, minus refunds.
 /// forge-config: default.isolate = true
 contract WholeTransactionsGasTest is FlowTest {
     string private constant GROUP = "settlement";

@@ -48,7 +48,8 @@ contract BlsGoldenTest is Golden {
         for (uint256 i = 0; i < countOf("invalid"); ++i) {
             bytes memory key = octets("invalid", i, "keyEip2537");
             bytes memory signature = octets("invalid", i, "signatureEip2537");
-            // A refused point burns all gas that the call may use. The limit keeps the cases within the gas of a test.
+            // An invalid point makes the precompile burn all forwarded gas. The limit keeps the test within its own
+            // gas.
             bool isValid = verifier.verifyVote{gas: 1_000_000}(key, word("invalid", i, "digest"), signature);
             assertFalse(isValid, text("invalid", i, "why"));
         }

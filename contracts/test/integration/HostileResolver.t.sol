@@ -6,7 +6,7 @@ import {Roles} from "../../src/libraries/Roles.sol";
 import {ProjectParams} from "../../src/types/Types.sol";
 import {FlowTest} from "../support/FlowTest.sol";
 
-/// @dev A resolver that lies, with an accomplice that disputes true verdicts for it.
+/// @dev A dishonest resolver, with an accomplice that disputes correct verdicts for it.
 contract HostileResolverTest is FlowTest {
     uint32 private constant VERDICTS = 25;
     uint256 private constant STAKED = 3 * uint256(STAKE);

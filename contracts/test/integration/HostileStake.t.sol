@@ -162,7 +162,8 @@ contract HostileStakeTest is FlowTest {
         }
     }
 
-    /// @dev Other performers pass their attempts on as UNAVAILABLE, for which nobody is slashed.
+    /// @dev Reject attempts until operator 0's is rejected. Earlier performers propose UNAVAILABLE, which is never
+    ///      slashed.
     function rejectOperatorZero(bytes32 taskId, uint128 rejecters) private {
         bool isItsAttempt = false;
         for (uint8 attempt = center.effectiveAttempt(taskId); !isItsAttempt; ++attempt) {

@@ -5,9 +5,9 @@ import {OperatorStatus} from "../../src/types/Types.sol";
 import {FlowTest} from "../support/FlowTest.sol";
 import {RecordingHook} from "../support/GovernanceHooks.sol";
 
-/// @dev A verdict that 128 operators signed, each with the least stake, so that its ruling jails them all.
+/// @dev A verdict signed by 128 operators with the minimum stake, so that overturning it jails them all.
 contract LargestRulingTest is FlowTest {
-    uint256 private constant TRANSACTION_GAS = 2 ** 24; // the most that one may have, by EIP-7825
+    uint256 private constant TRANSACTION_GAS = 2 ** 24; // the gas limit of a transaction (EIP-7825)
 
     function test_resolve__128_signers_and_a_hook__takes_a_quarter_of_a_transaction() public {
         deployAll(true);

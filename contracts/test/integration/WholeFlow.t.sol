@@ -6,7 +6,7 @@ import {Digests} from "../../src/libraries/Digests.sol";
 import {OperatorStatus, Outcome, ProjectStatus, Registration, TaskStatus, Terms} from "../../src/types/Types.sol";
 import {FlowTest} from "../support/FlowTest.sol";
 
-/// @dev Operators with real signatures, admitted one by one, and one project to the last payment.
+/// @dev One project from its creation to the last payment, with individually admitted operators and real signatures.
 contract WholeFlowTest is FlowTest {
     uint96 private constant SLASHED = STAKE / 100;
     address private disputer = makeAddress("disputer");
@@ -41,7 +41,7 @@ contract WholeFlowTest is FlowTest {
         assertEq(address(submissions).balance, 0);
         assertEq(submissions.escrowOf(COIN), 0);
 
-        // Two thirds of half of the fee are the rejecters', the rest of the slash is the treasury's.
+        // The rejecting operators get two thirds of half the fee, and the treasury gets the rest of the slash.
         exitAll();
         assertEq(takeStake(treasury), SLASHED - FEE / 3);
         uint256 operators = 0;
@@ -58,7 +58,7 @@ contract WholeFlowTest is FlowTest {
     function test_flow__input_of_each_task__is_what_the_events_publish() public {
         createProject(defaultProject());
         bytes32 terms = Digests.termsHash(Terms(REPORT_CID, REPORT_CID, REPORT_CID, 32, 10_000, 2));
-        checkInput(0, terms, terms, terms, 0); // the terms name the baseline
+        checkInput(0, terms, terms, terms, 0); // the terms hash identifies the baseline
         decideInTurn(start(0, 0), 0, ALL, true);
         enter(BETTER_CID);
         checkInput(1, terms, terms, Digests.cidHash(BETTER_CID), 0);
@@ -104,7 +104,7 @@ contract WholeFlowTest is FlowTest {
         assertEq(governance.creditOf(treasury), 3 * lost - INFORMER_REWARD);
         vm.prank(resolver);
         vm.expectRevert(abi.encodeWithSelector(IModelSubmission.NotDisputed.selector, 1, 1));
-        center.resolve(taskId, true); // no second time
+        center.resolve(taskId, true); // a second ruling reverts
     }
 
     // ---- time
@@ -131,7 +131,7 @@ contract WholeFlowTest is FlowTest {
         vm.roll(deadlineOf(taskId));
         center.expireTask(taskId);
         vm.roll(vm.getBlockNumber() + OPEN_TIMEOUT + 1);
-        assertEq(submissions.advance(1, 1), 0); // no task opens during the pause, and no time runs
+        assertEq(submissions.advance(1, 1), 0); // during the pause, no task opens and no timeout runs
         vm.warp(administration.pausedUntil());
         submissions.advance(1, 1);
         decideInTurn(start(1, 1), 0, ALL, true);
@@ -190,7 +190,7 @@ contract WholeFlowTest is FlowTest {
         submissions.withdraw(COIN, account);
     }
 
-    /// @dev All operators leave; a stranger frees their slots, as if the owners' keys were lost meanwhile.
+    /// @dev Deregister all operators, and let a third party free their slots, as if the owners had lost their keys.
     function exitAll() private {
         for (uint256 i = 0; i < 3; ++i) {
             deregister(i);

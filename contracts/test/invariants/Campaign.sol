@@ -4,8 +4,8 @@ pragma solidity ^0.8.30;
 import {Code, ProjectParams} from "../../src/types/Types.sol";
 import {Drain} from "./Drain.sol";
 
-/// @dev All actions, and the state that every sequence of them starts from: six operators in a sealed set, and one open
-///      project for each money, so that short sequences get past the baselines.
+/// @dev The invariant handler with all actions. Every sequence starts with six operators in a sealed set and one open
+///      project for each token, so that short sequences get past the baselines.
 contract Campaign is Drain {
     function setUp() external {
         setUpWorld();
@@ -39,7 +39,7 @@ contract Campaign is Drain {
         require(submit(post, post.bitmap, true), "the baseline's certificate was refused");
     }
 
-    /// @dev All that was reached so far: `fact=count;…`
+    /// @dev Return how often each coverage goal was reached, as `fact=count;…`.
     function report() external view returns (string memory text) {
         for (uint256 i = 0; i < facts.length; ++i) {
             text = string.concat(text, facts[i], "=", vm.toString(reached[facts[i]]), ";");

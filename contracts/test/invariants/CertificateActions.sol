@@ -7,7 +7,7 @@ import {Certificate, CertifiedTask, Code, Evaluation, Task, TaskInfo, TaskStatus
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {OperatorActions} from "./OperatorActions.sol";
 
-/// @dev What aggregators post: certificates of all verdicts, by all or some signers, and bad ones.
+/// @dev Actions of aggregators: certificates with every verdict, signed by all or some operators, and invalid ones.
 abstract contract CertificateActions is OperatorActions {
     uint256 private constant HASH_WINDOW = 256; // blocks whose headers can be proven without EIP-2935
 
@@ -15,7 +15,7 @@ abstract contract CertificateActions is OperatorActions {
     Certificate private lastCertificate;
     uint256 private lastKey;
 
-    /// @dev All or some approve. Some evaluations are of an attempt that is over.
+    /// @dev Post an approval by all or some operators, sometimes for an attempt that has ended.
     function actApprove(uint256 seed) external counted("approve") {
         (Post memory post, bool isReady) = draft(seed);
         if (!isReady) return;
@@ -24,7 +24,8 @@ abstract contract CertificateActions is OperatorActions {
         submit(post, post.bitmap, true);
     }
 
-    /// @dev All but the performer reject, or just some. If more than the quorum reject, the performer is guilty.
+    /// @dev Post a rejection by some operators, or by all except the performer. More than the quorum slashes the
+    ///      performer.
     function actReject(uint256 seed) external counted("reject") {
         (Post memory post, bool isReady) = draft(seed);
         if (!isReady) return;
@@ -50,7 +51,7 @@ abstract contract CertificateActions is OperatorActions {
         mark("split vote");
     }
 
-    /// @dev A certificate that must be refused: a bit more than signed, or the bit of an empty slot.
+    /// @dev Post a forged certificate, whose bitmap includes an operator that did not sign or an empty slot.
     function actForge(uint256 seed) external counted("forge") {
         (Post memory post, bool isReady) = draft(seed);
         if (!isReady) return;
@@ -66,7 +67,7 @@ abstract contract CertificateActions is OperatorActions {
         mark("forged");
     }
 
-    /// @dev Invariant 2: what was accepted once is refused from then on.
+    /// @dev Invariant 2: replaying an accepted certificate reverts.
     function actReplay(uint256) external counted("replay") {
         if (lastCertificate.bitmap == 0) return;
         bytes memory call = abi.encodeCall(IAttestationCenter.submitTask, (lastInfo, lastCertificate));
@@ -77,7 +78,7 @@ abstract contract CertificateActions is OperatorActions {
 
     // ---- steps
 
-    /// @dev Post a certificate that `signers` signed. What must be accepted is; what need not be may be refused.
+    /// @dev Post a certificate that `signers` signed, and check that it is accepted if the rules require that.
     function submit(Post memory post, uint128 signers, bool isHonest) internal returns (bool succeeded) {
         if (post.bitmap == 0) return false;
         TaskInfo memory info = infoOf(post.evaluation);
@@ -115,7 +116,7 @@ abstract contract CertificateActions is OperatorActions {
         certificate.header = headerIfNeeded(post.taskId);
     }
 
-    /// @dev The sum of the signers' votes.
+    /// @dev Return the signers' aggregate signature of a vote.
     function voteOf(uint256 version, uint128 signers, Evaluation memory evaluation, bool approved)
         internal
         view
@@ -145,7 +146,7 @@ abstract contract CertificateActions is OperatorActions {
 
     // ---- choices
 
-    /// @dev An evaluation of a running task, in its time. The chain goes on to its first attempt.
+    /// @dev Draft an evaluation of a running task, advancing the chain to its first attempt if necessary.
     function draft(uint256 seed) internal returns (Post memory post, bool isReady) {
         (bytes32 taskId, bool isFound) = anyRunning(seed);
         if (isFound) return draftFor(taskId, seed);
@@ -194,7 +195,7 @@ abstract contract CertificateActions is OperatorActions {
         return (0, false);
     }
 
-    /// @dev Mostly VALID, and improvements in a third of the cases.
+    /// @dev Generate an evaluation that is usually VALID, and an improvement in a third of the cases.
     function randomEvaluation(uint256 seed, bytes32 taskId) internal view returns (Evaluation memory evaluation) {
         Task memory task = taskOf(taskId);
         evaluation.taskId = taskId;
@@ -211,7 +212,7 @@ abstract contract CertificateActions is OperatorActions {
         evaluation.gainLowerBound = int64(gain - int256(draw(seed, 29, 0, 10_000)));
     }
 
-    /// @dev Each occupied slot with a chance of (n − 1) / n.
+    /// @dev Pick each occupied slot with probability (n − 1) / n.
     function randomSlots(uint256 seed, uint256 version, uint256 n) internal view returns (uint128 slots) {
         for (uint256 slot = 0; slot < SEATS; ++slot) {
             if (seals[version].occupied & bit(slot) != 0 && !chance(seed, 1_000 + slot, n)) slots |= bit(slot);

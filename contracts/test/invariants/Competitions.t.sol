@@ -7,8 +7,8 @@ import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {HoldoutTest} from "../support/HoldoutTest.sol";
 import {Test} from "../support/Test.sol";
 
-/// @dev Random actions on four competitions, two in ETH and two in a token, which share Holdout's balances. The books
-///      follow the rules of `docs/contracts/Holdout.md` and read no amount from Holdout.
+/// @dev Random actions on four competitions, two in ETH and two in a token, which share Holdout's balances. The
+///      reference model follows `docs/contracts/Holdout.md` and reads no amounts from Holdout.
 contract CompetitionCampaign is HoldoutTest {
     uint40 private constant PROJECTS = 4;
     uint160 private constant AUTHORS = 5;
@@ -21,7 +21,7 @@ contract CompetitionCampaign is HoldoutTest {
     mapping(address money => uint256) private unswept;
     uint256 private draws;
 
-    /// @dev Choose the competition, and remember every end that the action brings about.
+    /// @dev Select a competition, and record whether the action ends it.
     modifier on(uint256 seed) {
         select(1 + draw(seed) % PROJECTS);
         _;
@@ -101,7 +101,7 @@ contract CompetitionCampaign is HoldoutTest {
         uint8 choice = draw(seed);
         center.setMood(choice % 8 == 0 ? FakeAttestationCenter.Mood.REFUSING : FakeAttestationCenter.Mood.WILLING);
         uint256 value = coinIn(asset, FEE);
-        // The market and the guardian may refuse these: their rules have their own campaign.
+        // These calls may revert. The other campaigns test the rules of the market and the guardian.
         if (choice % 8 == 1) {
             vm.prank(owner);
             try market.closeProject(projectId) {} catch {}
@@ -191,7 +191,8 @@ contract CompetitionCampaign is HoldoutTest {
         owed[asset] -= BOND;
     }
 
-    /// @dev Forge repeats seeds and prefers extreme ones; the counter and the hash make the choices even.
+    /// @dev Return a uniform random byte. Forge repeats seeds and favours extreme ones, so they are hashed with a
+    ///      counter.
     function draw(uint256 seed) private returns (uint8) {
         return uint8(keccak256(abi.encode(seed, ++draws))[0]);
     }
@@ -242,7 +243,7 @@ contract CompetitionCampaign is HoldoutTest {
         }
     }
 
-    /// @dev Without owners, authors and operators, time and the calls of anyone empty Holdout.
+    /// @dev Check that timeouts and public calls empty Holdout without help from owners, authors or operators.
     function drain() external {
         vm.roll(vm.getBlockNumber() + OPEN_UNTIL);
         skipTime(7 days);

@@ -7,8 +7,8 @@ import {Digests} from "../../src/libraries/Digests.sol";
 import {ProjectStatus, RewardStatus, Submission, SubmissionStatus} from "../../src/types/Types.sol";
 import {OwnerActions} from "./OwnerActions.sol";
 
-/// @dev What contributors and disputers do. One contributor refuses the coin, one burns the gas
-///      of a payment, one calls back when it is paid.
+/// @dev Actions of contributors and disputers. When it is paid, one contributor reverts, one burns all gas and one
+///      reenters.
 abstract contract ContributorActions is OwnerActions {
     uint256 private constant FIRST_CONTRIBUTOR = 3; // of five in `accounts`
 
@@ -40,7 +40,7 @@ abstract contract ContributorActions is OwnerActions {
         reveal(id, index, account);
     }
 
-    /// @dev Another account pays the author's bond, and perhaps one that the owner made its sponsor.
+    /// @dev Commit with another account paying the author's bond, sometimes the project's sponsor.
     function actCommitFor(uint256 seed) external counted("commit for") {
         uint256 id = openProject(seed);
         Book storage book = books[id];
@@ -60,7 +60,7 @@ abstract contract ContributorActions is OwnerActions {
         if (succeeded) blame(1, "a consent that served twice");
     }
 
-    /// @dev Some submissions of a project, perhaps not the next one.
+    /// @dev Try to reveal some submissions of a project, including ones that are not the head.
     function actReveal(uint256 seed) external counted("reveal") {
         uint256 id = anyProject(seed);
         for (uint32 index = books[id].head; index < books[id].count; ++index) {
@@ -70,7 +70,7 @@ abstract contract ContributorActions is OwnerActions {
         }
     }
 
-    /// @dev A head that was overtaken, if there is one. Only its own contributor can give it up.
+    /// @dev Try to forfeit an overtaken head, if there is one. Only its contributor may succeed.
     function actForfeit(uint256 seed) external counted("forfeit") {
         uint256 id = anyProject(seed);
         for (uint256 other = 1; other <= projectTotal(); ++other) {
@@ -128,8 +128,8 @@ abstract contract ContributorActions is OwnerActions {
         mark("extended");
     }
 
-    /// @dev Invariant 8: a reveal succeeds exactly when it opens the task. So no pause, no empty project and no missing
-    ///      operator makes a model public for nothing.
+    /// @dev Invariant 8: a reveal succeeds if and only if it opens the task. A pause, a lack of funds or a lack of
+    ///      operators therefore never makes a model public without an evaluation.
     function reveal(uint256 id, uint32 index, address account) internal {
         Book storage book = books[id];
         bool isSameCall = committedIn == callCount;
@@ -160,7 +160,7 @@ abstract contract ContributorActions is OwnerActions {
         return abi.encodeCall(IModelSubmission.reveal, (id, index, cidOf(salt), bytes32(salt)));
     }
 
-    /// @dev The author signs, and anyone sends.
+    /// @dev Encode a `revealFor` call with the author's signature.
     function revealForCall(uint256 id, uint32 index) private view returns (bytes memory) {
         uint256 salt = salts[id][index];
         bytes32 separator = separatorOf(address(submissions));

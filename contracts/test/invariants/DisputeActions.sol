@@ -7,7 +7,7 @@ import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {Code, Evaluation, RewardStatus, SignedVote} from "../../src/types/Types.sol";
 import {KeeperActions} from "./KeeperActions.sol";
 
-/// @dev The rulings of the resolver, and proofs that operators voted both ways. Half of the proofs prove nothing.
+/// @dev Actions that rule on disputes and prove conflicting votes. Half of the proofs are invalid.
 abstract contract DisputeActions is KeeperActions {
     function actResolve(uint256 seed) external counted("resolve") {
         (uint256 id, uint32 index) = anyHeld(seed, RewardStatus.DISPUTED);
@@ -25,7 +25,7 @@ abstract contract DisputeActions is KeeperActions {
         mark("upheld");
     }
 
-    /// @dev Two votes of hostile operators, in any task whose seed can be shown.
+    /// @dev Submit two votes as a conflict proof, in any task whose seed can be proved.
     function actProveConflict(uint256 seed) external counted("prove conflict") {
         if (works.length == 0) return;
         Work storage work = works[draw(seed, 1, 0, works.length - 1)];
@@ -47,7 +47,7 @@ abstract contract DisputeActions is KeeperActions {
         noteSlashAll(due.version, due.signers, overturnedSlashBps, caseId, held.disputer, Cases.Kind.RULING);
     }
 
-    /// @dev Invariant 7: only who signed both votes of a conflict is slashed, and once.
+    /// @dev Invariant 7: only operators that signed both conflicting votes are slashed, and only once.
     function prove(Work storage work, SignedVote memory first, SignedVote memory second, bool isConflict) private {
         bytes32 caseId = keccak256(abi.encode("conflict", work.taskId));
         uint128 culprits = first.bitmap & second.bitmap;
@@ -69,7 +69,7 @@ abstract contract DisputeActions is KeeperActions {
 
     // ---- choices
 
-    /// @dev Conflicts: two approvals, or both votes on one evaluation. The others are what an honest operator may sign.
+    /// @dev Generate two votes that either conflict or could both come from an honest operator.
     function randomVotes(uint256 seed, Work storage work)
         private
         view
@@ -82,7 +82,8 @@ abstract contract DisputeActions is KeeperActions {
         if (kind == 2) second.approved = false; // another evaluation
         if (kind == 3) first.approved = second.approved = false;
         if (kind == 4) second.evaluation.attempt = 1;
-        if (kind == 5) second.evaluation.inputHash = keccak256("another seed's input"); // of a branch that was dropped
+        // From a branch that a reorg removed.
+        if (kind == 5) second.evaluation.inputHash = keccak256("another seed's input");
         isConflict = kind < 2;
         first.bitmap = randomSlots(seed, work.version, 2);
         second.bitmap = randomSlots(draw(seed, 3, 0, type(uint256).max), work.version, 2);

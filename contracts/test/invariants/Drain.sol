@@ -5,11 +5,11 @@ import {OperatorStatus, ProjectStatus, RewardStatus} from "../../src/types/Types
 import {MoodyToken} from "../support/FakeTokens.sol";
 import {OrderChecks} from "./OrderChecks.sol";
 
-/// @dev The way out, from any state. No operator attests any more, no project owner and no resolver acts, and the
-///      guardian pauses whenever it can. Time and calls of a stranger bring all money to credits. After half of the
-///      histories the operators are gone first, so that no task can open; otherwise tasks still open, and expire.
+/// @dev Checks that all funds can be recovered from any state. Operators, project owners and the resolver stop acting,
+///      and the guardian pauses whenever it can. Timeouts and public calls must turn all funds into credits. In half of
+///      the runs the operators leave first, so that no task can open. In the others, tasks still open and expire.
 abstract contract Drain is OrderChecks {
-    uint256 private constant STEPS = 400; // more than any queue needs, through a few pauses
+    uint256 private constant STEPS = 400; // enough for any queue, even across a few pauses
     uint256 private constant AT_ONCE = 16;
 
     function drain() external {
@@ -61,7 +61,7 @@ abstract contract Drain is OrderChecks {
         }
     }
 
-    /// @dev The owners ask to leave. The rest is anybody's.
+    /// @dev Withdraw all stake. The owners only deregister, and public calls do the rest.
     function drainStakes() private {
         for (uint256 index = 0; index < SEATS; ++index) {
             if (isIn(index)) leaveSet(index);
@@ -73,7 +73,7 @@ abstract contract Drain is OrderChecks {
         }
     }
 
-    /// @dev Who cannot be paid names another account itself.
+    /// @dev Pay out all credits. An account that cannot receive a payment withdraws to another address.
     function payAll() private {
         pauseAgain();
         for (uint256 i = 0; i < accounts.length; ++i) {
@@ -90,7 +90,7 @@ abstract contract Drain is OrderChecks {
         if (canPause()) pauseByGuardian();
     }
 
-    /// @dev What remains is what the divisions among signers left: less than one unit for each signer.
+    /// @dev Check that only rounding dust remains: less than one unit per signer.
     function checkDrained() private view {
         checkAll();
         for (uint256 id = 1; id <= projectTotal(); ++id) {

@@ -5,7 +5,7 @@ import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {Code, Evaluation, OperatorStatus} from "../../src/types/Types.sol";
 import {MarketBooks} from "./MarketBooks.sol";
 
-/// @dev What accepted certificates must have done: whose fee, who is slashed, which task is over.
+/// @dev The reference model of certificates: who earns the fee, who is slashed, and which task ends.
 abstract contract FeeBooks is MarketBooks {
     uint256 private constant WHOLE = type(uint32).max;
 
@@ -38,7 +38,7 @@ abstract contract FeeBooks is MarketBooks {
     mapping(bytes32 evaluationHash => uint128) internal rejectedBy; // who rejected it, if a certificate was accepted
     mapping(bytes32 evaluationHash => uint128) internal approvedBy;
 
-    /// @dev Note an approval that AttestationCenter accepted. `sync` notes what it did to the submission.
+    /// @dev Record an approval that AttestationCenter accepted. `sync` records its effect on the submission.
     function noteApproval(Post memory post) internal {
         Work storage work = works[workNumbers[post.taskId] - 1];
         if (++work.approvals + work.expiries > 1) blame(2, "a task with two ends");
@@ -65,7 +65,7 @@ abstract contract FeeBooks is MarketBooks {
         sync(post.projectId);
     }
 
-    /// @dev Note a rejection that AttestationCenter accepted.
+    /// @dev Record a rejection that AttestationCenter accepted.
     function noteRejection(Post memory post) internal {
         uint256 signed = stakeOf(post.version, post.bitmap);
         uint256 total = seals[post.version].total;
@@ -77,7 +77,7 @@ abstract contract FeeBooks is MarketBooks {
         if (isOwnFault && signed * BPS > total * quorumBps) notePunishment(post, signed);
     }
 
-    /// @dev Invariant 4: of operators that vote once, no evaluation gets both certificates.
+    /// @dev Invariant 4: an evaluation cannot be both approved and rejected if each operator votes once.
     function noteVotes(
         Post memory post,
         mapping(bytes32 => uint128) storage own,
@@ -90,8 +90,8 @@ abstract contract FeeBooks is MarketBooks {
         }
     }
 
-    /// @dev 40 % are the performer's, 10 % the aggregator's by the signed share if it is its turn, the rest the
-    ///      attesters' by stake.
+    /// @dev Split a fee: 40 % for the performer, 10 % times the signed share for an in-turn aggregator, and the rest
+    ///      for the attesters by stake.
     function noteFee(Post memory post, uint256 signed) private returns (uint256 unearned, uint256 promised) {
         uint256 fee = books[post.projectId].fee;
         Parts memory parts;
@@ -114,7 +114,7 @@ abstract contract FeeBooks is MarketBooks {
         }
     }
 
-    /// @dev The performer is slashed; who rejected its evaluation shares the slash, up to half of the fee.
+    /// @dev Record the performer's slash, which the rejecting operators share up to half of the fee.
     function notePunishment(Post memory post, uint256 signed) private {
         uint256 index = seatAt[post.version][post.performerSlot];
         uint256 amount =
@@ -124,7 +124,7 @@ abstract contract FeeBooks is MarketBooks {
         Book storage book = books[post.projectId];
         uint256 gift = book.token == COIN ? book.fee / 2 : amount / 2;
         if (gift > amount) gift = amount;
-        // Who rejects itself gets nothing of its slash.
+        // A performer that rejects its own evaluation gets none of its slash.
         if (post.bitmap & bit(post.performerSlot) != 0) signed -= stakeAt[post.version][post.performerSlot];
         uint256 promised = gift * signed / seals[post.version].total;
         uint256 split = splitGift(post, gift);
@@ -143,7 +143,7 @@ abstract contract FeeBooks is MarketBooks {
         }
     }
 
-    /// @dev Note that a claim paid an operator all of its settlements before `end`.
+    /// @dev Record that an operator claimed all its settlements before `end`.
     function noteClaim(uint256 index, uint256 end) internal {
         Seat storage seat = seats[index];
         for (uint256 number = seat.cursor; number < end; ++number) {
@@ -168,7 +168,7 @@ abstract contract FeeBooks is MarketBooks {
         return (upTo < dues.length ? upTo : dues.length) > seats[index].cursor;
     }
 
-    /// @dev Occupied slot number `number` of a sealed set.
+    /// @dev Return the `number`-th occupied slot of a sealed set.
     function slotNumbered(uint256 version, uint256 number) internal view returns (uint8) {
         // forge-lint: disable-next-line(unsafe-typecast) There are 128 slots.
         return uint8(slotOf(seals[version].occupied, number));

@@ -3,7 +3,8 @@ pragma solidity ^0.8.30;
 
 import {IGate} from "../../src/interfaces/IGate.sol";
 
-/// @dev The gate of several projects. Until it opens for one, it has no answer, refuses to answer or burns the caller's gas.
+/// @dev A gate for several projects. While it is closed for a project, it returns zero, reverts or burns the caller's
+///      gas.
 contract Gatekeeper is IGate {
     enum Mood {
         SILENT,

@@ -17,8 +17,8 @@ import {
 import {Test} from "../support/Test.sol";
 import {Campaign} from "./Campaign.sol";
 
-/// @dev Histories in which five roles attack on purpose, between the actions of honest users. The checks here compare the
-///      contracts' own state before and after each attack, so they hold or fail whatever the books expect.
+/// @dev Sequences in which five roles attack between the actions of honest users. These checks compare the contracts'
+///      own state before and after each attack, so they do not depend on the reference model.
 contract HostileCampaign is Campaign {
     uint256 private constant OWNER = 16; // the numbers of these invariants
     uint256 private constant GATE = 17;
@@ -51,8 +51,8 @@ contract HostileCampaign is Campaign {
         this.actFixSeed(seed);
     }
 
-    /// @dev The owner's evaluator is not deterministic, so all reject each performer. Or the owner is an operator too, and
-    ///      posts a verdict without some signatures.
+    /// @dev Either the owner's evaluator is not deterministic, so that every performer is rejected, or the owner is
+    ///      also an operator and omits signatures from a certificate.
     function actHostileOwner(uint256 seed) external counted("hostile owner") {
         (Post memory post, bool isReady) = anyTarget(seed);
         if (!isReady) return;
@@ -84,7 +84,7 @@ contract HostileCampaign is Campaign {
         mark("gate timed out");
     }
 
-    /// @dev As much stake as stays below the quorum approves, rejects, or stays silent until the task expires.
+    /// @dev A minority just below the quorum approves, rejects, or abstains until the task expires.
     function actHostileMinority(uint256 seed) external counted("hostile minority") {
         (Post memory post, bool isReady) = anyTarget(seed);
         if (!isReady) return;
@@ -122,7 +122,7 @@ contract HostileCampaign is Campaign {
 
     // ---- steps
 
-    /// @dev An evaluation to attack. If no task runs, a contributor first enters one of the projects without a gate.
+    /// @dev Return an evaluation to attack. If no task is running, first submit to a project without a gate.
     function anyTarget(uint256 seed) private returns (Post memory, bool) {
         uint256 id = draw(seed, 51, 1, monies.length);
         if (!anyTaskRuns(seed) && books[id].head == books[id].count) commitTo(id, seed);
@@ -161,7 +161,7 @@ contract HostileCampaign is Campaign {
         }
     }
 
-    /// @dev Tries values beyond the caps too: whatever the contract accepts is used.
+    /// @dev Try to raise the slash rates, even beyond their caps. The run continues with whatever the contract accepts.
     function raiseSlashes(uint256 seed) private {
         uint16[4] memory rates = [500, 2_000, 2_000, 10_000];
         IAttestationCenter.Parameters memory next = IAttestationCenter.Parameters(

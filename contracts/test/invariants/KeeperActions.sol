@@ -8,8 +8,8 @@ import {RewardStatus, Task, TaskStatus} from "../../src/types/Types.sol";
 import {MoodyToken} from "../support/FakeTokens.sol";
 import {CertificateActions} from "./CertificateActions.sol";
 
-/// @dev What keepers and claimers do, with no role of their own. Whether a call must succeed is known from the books:
-///      no pause, no owner and no operator can refuse it (invariants 5 and 8).
+/// @dev Actions that need no role, such as keepers' calls and fee claims. The reference model decides whether a call
+///      must succeed, and no pause, owner or operator may block it (invariants 5 and 8).
 abstract contract KeeperActions is CertificateActions {
     function actAdvance(uint256 seed) external counted("advance") {
         uint256 count = projectTotal();
@@ -31,7 +31,7 @@ abstract contract KeeperActions is CertificateActions {
         mark("seed fixed");
     }
 
-    /// @dev Of a running task, sometimes at its deadline, or of any task that is over (invariant 2).
+    /// @dev Try to expire a running task, sometimes at its deadline, or a task that has already ended (invariant 2).
     function actExpire(uint256 seed) external counted("expire") {
         if (works.length == 0) return;
         if (chance(seed, 1, 4)) return expire(draw(seed, 2, 0, works.length - 1));
@@ -49,7 +49,7 @@ abstract contract KeeperActions is CertificateActions {
         release(id, index);
     }
 
-    /// @dev Mostly one settlement, so that invariant 10 sees each task's fee alone.
+    /// @dev Claim fees, usually for a single settlement, so that invariant 10 can check each task's fee separately.
     function actClaim(uint256 seed) external counted("claim") {
         uint256 index = draw(seed, 1, 0, SEATS - 1);
         claim(index, chance(seed, 2, 4) ? dues.length : seats[index].cursor + 1);
@@ -125,12 +125,12 @@ abstract contract KeeperActions is CertificateActions {
         if (end == from + 1) noteReceived(from, index, earnedBy(receiver, money) - before);
     }
 
-    /// @dev All credits of an account in one money.
+    /// @dev Return an account's total credit in one token.
     function earnedBy(address account, address money) private view returns (uint256) {
         return submissions.creditOf(account, money) + (money == COIN ? governance.creditOf(account) : 0);
     }
 
-    /// @dev What one claim paid of one settlement, as the contracts say.
+    /// @dev Record the amount that the contracts actually paid for one settlement in a claim.
     function noteReceived(uint256 number, uint256 index, uint256 amount) private {
         Due storage due = dues[number];
         due.paid = due.paid + amount - shares[number][index];

@@ -13,10 +13,10 @@ import {
 } from "../../src/types/Types.sol";
 import {StakeBooks} from "./StakeBooks.sol";
 
-/// @dev What calls must have done to projects, submissions, rewards and bonds. One call can make several submissions
-///      final; `sync` notes them in their order.
+/// @dev The reference model of projects, submissions, rewards and bonds. One call can finalize several submissions, and
+///      `sync` records them in order.
 abstract contract MarketBooks is StakeBooks {
-    /// The certificate that the running call has, if it is an approval.
+    /// The approval that the current call posts, if any.
     struct Approval {
         uint256 projectId;
         uint32 index;
@@ -31,7 +31,7 @@ abstract contract MarketBooks is StakeBooks {
         credits[account][money] += amount;
     }
 
-    /// @dev Note what became of a project's submissions since the last call.
+    /// @dev Record the changes to a project's submissions since the last call.
     function sync(uint256 id) internal {
         Book storage book = books[id];
         Project memory project = submissions.getProject(id);
@@ -47,7 +47,7 @@ abstract contract MarketBooks is StakeBooks {
         delete approval;
     }
 
-    /// @dev A prepaid task starts. If another one came before it, that got no verdict, and its fee is the treasury's.
+    /// @dev Record the start of a prepaid task. Any earlier one got no verdict, so its fee goes to the treasury.
     function noteRenewal(uint256 id, uint32 index) private {
         Prepaid storage prepaid = prepaids[id][index];
         if (prepaid.unused == 0 || submissions.prepaidTasks(id, index) == prepaid.unused) return;
@@ -171,7 +171,7 @@ abstract contract MarketBooks is StakeBooks {
         }
     }
 
-    /// @dev The owner promised to, and the miss keeps nobody out.
+    /// @dev Return whether the owner pays for a NOT_IMPROVED submission: it opted in, and paying shuts nobody out.
     function paysMisses(Book storage book) private view returns (bool) {
         uint256 feesForRewards = book.pool / book.maxReward * book.fee;
         bool isBudgetSpare = book.budget >= feesForRewards + book.fee;
@@ -224,7 +224,7 @@ abstract contract MarketBooks is StakeBooks {
         mark("champion restored");
     }
 
-    // ---- what the evaluation of `approval` says
+    // ---- the expected effects of `approval`
 
     function expectedOutcome(uint256 id, uint32 index) private view returns (Outcome) {
         Evaluation storage evaluation = approval.evaluation;

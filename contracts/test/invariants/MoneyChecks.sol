@@ -11,12 +11,12 @@ import {
 } from "../../src/types/Types.sol";
 import {RoleActions} from "./RoleActions.sol";
 
-/// @dev The invariants about money and stake. Each compares what the contracts say with the books.
+/// @dev The invariants about funds and stake. Each compares the contracts with the reference model.
 abstract contract MoneyChecks is RoleActions {
     uint256 private constant AT_ONCE = 4;
 
-    /// @dev Invariant 1: all money is somebody's, in the market and in AvsGovernance. Reading all credits after each call
-    ///      would take most of the time: each check reads those of some accounts, in turn.
+    /// @dev Invariant 1: all funds in the market and in AvsGovernance are accounted for. Reading every credit after
+    ///      each call would dominate the run time, so each check reads a rotating subset of the accounts.
     function checkMoney() public view {
         requireUnbroken(1);
         checkCredits(callCount * AT_ONCE, AT_ONCE);
@@ -92,7 +92,7 @@ abstract contract MoneyChecks is RoleActions {
         }
     }
 
-    /// @dev Invariant 5, of one state: a refused call was one that had to be. `Drain.sol` has the way out.
+    /// @dev Invariant 5, per state: no call reverted that should have succeeded. `Drain.sol` checks the full exit.
     function checkExits() public view {
         requireUnbroken(5);
         for (uint256 id = 1; id <= projectTotal(); ++id) {
@@ -118,7 +118,7 @@ abstract contract MoneyChecks is RoleActions {
         }
     }
 
-    /// @dev Invariant 8: only what the docs name was refused during a pause.
+    /// @dev Invariant 8: a pause blocked only the documented calls.
     function checkWithdrawals() public view {
         requireUnbroken(8);
         require(administration.pausedUntil() <= clock + 7 days, "8: a pause of more than seven days");

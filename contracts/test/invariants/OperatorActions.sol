@@ -6,9 +6,9 @@ import {OperatorStatus, Registration} from "../../src/types/Types.sol";
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {ContributorActions} from "./ContributorActions.sol";
 
-/// @dev What operators' owners do with operators and stake.
+/// @dev Actions of operator owners on their operators and stake.
 abstract contract OperatorActions is ContributorActions {
-    uint256 private constant FRESH_KEYS = 1_000; // numbers of signing secrets that no seat registers with
+    uint256 private constant FRESH_KEYS = 1_000; // signing keys from this number on are unused by registrations
 
     function actRegister(uint256 seed) external counted("register") {
         for (uint256 i = 0; i < SEATS; ++i) {
@@ -18,7 +18,7 @@ abstract contract OperatorActions is ContributorActions {
         registerAgain(seed);
     }
 
-    /// @dev Invariant 6: neither a used BLS key nor a used signing address can register, whoever is asking.
+    /// @dev Invariant 6: nobody can register a BLS key or a signing address that was already used.
     function actRegisterAgain(uint256 seed) external counted("register again") {
         registerAgain(seed);
     }
@@ -189,7 +189,7 @@ abstract contract OperatorActions is ContributorActions {
         mark("unjailed");
     }
 
-    /// @dev Invariant 8: anyone can free the slot once the stake may leave.
+    /// @dev Invariant 8: anyone can free the slot once the stake has unbonded.
     function releaseSeat(uint256 index) internal {
         bytes memory call = abi.encodeCall(IAvsGovernance.releaseSlot, (signerOf[index]));
         (bool succeeded,) = attempt(stranger, address(governance), 0, call);

@@ -6,7 +6,7 @@ import {MoneyChecks} from "./MoneyChecks.sol";
 
 /// @dev The invariants about tasks, champions, keys and queues.
 abstract contract OrderChecks is MoneyChecks {
-    /// @dev Invariant 2: one end of each task, and one outcome of each submission.
+    /// @dev Invariant 2: each task ends once, and each submission has one outcome.
     function checkEnds() public view {
         requireUnbroken(2);
         for (uint256 i = 0; i < works.length; ++i) {
@@ -24,7 +24,7 @@ abstract contract OrderChecks is MoneyChecks {
         }
     }
 
-    /// @dev Invariant 3: the champion is what certificates and rulings made it.
+    /// @dev Invariant 3: only certificates and rulings change the champion.
     function checkChampions() public view {
         requireUnbroken(3);
         for (uint256 id = 1; id <= projectTotal(); ++id) {
@@ -41,12 +41,12 @@ abstract contract OrderChecks is MoneyChecks {
         }
     }
 
-    /// @dev Invariant 4: of votes that nobody signs twice, no evaluation gets both certificates.
+    /// @dev Invariant 4: an evaluation cannot be both approved and rejected unless an operator votes twice.
     function checkVotes() public view {
         requireUnbroken(4);
     }
 
-    /// @dev Invariant 6: a key and a signing address are one operator's, for ever.
+    /// @dev Invariant 6: a BLS key and a signing address belong to one operator forever.
     function checkKeys() public view {
         requireUnbroken(6);
         require(governance.latestVersion() == latest, "6: the latest set");

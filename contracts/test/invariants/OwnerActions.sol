@@ -7,7 +7,7 @@ import {MoodyToken} from "../support/FakeTokens.sol";
 import {FeeBooks} from "./FeeBooks.sol";
 import {Gatekeeper} from "./Gatekeeper.sol";
 
-/// @dev What owners of projects do.
+/// @dev Actions of project owners.
 abstract contract OwnerActions is FeeBooks {
     mapping(uint256 projectId => uint256) private closedAt; // in Unix seconds
 
@@ -54,7 +54,7 @@ abstract contract OwnerActions is FeeBooks {
         attempt(books[id].owner, address(submissions), 0, abi.encodeCall(IModelSubmission.setMetadata, (id, BEST_CID)));
     }
 
-    /// @dev Invariant 5: nobody who paid a bond can be made to wait for a gate that was not there.
+    /// @dev Invariant 5: a gate cannot be added after a contributor has paid a bond.
     function actGate(uint256 seed) external counted("gate") {
         uint256 id = anyProject(seed);
         uint256 until = vm.getBlockNumber() + draw(seed, 1, 1, 2_000);
@@ -106,7 +106,7 @@ abstract contract OwnerActions is FeeBooks {
         if (chance(seed, 91, 3)) nameGate(projectTotal(), seed);
     }
 
-    /// @dev At once: later, few projects still wait for their baseline.
+    /// @dev Set a gate right after a project's creation, because few projects still have a pending baseline later.
     function nameGate(uint256 id, uint256 seed) internal {
         uint40 until = uint40(vm.getBlockNumber() + draw(seed, 92, 1, 2_000));
         bytes memory call = abi.encodeCall(IModelSubmission.setGate, (id, address(gatekeeper), until));
@@ -138,7 +138,8 @@ abstract contract OwnerActions is FeeBooks {
         book.count = 1;
     }
 
-    /// @dev Everyone knows from the books whether it must succeed. Invariants 5 and 8: no pause and no one can refuse it.
+    /// @dev Try to close a project. If the reference model allows it, no pause or role may block it (invariants 5 and
+    ///      8).
     function tryClose(uint256 id, address sender) internal {
         Book storage book = books[id];
         bool isSuspended = book.status == ProjectStatus.SUSPENDED;
@@ -179,7 +180,7 @@ abstract contract OwnerActions is FeeBooks {
         }
     }
 
-    /// @dev Whether a transfer of the money moves what it says.
+    /// @dev Return whether a transfer of this token currently moves the exact amount.
     function isExact(address money) internal view returns (bool) {
         if (money == COIN) return true;
         MoodyToken.Mood mood = token.mood();

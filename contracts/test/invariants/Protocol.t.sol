@@ -4,8 +4,8 @@ pragma solidity ^0.8.30;
 import {Test} from "../support/Test.sol";
 import {Campaign} from "./Campaign.sol";
 
-/// @dev The ten invariants of `docs/protocol.md`, over all contracts together and all their users. Forge calls random
-///      actions of `Campaign`, and checks after each. At the end of each sequence, all money has to come out.
+/// @dev Invariants 1 to 10 of `docs/protocol.md`, across all contracts and roles. Forge calls random actions of
+///      `Campaign` and checks the invariants after each. At the end of a sequence, all funds must be withdrawable.
 contract ProtocolTest is Test {
     struct FuzzSelector {
         address addr;
@@ -73,7 +73,7 @@ contract ProtocolTest is Test {
         targets[0] = address(campaign);
     }
 
-    /// @dev Tells forge which functions to call there. What makes submissions final comes more often.
+    /// @dev Tells forge which actions to call. Those that finalize submissions have more weight.
     function targetSelectors() public view returns (FuzzSelector[] memory targets) {
         bytes4[60] memory actions = [
             campaign.actCreate.selector,

@@ -13,8 +13,8 @@ import {MoodyToken} from "../support/FakeTokens.sol";
 import {BurningHook, RevertingHook} from "../support/GovernanceHooks.sol";
 import {DisputeActions} from "./DisputeActions.sol";
 
-/// @dev What those with a role do: a guardian that pauses when it can, a timelock that changes what it may. And the
-///      token, which changes its mood.
+/// @dev Actions of privileged roles: the guardian pauses when it can, and the timelock changes its settings. The test
+///      token also switches between honest and malicious behaviour here.
 abstract contract RoleActions is DisputeActions {
     /// The powers of the timelock.
     enum Power {
@@ -27,7 +27,7 @@ abstract contract RoleActions is DisputeActions {
         HOOK
     }
 
-    /// A delayed call. `seat` is of an ejection.
+    /// A scheduled timelock operation. `seat` is the operator, for an ejection.
     struct Plan {
         Power power;
         uint256 seat;
@@ -80,7 +80,7 @@ abstract contract RoleActions is DisputeActions {
         if (!succeeded) plans.pop(); // the same call was scheduled before
     }
 
-    /// @dev Anyone carries a delayed call out, but not too early.
+    /// @dev Anyone can execute a scheduled operation, but only after its delay.
     function actExecute(uint256 seed) external counted("execute") {
         if (plans.length == 0) return;
         uint256 number = draw(seed, 1, 0, plans.length - 1);
@@ -97,7 +97,7 @@ abstract contract RoleActions is DisputeActions {
         if (succeeded) notePlan(plan);
     }
 
-    /// @dev Nobody without a role does what needs one.
+    /// @dev An account without the role cannot make a privileged call.
     function actTrespass(uint256 seed) external counted("trespass") {
         address sender = [stranger, projectOwner, signerOf[0], seats[0].owner, treasury][draw(seed, 1, 0, 4)];
         (uint256 number, address target, bytes memory data) = forbidden(draw(seed, 2, 0, 15));
@@ -144,7 +144,7 @@ abstract contract RoleActions is DisputeActions {
 
     // ---- choices
 
-    /// @dev The latest project in a money that takes top-ups; 0 if there is none.
+    /// @dev Return the latest project in this token that accepts top-ups, or 0 if there is none.
     function liveProjectOf(address money) private view returns (uint256 id) {
         for (id = projectTotal(); id != 0; --id) {
             bool isLive = books[id].status == ProjectStatus.BASELINE || books[id].status == ProjectStatus.OPEN;

@@ -5,7 +5,7 @@ import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {OperatorStatus, SealedSet} from "../../src/types/Types.sol";
 import {World} from "./World.sol";
 
-/// @dev What calls must have done to operators and their stake.
+/// @dev The reference model of operators and their stake.
 abstract contract StakeBooks is World {
     /// Added stake that has no votes yet.
     struct Part {
@@ -66,7 +66,8 @@ abstract contract StakeBooks is World {
         }
     }
 
-    /// @dev Who shows an offence gets a fixed sum, but not for its own. Each culprit pays it besides its slash.
+    /// @dev Record a joint slash. Each offender also pays the fixed reward, which the informer gets unless it is one of
+    ///      them.
     function noteSlashAll(
         uint256 version,
         uint128 slots,
@@ -88,7 +89,8 @@ abstract contract StakeBooks is World {
         notePot(treasury, amount - reward);
     }
 
-    /// @dev The first part waits for a delay, the next for one more. Two parts wait at most.
+    /// @dev Record a deposit. At most two batches wait: the first for one activation delay, and the second for one
+    ///      more.
     function noteAdded(uint256 index, uint256 amount) internal {
         if (amount == 0) return;
         Part[] storage list = parts[index];
@@ -103,7 +105,7 @@ abstract contract StakeBooks is World {
         else list.push(Part(amount, last + ACTIVATION_DELAY));
     }
 
-    /// @dev What a set that is sealed now counts of a stake.
+    /// @dev Return the voting power that a stake would have in a set sealed now.
     function votesOf(uint256 index, uint256 stake) private view returns (uint256) {
         uint256 waiting = 0;
         for (uint256 i = 0; i < parts[index].length; ++i) {
@@ -131,7 +133,7 @@ abstract contract StakeBooks is World {
         return bps != 0 && seats[index].status != OperatorStatus.EXITED && !isSpared;
     }
 
-    /// @dev The block from which the stake may leave; the maximum until the next seal.
+    /// @dev Return the block from which the stake can be withdrawn, or the maximum value until the next seal.
     function unbondedAt(uint256 index) internal view returns (uint256) {
         uint256 version = seats[index].lastVersion;
         if (version == 0) return 0;

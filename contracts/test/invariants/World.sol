@@ -7,19 +7,20 @@ import {BurningReceiver, MoodyToken, ReenteringReceiver, RefusingReceiver} from 
 import {FlowTest} from "../support/FlowTest.sol";
 import {Gatekeeper} from "./Gatekeeper.sol";
 
-/// @dev All contracts wired as in production, the accounts of all actors, and the books: what each call must have done
-///      to money, stakes and tasks, in plain sums that read no amount from the contracts.
+/// @dev The base of the invariant tests: all contracts wired as in production, the actors' accounts, and the reference
+///      model ("the books"). The model tracks the expected funds, stakes and tasks without reading amounts from the
+///      contracts.
 ///
-///      Each invariant is a check that compares the contracts with the books. What one call can show alone is noted in
-///      `broken` at once, under the invariant's number.
+///      Each invariant compares the contracts with the model. A violation that is visible in a single call is recorded
+///      in `broken` immediately, under the invariant's number.
 abstract contract World is FlowTest {
-    uint256 internal constant SEATS = 10; // operators that can ever register: their slots are below this number
-    uint256 internal constant FIRST_SEATS = 6; // of them at the start
+    uint256 internal constant SEATS = 10; // the most operators that can ever register
+    uint256 internal constant FIRST_SEATS = 6; // operators registered at the start
     uint256 internal constant MAX_PROJECTS = 6; // limits what a check reads
     uint256 internal constant BPS = 10_000;
     uint96 internal constant TOKEN_MIN_FEE = 1_003;
     uint256 internal constant TIMELOCK_DELAY = 60; // seconds: five blocks
-    uint256 internal constant BLOCK_GAS = 36_000_000; // of each call: all must fit into a block
+    uint256 internal constant BLOCK_GAS = 36_000_000; // the gas of each call, which must fit into a block
 
     /// A project. `pool` and `budget` include what is reserved for a running task.
     struct Book {
@@ -79,7 +80,7 @@ abstract contract World is FlowTest {
         uint256 settlement;
     }
 
-    /// A settlement. `promised` is what all operators together may claim of it, `limit` what it has to give.
+    /// A settlement. `promised` is the total that operators may claim, and `limit` is the most that it can pay.
     struct Due {
         address token;
         uint256 projectId;
@@ -127,14 +128,14 @@ abstract contract World is FlowTest {
     address internal informer = makeAddress("informer");
     address internal elsewhere = makeAddress("elsewhere");
     address internal proposer = makeAddress("proposer");
-    address[] internal accounts; // all that can have a credit
+    address[] internal accounts; // every account that can have a credit
     address[2] internal monies; // the tokens of projects
 
     uint256 internal constant AUTHOR_KEY = 0xa07402;
     address internal author = vm.addr(AUTHOR_KEY); // sends no transaction: others pay and reveal for it
     Gatekeeper internal gatekeeper;
 
-    // ---- books of the market
+    // ---- model of the market
 
     mapping(uint256 projectId => uint256) internal gatedUntil; // 0: without a gate
     mapping(uint256 projectId => mapping(uint32 index => address)) internal payers;
@@ -153,10 +154,10 @@ abstract contract World is FlowTest {
     Due[] internal dues;
     mapping(uint256 number => mapping(uint256 seat => uint256)) internal shares;
 
-    // ---- books of the stakes
+    // ---- model of the stakes
 
     Seat[SEATS] internal seats;
-    mapping(uint256 key => address) internal signerOf; // by the number of its secret; an operator's id is its first
+    mapping(uint256 key => address) internal signerOf; // by key number; an operator's id is its first key's address
     mapping(uint256 version => Sealed) internal seals;
     mapping(uint256 version => mapping(uint256 slot => uint256)) internal seatAt;
     mapping(uint256 version => mapping(uint256 slot => uint256)) internal keyAt;
@@ -170,18 +171,18 @@ abstract contract World is FlowTest {
     uint256 internal stakeIn;
     uint256 internal stakeOut;
 
-    // ---- what happened
+    // ---- violations and coverage
 
     mapping(uint256 invariantNumber => string) public broken;
     mapping(string what => uint256) public reached;
-    string[] internal facts; // all that was reached
+    string[] internal facts; // the keys of `reached`
     uint256 internal callCount; // of actions
-    uint256 private attempts; // calls of the system
-    uint256 private effects; // calls that the system accepted, and steps of time
+    uint256 private attempts; // calls to the contracts
+    uint256 private effects; // successful calls, and advances of time
     uint256 internal clock;
 
-    /// @dev Count the calls of an action: those that had an effect, those that the system refused, and those that found
-    ///      nothing to do. The books say whether a refusal was right.
+    /// @dev Count how often an action had an effect, reverted, or found nothing to do. The reference model decides
+    ///      whether a revert was correct.
     modifier counted(string memory action) {
         ++callCount;
         uint256 effectsBefore = effects;
@@ -220,7 +221,7 @@ abstract contract World is FlowTest {
 
     // ---- helpers of all actors
 
-    /// @dev Call as `sender`, with the gas of a block and `value` of coin on top of what it has. Never reverts.
+    /// @dev Make a call as `sender`, with a block's gas, after giving it the `value` in ETH to send. Never reverts.
     function attempt(address sender, address target, uint256 value, bytes memory data)
         internal
         returns (bool succeeded, bytes memory answer)
@@ -232,7 +233,7 @@ abstract contract World is FlowTest {
         if (succeeded) ++effects;
     }
 
-    /// @dev Give `sender` what it will pay, and return the coin to send along.
+    /// @dev Give `sender` the tokens for a payment, and return the msg.value to send with it.
     function fund(address sender, address money, uint256 amount) internal returns (uint256 value) {
         if (money == COIN) return amount;
         MoodyToken(money).mint(sender, amount);
@@ -240,7 +241,7 @@ abstract contract World is FlowTest {
         MoodyToken(money).approve(address(submissions), amount);
     }
 
-    /// @dev Note that an invariant does not hold. The first fact is kept.
+    /// @dev Record a violation of an invariant. Only the first one is kept.
     function blame(uint256 number, string memory what) internal {
         if (bytes(broken[number]).length == 0) broken[number] = what;
     }
@@ -260,7 +261,8 @@ abstract contract World is FlowTest {
         if (number > vm.getBlockNumber()) wait(number - vm.getBlockNumber());
     }
 
-    /// @dev The n-th number in [low, high] that is derived from a seed. Forge repeats seeds; the count makes them differ.
+    /// @dev Return the n-th random number in [low, high] for a seed. Forge repeats seeds, so the call count is mixed
+    ///      in.
     function draw(uint256 seed, uint256 n, uint256 low, uint256 high) internal view returns (uint256) {
         return bound(uint256(keccak256(abi.encode(seed, n, callCount))), low, high);
     }

@@ -57,7 +57,7 @@ abstract contract AttestationFixture is Headers {
     RecordingMarket internal market;
     uint256 internal operatorCount;
 
-    /// @dev Everything except the operators, with a market that only records. Registration is open.
+    /// @dev Deploy the contracts with a recording market and open registration, but no operators.
     function deploy() internal {
         deployGround();
         market = new RecordingMarket();
@@ -68,8 +68,9 @@ abstract contract AttestationFixture is Headers {
         vm.roll(FIRST_BLOCK);
     }
 
-    /// @dev The contracts name each other, so AttestationCenter's address is computed first: this contract deploys
-    ///      Administration, AvsGovernance, AvsLogic, AttestationCenter in this order, then perhaps ModelSubmission.
+    /// @dev The contracts refer to each other, so AttestationCenter's address is computed first. This contract deploys
+    ///      Administration, AvsGovernance, AvsLogic and AttestationCenter in that order, and optionally
+    ///      ModelSubmission.
     function wire(address market_, address stakeToken, bool isRegistrationOpen) internal {
         address centerAddress = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 3);
         administration = new Administration(timelock, guardian, resolver, 1 days, IAttestationCenter(centerAddress));
@@ -129,7 +130,7 @@ abstract contract AttestationFixture is Headers {
         activateAndSeal();
     }
 
-    /// @dev Go on until all operators registered so far can be sealed.
+    /// @dev Advance past the activation delay of all registered operators, and seal a set.
     function activateAndSeal() internal {
         vm.roll(vm.getBlockNumber() + ACTIVATION_DELAY);
         governance.sealOperatorSet();
@@ -146,7 +147,7 @@ abstract contract AttestationFixture is Headers {
         governance.deregisterOperator(operatorOf(index));
     }
 
-    /// @dev Give operator `index` the signing key of number `next`.
+    /// @dev Rotate operator `index` to signing key number `next`.
     function rotate(uint256 index, uint256 next) internal {
         address owner = ownerOf(operatorOf(index));
         bytes memory consent = consentBy(signingSecret(next), governance, owner, blsSecret(index));
@@ -180,7 +181,7 @@ abstract contract AttestationFixture is Headers {
         return registrationBy(ownerOf(operatorOf(index)), target, index, stake);
     }
 
-    /// The registration of an operator with another owner than the fixture's.
+    /// Build an operator's registration for an owner other than the fixture's default.
     function registrationBy(address owner, AvsGovernance target, uint256 index, uint96 stake)
         internal
         view
@@ -196,7 +197,7 @@ abstract contract AttestationFixture is Headers {
         });
     }
 
-    /// The consent of a signing key to serve this owner with the BLS key of this secret.
+    /// Sign `SigningConsent` with a signing key, for this owner and the BLS key of `secret`.
     function consentBy(uint256 signer, AvsGovernance target, address owner, uint256 secret)
         internal
         view
@@ -299,7 +300,7 @@ abstract contract AttestationFixture is Headers {
         return slotOf(set.occupied, addmod(uint256(seedFor(taskId)), attempt, set.count));
     }
 
-    /// @dev Occupied slot number `number`, by a plain search.
+    /// @dev Return the `number`-th occupied slot, by linear search.
     function slotOf(uint128 occupied, uint256 number) internal pure returns (uint256 slot) {
         while ((occupied >> slot) & 1 == 0 || number != 0) {
             if ((occupied >> slot) & 1 == 1) --number;

@@ -22,7 +22,7 @@ library BlsSigner {
         return multiply(address(0x0e), BLS12381.hashToG2(digest, BLS12381.POSSESSION_TAG), secret);
     }
 
-    /// @dev The sum of secrets. Its signature is the sum of their signatures, which an aggregator computes.
+    /// @dev Add secret keys. Signing with the sum gives the same result as aggregating the individual signatures.
     function sum(uint256[] memory secrets) internal pure returns (uint256 total) {
         for (uint256 i = 0; i < secrets.length; ++i) {
             total = addmod(total, secrets[i], ORDER);

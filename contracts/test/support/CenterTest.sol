@@ -63,7 +63,7 @@ abstract contract CenterTest is AttestationFixture {
         vm.roll(turn * TURN_BLOCKS);
     }
 
-    /// @dev Both approved by the same signers, with the sum of their signatures.
+    /// @dev Build approvals of two tasks by the same signers, and the sum of their signatures.
     function certifyBoth(bytes32[2] memory taskIds, uint128 bitmap)
         internal
         view

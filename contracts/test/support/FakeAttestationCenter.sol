@@ -7,27 +7,27 @@ import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Code, FeeShare, TaskRequest, Verdict} from "../../src/types/Types.sol";
 
-/// @dev AttestationCenter and AvsLogic in one, as ModelSubmission sees them. It opens every requested task unless the
-///      test makes it refuse or the deployment is paused, and passes on the verdicts that the test gives it. Performer
-///      and aggregator claim at once, attesters when the test says so.
+/// @dev A fake of both AttestationCenter and AvsLogic, for tests of ModelSubmission. It opens every requested task
+///      unless the test makes it fail or the deployment is paused, and forwards the test's verdicts. The performer and
+///      the aggregator claim immediately, and the attesters when the test says so.
 contract FakeAttestationCenter {
     enum Mood {
         WILLING,
         REFUSING, // as with too few operators
-        OUT_OF_GAS // fails without a reason
+        OUT_OF_GAS // reverts without data
     }
 
     IModelSubmission public modelSubmission;
     IAdministration public administration;
     IAvsGovernance public governance;
     address public treasury;
-    // Both parts that the market asks for, and what it only looks at.
+    // The getters that the market's wiring check reads. This contract plays both roles.
     address public attestationCenter = address(this);
     address public avsLogic = address(this);
-    uint64 public pausedUntil; // as it was told; it asks Administration itself
+    uint64 public pausedUntil; // set by `notePause`, but the fake queries Administration directly
     Mood public mood;
-    /// The attesters' parts of all settlements, less what was claimed. Computed from `docs/protocol.md`, so that the
-    /// tests do not trust the library that the market uses.
+    /// The attesters' unclaimed fees. Computed from `docs/protocol.md`, so that the tests do not rely on the market's
+    /// own library.
     mapping(address token => uint256) public unclaimedIn;
     address private _performer;
     address private _aggregator;
@@ -132,7 +132,7 @@ contract FakeAttestationCenter {
     }
 }
 
-/// @dev All that ModelSubmission asks AvsGovernance.
+/// @dev A fake of the AvsGovernance functions that ModelSubmission calls.
 contract FakeGovernance {
     uint64 public immutable unbondingBlocks;
     IAdministration public administration;

@@ -3,7 +3,7 @@ pragma solidity ^0.8.30;
 
 import {IStakeSource} from "../../src/interfaces/IStakeSource.sol";
 
-/// @dev Stake that is held elsewhere, and that can fail.
+/// @dev A fake source of external stake, which tests can make revert.
 contract FakeStakeSource is IStakeSource {
     mapping(address account => uint96) private _stakes;
     bool private _isBroken;

@@ -16,7 +16,7 @@ contract PlainToken is ERC20 {
     }
 }
 
-/// @dev Takes one unit of each transfer between accounts.
+/// @dev A fee-on-transfer token, which takes one unit from each transfer between accounts.
 contract TaxedToken is PlainToken {
     function _update(address from, address to, uint256 amount) internal override {
         super._update(from, to, amount);
@@ -31,7 +31,7 @@ contract LyingToken is PlainToken {
     }
 }
 
-/// @dev Calls an account after each transfer, as an ERC-777 token does, and keeps the answer.
+/// @dev Calls an account after each transfer, as an ERC-777 token does, and records the result.
 contract CallingToken is PlainToken {
     address private _target;
     bytes private _data;
@@ -48,13 +48,13 @@ contract CallingToken is PlainToken {
     }
 }
 
-/// @dev Does to each transfer what its mood says.
+/// @dev A token whose transfers behave honestly or maliciously, depending on its `Mood`.
 contract MoodyToken is PlainToken {
     enum Mood {
         HONEST,
         TAXING, // takes one unit
         REFUSING, // returns false
-        REENTERING // pays once, and wants it to count twice
+        REENTERING // reenters the market so that one payment counts twice
     }
 
     Mood public mood;
@@ -91,7 +91,7 @@ contract MoodyToken is PlainToken {
     }
 }
 
-/// @dev Burns all gas of a payment in the chain's coin.
+/// @dev Burns all gas when it receives ETH.
 contract BurningReceiver {
     receive() external payable {
         assembly ("memory-safe") {
@@ -100,7 +100,7 @@ contract BurningReceiver {
     }
 }
 
-/// @dev Cannot be paid in the chain's coin.
+/// @dev Reverts when it receives ETH.
 contract RefusingReceiver {
     receive() external payable {
         revert("coin refused");
@@ -137,7 +137,7 @@ contract ReenteringReceiver {
     }
 }
 
-/// @dev An owner that cannot be paid, unless it has a call to make meanwhile. It keeps the answer.
+/// @dev An owner that rejects ETH, unless it is set up to make a call during the payment. It records the result.
 contract CallingOwner {
     IAvsGovernance private immutable _governance;
     bytes private _data;

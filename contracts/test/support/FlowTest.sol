@@ -34,7 +34,7 @@ abstract contract FlowTest is AttestationFixture {
     address internal projectOwner = makeAddress("project owner");
     address internal contributor = makeAddress("contributor");
 
-    /// @dev Six contracts name each other; ModelSubmission is the last of them.
+    /// @dev Deploy the six contracts, which refer to each other. ModelSubmission comes last.
     function deployAll(bool isRegistrationOpen) internal {
         deployGround();
         address expected = vm.computeCreateAddress(address(this), vm.getNonce(address(this)) + 5);

@@ -5,7 +5,7 @@ import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
 import {IAvsGovernanceLogic} from "../../src/interfaces/IAvsGovernanceLogic.sol";
 import {OperatorStatus} from "../../src/types/Types.sol";
 
-/// @dev Keeps each call: its data, its gas, and the status of the operator at that time.
+/// @dev Records each call's data and gas, and the operator's status at that time.
 contract RecordingHook is IAvsGovernanceLogic {
     struct Call {
         bytes data;
@@ -43,7 +43,7 @@ contract RecordingHook is IAvsGovernanceLogic {
     }
 }
 
-/// @dev Lets operators in, and does what one test needs in all other calls.
+/// @dev Accepts all registrations, and runs a subclass's attack in every other call.
 abstract contract HostileHook is IAvsGovernanceLogic {
     function beforeOperatorRegistered(address, address, uint96) external virtual {}
 
@@ -77,7 +77,8 @@ contract BurningHook is HostileHook {
     }
 }
 
-/// @dev Answers with 200 kB, which is about what its gas can buy. With as much gas as the caller has, it would be more.
+/// @dev Returns 200 kB of data, about as much as its gas can pay for. With all of the caller's gas, it could return
+///      more.
 contract FloodingHook is HostileHook {
     bool private immutable _isReverting;
 
@@ -97,7 +98,7 @@ contract FloodingHook is HostileHook {
     }
 }
 
-/// @dev Calls back in every call, and keeps the answer.
+/// @dev Reenters in every call, and records the result.
 contract ReenteringHook is HostileHook {
     bytes private _data;
     bool public hasSucceeded;
@@ -116,7 +117,7 @@ contract ReenteringHook is HostileHook {
     }
 }
 
-/// @dev Refuses every operator.
+/// @dev Rejects every registration.
 contract ClosedHook is IAvsGovernanceLogic {
     error Unwelcome(address operator, address owner, uint96 stake);
 

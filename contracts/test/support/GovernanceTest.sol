@@ -7,7 +7,7 @@ import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
 import {Operator, OperatorStatus, Registration} from "../../src/types/Types.sol";
 import {AttestationFixture} from "./AttestationFixture.sol";
 
-/// @dev Short steps for the tests of AvsGovernance. Operator i is the fixture's: its slot is i while no slot is reused.
+/// @dev Helpers for the tests of AvsGovernance. The fixture's operator i has slot i as long as no slot is reused.
 abstract contract GovernanceTest is AttestationFixture {
     bytes32 internal constant CASE = keccak256("case");
     uint64 internal constant NOT_SUPERSEDED = type(uint64).max;
@@ -24,7 +24,7 @@ abstract contract GovernanceTest is AttestationFixture {
         }
     }
 
-    /// @dev Go on until all operators registered so far can be sealed.
+    /// @dev Advance past the activation delay of all registered operators.
     function activate() internal {
         skip(ACTIVATION_DELAY);
     }
@@ -38,7 +38,7 @@ abstract contract GovernanceTest is AttestationFixture {
         governance.completeDeregistration(operatorOf(index), destination());
     }
 
-    /// @dev For an operator that no set can hold: before the first seal.
+    /// @dev Deregister and withdraw immediately, which is possible only before the first seal.
     function leaveAndComplete(uint256 index) internal {
         deregister(index);
         complete(index);
@@ -135,7 +135,7 @@ abstract contract GovernanceTest is AttestationFixture {
         governance.registerOperator{value: value}(registration);
     }
 
-    /// @dev What AvsGovernance holds is what it owes. All operators and accounts of these tests are in the sum.
+    /// @dev Assert that AvsGovernance's balance equals what it owes to all operators and accounts of these tests.
     function checkBalance() internal view {
         uint256 owed = governance.pot() + governance.creditOf(treasury) + governance.creditOf(address(this));
         for (uint256 i = 0; i < operatorCount; ++i) {
@@ -158,7 +158,7 @@ abstract contract GovernanceTest is AttestationFixture {
         return ownerOf(operatorOf(index));
     }
 
-    /// @dev Of an operator that registers or is unjailed now.
+    /// @dev Return the activation block of an operator that registers or is unjailed now.
     function activationBlock() internal view returns (uint40) {
         // forge-lint: disable-next-line(unsafe-typecast) Block numbers of tests are small.
         return uint40(vm.getBlockNumber() + ACTIVATION_DELAY);
@@ -168,7 +168,7 @@ abstract contract GovernanceTest is AttestationFixture {
         return address(uint160(uint256(keccak256("destination"))));
     }
 
-    /// @dev A registration that is registered by another owner with value, as contracts do.
+    /// @dev Build a registration for another owner, such as a contract.
     function registrationFor(address owner, uint256 index) internal view returns (Registration memory) {
         return registrationBy(owner, governance, index, STAKE);
     }

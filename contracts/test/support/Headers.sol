@@ -3,14 +3,14 @@ pragma solidity ^0.8.30;
 
 import {Test} from "./Test.sol";
 
-/// @dev Block headers for forge's chain, which has none: 21 fields, of which only field 13, PREVRANDAO, says anything.
-///      `test/unit/PrevRandaoSeedSource.t.sol` proves real headers.
+/// @dev Synthetic block headers, because forge's chain has none. Of their 21 fields, only field 13, PREVRANDAO,
+///      matters. `test/unit/PrevRandaoSeedSource.t.sol` tests real headers.
 abstract contract Headers is Test {
     uint256 private constant FIELDS = 21;
     uint256 private constant PREVRANDAO = 13;
     uint256 private constant BENEFICIARY = 2;
 
-    /// @dev Give a past block its header's hash.
+    /// @dev Set a past block's hash to that of its synthetic header.
     function makeHeader(uint256 number) internal {
         vm.setBlockhash(number, keccak256(headerOf(number)));
     }

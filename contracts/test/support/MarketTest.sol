@@ -29,7 +29,7 @@ import {FakeAttestationCenter, FakeGovernance} from "./FakeAttestationCenter.sol
 import {PlainToken} from "./FakeTokens.sol";
 import {Test} from "./Test.sol";
 
-/// @dev The market with invented owners, contributors and operators, and amounts that do not divide evenly.
+/// @dev The market with test accounts and a fake AttestationCenter. Amounts are chosen not to divide evenly.
 abstract contract MarketTest is Test {
     address internal constant COIN = address(0);
     uint32 internal constant MAX_PENDING = 4;
@@ -41,7 +41,7 @@ abstract contract MarketTest is Test {
     uint96 internal constant DISPUTE_BOND = 7_919;
     uint96 internal constant COIN_MIN_FEE = 100;
     uint96 internal constant TOKEN_MIN_FEE = 250;
-    uint64 internal constant UNBONDING_BLOCKS = 9_300; // 8,000 + MAX_DISPUTE_BLOCKS + RESOLVE_BLOCKS, the least allowed
+    uint64 internal constant UNBONDING_BLOCKS = 9_300; // the minimum: 8,000 + MAX_DISPUTE_BLOCKS + RESOLVE_BLOCKS
 
     uint32 internal constant RELEASE_DELAY = 1 hours;
     uint32 internal constant CLAIM_TIME = 3 days;
@@ -49,7 +49,7 @@ abstract contract MarketTest is Test {
 
     uint40 internal constant START = 1_000; // the block in which each test starts
     uint16 internal constant REVEAL_BLOCKS = 20;
-    uint256 internal constant UNHURRIED_BLOCKS = 10; // before a head's time to reveal can start
+    uint256 internal constant UNHURRIED_BLOCKS = 10; // the grace period before a reveal period can start
     uint24 internal constant DISPUTE_BLOCKS = 200;
     uint40 internal constant OPEN_UNTIL = 10_000;
     uint96 internal constant POOL = 400_000;
@@ -79,7 +79,7 @@ abstract contract MarketTest is Test {
     Holdout internal holdout;
     FakeAttestationCenter internal center;
     PlainToken internal token;
-    address internal asset = COIN; // what new projects of the test are paid in
+    address internal asset = COIN; // the token of the projects that the test creates
 
     address internal timelock = makeAddress("timelock");
     address internal guardian = makeAddress("guardian");
@@ -92,7 +92,7 @@ abstract contract MarketTest is Test {
     address internal performer = makeAddress("performer");
     address internal aggregator = makeAddress("aggregator");
     address internal attester = makeAddress("attester");
-    address[] internal accounts; // all that can have a credit
+    address[] internal accounts; // every account that can have a credit
 
     function setUp() public virtual {
         vm.roll(START);
@@ -155,7 +155,7 @@ abstract contract MarketTest is Test {
         holdout = new Holdout(next, administration_, treasury_, RELEASE_DELAY, CLAIM_TIME, TURN_TIME);
     }
 
-    /// @dev Enough coin and tokens for every test, with the tokens' allowance.
+    /// @dev Give an account enough ETH and tokens for any test, and approve the tokens.
     function fund(address account, PlainToken money) internal {
         vm.deal(account, 100 ether);
         money.mint(account, 100 ether);
@@ -239,7 +239,7 @@ abstract contract MarketTest is Test {
         reveal(projectId, index, contributor, cid);
     }
 
-    /// @dev Start the time of a head that waits, and let it pass.
+    /// @dev Start the waiting head's timeout, and let it pass.
     function waitOutHead(uint40 projectId) internal {
         skipBlocks(UNHURRIED_BLOCKS + 1);
         assertEq(market.advance(projectId, 1), 1);
@@ -262,7 +262,7 @@ abstract contract MarketTest is Test {
         center.expire(projectId, market.getProject(projectId).head);
     }
 
-    /// @dev A verdict over the head's task, signed by the whole set and posted in turn.
+    /// @dev Build a verdict on the head's task, signed by the whole set and posted in turn.
     function verdictOf(uint40 projectId, Code code, int64 champion, int64 challenger, int64 lowerBound)
         internal
         view
@@ -308,7 +308,7 @@ abstract contract MarketTest is Test {
         return FeeShare(projectId, false, isAggregatorPaid, 0, stake, TOTAL);
     }
 
-    /// @dev What AttestationCenter computes of `TOTAL`.
+    /// @dev Return the `signedShare` that AttestationCenter computes for `signed` out of `TOTAL`.
     function shareOfTotal(uint96 signed) internal pure returns (uint32) {
         // forge-lint: disable-next-line(unsafe-typecast) `signed` is at most `TOTAL`.
         return uint32(uint256(signed) * type(uint32).max / TOTAL);
@@ -333,7 +333,7 @@ abstract contract MarketTest is Test {
         market.withdrawEscrow(projectId);
     }
 
-    /// @dev The value of a call that moves `amount` of a token.
+    /// @dev Return the msg.value for a payment: `amount` for ETH, and 0 for an ERC-20 token.
     function coinIn(address money, uint256 amount) internal pure returns (uint256) {
         return money == COIN ? amount : 0;
     }
@@ -375,7 +375,7 @@ abstract contract MarketTest is Test {
         assertEq(uint256(submission.outcome), uint256(expected));
     }
 
-    /// @dev `poolFree` and `budgetFree`.
+    /// @dev Assert a project's `poolFree` and `budgetFree`.
     function assertFree(uint40 projectId, uint256 pool, uint256 budget) internal view {
         Project memory project = market.getProject(projectId);
         assertEq(project.poolFree, pool);

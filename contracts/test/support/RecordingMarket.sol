@@ -4,8 +4,7 @@ pragma solidity ^0.8.30;
 import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {FeeShare, TaskRequest, Verdict} from "../../src/types/Types.sol";
 
-/// @dev Stands in for ModelSubmission: opens tasks, and records the calls of AvsLogic. Fees are 0.1 of the coin, unless
-///      the test sets another.
+/// @dev A stand-in for ModelSubmission that opens tasks and records AvsLogic's calls. The default fee is 0.1 ETH.
 contract RecordingMarket {
     struct Place {
         uint40 projectId;

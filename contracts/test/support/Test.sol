@@ -1,7 +1,7 @@
 // SPDX-License-Identifier: Apache-2.0
 pragma solidity ^0.8.30;
 
-/// @dev The cheatcodes that these tests use. Forge answers them at a fixed address.
+/// @dev The cheatcodes that these tests use. Forge serves them at a fixed address.
 interface Vm {
     struct Log {
         bytes32[] topics;
@@ -141,7 +141,7 @@ abstract contract Test {
         return abi.encodePacked(r, s, v);
     }
 
-    /// @dev Written out, so that no test trusts the contracts' own.
+    /// @dev Compute an EIP-712 domain separator independently of the contracts under test.
     function separatorOn(uint256 chainId, address verifyingContract) internal pure returns (bytes32) {
         return keccak256(
             abi.encode(

@@ -13,7 +13,7 @@ import {Roles} from "../../src/libraries/Roles.sol";
 import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {Test} from "../support/Test.sol";
 
-/// @dev Times are constants: with them, the compiler cannot keep a timestamp from before a `vm.warp`.
+/// @dev Times are constants, because the compiler may reuse a `block.timestamp` from before a `vm.warp`.
 contract AdministrationTest is Test {
     uint48 private constant START = 1_700_000_000;
     uint64 private constant UNTIL = START + 7 days;
@@ -115,7 +115,7 @@ contract AdministrationTest is Test {
     }
 
     function test_pause__first_within_seven_days_of_time_zero__allowed() public {
-        // A test network may start its clock at zero. Before the first pause there is none to wait for.
+        // A test network may start its clock at zero. There is no cooldown before the first pause.
         vm.warp(1);
         pauseAt(1);
         assertEq(administration.pausedUntil(), 1 + 7 days);
@@ -167,7 +167,7 @@ contract AdministrationTest is Test {
     }
 
     function test_unpause__not_paused__changes_nothing() public {
-        // Else a guardian could move the end of a pause, and with it the cooldown.
+        // Otherwise a guardian could move the end of a pause, and with it the cooldown.
         vm.recordLogs();
         unpauseAt(START, guardian);
         assertEq(administration.pausedUntil(), 0);

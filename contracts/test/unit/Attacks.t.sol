@@ -46,7 +46,7 @@ contract AttacksTest is CenterTest {
             decide(taskId, attempt, ALL, false);
         }
         Evaluation memory later = evaluationOf(taskId, 3);
-        assertEq(later.performer, evaluation.performer); // of three operators, it has the turn again
+        assertEq(later.performer, evaluation.performer); // with three operators, the same one performs again
         refuseVotes(later, earlier.signature, true);
     }
 
@@ -70,8 +70,8 @@ contract AttacksTest is CenterTest {
     }
 
     function test_replay__votes_after_the_chain_split__refused() public {
-        // The separator follows the chain id, so each chain of a split has its own certificates. So does the seed, and
-        // with it the performer.
+        // The domain separator depends on the chain id, so each side of a chain split has its own certificates. The
+        // seed, and therefore the performer, depend on it too.
         TaskInfo memory info = infoOf(evaluation);
         Certificate memory certificate = certify(evaluation, ALL, true);
         vm.chainId(7);
@@ -104,7 +104,7 @@ contract AttacksTest is CenterTest {
     }
 
     function test_forgery__signature_plus_a_point_of_small_order__refused() public {
-        // Without a check of the subgroup, the pairing would be the same: anyone could change a valid signature.
+        // Without the subgroup check, the pairing would be the same, so anyone could alter a valid signature.
         bytes memory small = timesOrder(STRAY_POINT);
         assertTrue(keccak256(small) != keccak256(new bytes(256)), "not the identity");
         bytes memory changed = BlsSigner.addG2(certify(evaluation, ALL, true).signature, small);
@@ -112,8 +112,8 @@ contract AttacksTest is CenterTest {
     }
 
     function test_forgery__pair_that_cancels__settles_as_their_sum() public {
-        // Two signatures, each wrong by the same point in opposite directions: the sum is the true aggregate. Both
-        // signers are paid, so the aggregator must check each alone; the contract sees only what their keys signed.
+        // The two signatures are off by the same point in opposite directions, so their sum is the true aggregate. The
+        // contract sees only that sum and pays both signers, so the aggregator must verify each signature itself.
         bytes32 digest = voteDigestOf(evaluation, true);
         bytes memory delta = BlsSigner.signVote(1, digest);
         bytes memory opposite = BlsSigner.signVote(BlsSigner.ORDER - 1, digest);
@@ -228,7 +228,7 @@ contract AttacksTest is CenterTest {
     }
 
     function test_seed__ground_by_the_builder__same_for_each_hash() public {
-        // The builder can choose the block's hash among many. The seed has PREVRANDAO alone, which is not its choice.
+        // A builder can grind the block hash, but the seed depends only on PREVRANDAO, which it cannot choose.
         uint256 seedBlock = taskOf(taskId).seedBlock;
         for (uint8 trial = 0; trial < 10; ++trial) {
             bytes memory header = headerOf(seedBlock);
@@ -305,7 +305,8 @@ contract AttacksTest is CenterTest {
         return BlsSigner.signVote(secretOf(ALL), Digests.voteDigest(separator, taskId, 0, structHash, true));
     }
 
-    /// @dev The point times the order of the subgroup, by additions: the precompile of products refuses stray points.
+    /// @dev Multiply a point by the subgroup's order using additions, because the MSM precompile rejects points outside
+    ///      the subgroup.
     function timesOrder(bytes memory point) private view returns (bytes memory product) {
         product = new bytes(256);
         for (uint256 bit = 255; bit > 0; --bit) {

@@ -25,7 +25,7 @@ contract AttacksByOperatorsTest is CenterTest {
     // ---- keys
 
     function test_rogue_key__computed_from_others__not_registered() public {
-        // With own + (−key 0) registered, the attacker alone could sign for operator 0 and itself.
+        // By registering its own key minus key 0, the attacker could sign for both operator 0 and itself.
         uint256 own = 0xbad;
         bytes memory opposite = BlsSigner.publicKey(BlsSigner.ORDER - blsSecret(0));
         Registration memory registration = registrationOf(governance, 3, STAKE);
@@ -51,7 +51,7 @@ contract AttacksByOperatorsTest is CenterTest {
         expectIdentityRefused(1);
     }
 
-    /// @dev Among other certificates, one for the identity would need no signature at all.
+    /// @dev In a batch, a certificate whose aggregate key is the identity would need no signature at all.
     function test_keys_that_cancel__beside_an_honest_certificate__refused() public {
         deployWithOpposites(3);
         (CertifiedTask[] memory tasks,) = certifyBoth([openAndStart(1), openAndStart(2)], 5);
@@ -101,7 +101,7 @@ contract AttacksByOperatorsTest is CenterTest {
         assertEq(owner.balance, STAKE - STAKE / 10 - INFORMER_REWARD);
     }
 
-    // ---- strangers with more stake than all others
+    // ---- newcomers with a majority of the stake
 
     function test_sybil_set__not_admitted__cannot_register() public {
         vm.prank(timelock);
@@ -125,7 +125,7 @@ contract AttacksByOperatorsTest is CenterTest {
         expectRefusal(reason, infoOf(evaluation), certify(evaluation, 8, true));
     }
 
-    /// @dev An operator that was admitted with little stake adds most of all stake in the block of a seal.
+    /// @dev An operator that was admitted with little stake deposits a majority of all stake in the block of a seal.
     function test_late_stake__majority_bought_at_the_seal__decides_nothing() public {
         register(3, MIN_STAKE);
         vm.roll(vm.getBlockNumber() + EPOCH_BLOCKS);

@@ -6,7 +6,7 @@ import {Code, Outcome, ProjectParams, SubmissionStatus} from "../../src/types/Ty
 import {PlainToken} from "../support/FakeTokens.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev A token that changes after its admission: it blocks an account, and burns a fee of each transfer.
+/// @dev A token that changes after it was allowed: it blocks an account, and burns a fee on each transfer.
 contract ChangingToken is PlainToken {
     error Blocked(address account);
 
@@ -24,14 +24,14 @@ contract ChangingToken is PlainToken {
     }
 }
 
-/// @dev What owners could do to contributors, and strangers to projects, for little or nothing.
+/// @dev Cheap attacks by owners on contributors, and by outsiders on projects.
 contract AttacksOnProjectsTest is MarketTest {
     uint64 private constant TASK_BLOCKS = 4 + 3 * 50;
 
-    // ---- an owner wants models for nothing
+    // ---- an owner tries to get models for free
 
-    /// @dev The pool can pay five rewards, but the budget only one fee after the baseline's. The owner's puppet is first
-    ///      in the queue, and waits for the others to show what they have.
+    /// @dev The pool can pay five rewards, but the budget only one fee after the baseline's. The owner's sock puppet is
+    ///      first in the queue, and waits for the others to reveal their models.
     function test_owner__budget_of_two_fees__no_other_model_becomes_public() public {
         uint40 id = openProject(_poorBudget());
         uint32 puppet = commit(id, bob, "puppet");
@@ -52,9 +52,9 @@ contract AttacksOnProjectsTest is MarketTest {
         assertEq(creditOf(carol), BOND);
     }
 
-    // ---- a stranger wants to shut a project
+    // ---- an attacker tries to block a project
 
-    /// @dev Entries that no machine finishes cost the fee that an evaluation costs.
+    /// @dev A submission that no operator can finish still costs the evaluation fee.
     function test_stranger__entries_that_never_finish__cost_the_fee() public {
         uint40 id = openProject();
         uint32 index = submit(id, bob, "neverfinishes");
@@ -70,7 +70,7 @@ contract AttacksOnProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Only what the operators say at the last deadline counts; a pause or dead operators say nothing.
+    /// @dev Only an UNFINISHED certificate for the last task is charged. A pause or offline operators cost nothing.
     function test_contributor__silence_at_the_last_deadline__bond_back() public {
         uint40 id = openProject();
         submit(id, alice, BETTER);
@@ -93,7 +93,8 @@ contract AttacksOnProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Copies of the champion are misses. The owner pays them until the budget has one fee left for each reward.
+    /// @dev Copies of the champion are NOT_IMPROVED. The owner pays for them until the budget has one fee left per
+    ///      reward.
     function test_stranger__copies_of_the_champion__budget_stays_for_improvements() public {
         ProjectParams memory params = _ownerPaysMisses();
         params.budget = 20 * FEE; // one is the baseline's
@@ -114,7 +115,7 @@ contract AttacksOnProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Two accounts fill all places with copies, again and again. While they shut others out, each copy costs its fee.
+    /// @dev Two accounts keep filling the queue with copies. While they shut others out, each copy costs them its fee.
     function test_stranger__all_places_taken__copies_cost_their_fees() public {
         ProjectParams memory params = _ownerPaysMisses();
         params.budget = 40 * FEE;
@@ -147,11 +148,11 @@ contract AttacksOnProjectsTest is MarketTest {
         skipBlocks(1);
         reveal(id, 2, carol, INITIAL);
         settleMissed(id);
-        assertEq(creditOf(carol), BOND); // more than half of them are free
+        assertEq(creditOf(carol), BOND); // more than half of the queue is free
     }
 
-    /// @dev Two accounts fill all places and stay silent. Nobody behind them could be faster than the time that an honest
-    ///      contributor has; so the delay is that of each place, and its price is the whole bond.
+    /// @dev Two accounts fill the queue and never reveal. Each submission delays the queue by the reveal period that an
+    ///      honest contributor needs, and costs the whole bond.
     function test_stranger__all_places_silent__cost_their_bonds_and_end() public {
         uint40 id = openProject();
         for (uint256 i = 0; i < MAX_PENDING; ++i) {
@@ -167,9 +168,9 @@ contract AttacksOnProjectsTest is MarketTest {
         assertEq(creditOf(bob) + creditOf(carol), 0);
     }
 
-    // ---- money that nobody can bring out
+    // ---- stuck funds
 
-    /// @dev It hurts the account, and new entries. What the market owes stays covered.
+    /// @dev The change affects the blocked account and new deposits, but the market can still pay what it owes.
     function test_token__that_changes__market_stays_solvent() public {
         ChangingToken money = new ChangingToken();
         vm.prank(timelock);

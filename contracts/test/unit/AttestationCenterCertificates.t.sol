@@ -8,7 +8,7 @@ import {Digests} from "../../src/libraries/Digests.sol";
 import {Certificate, Code, Evaluation, TaskInfo, TaskRequest, TaskStatus} from "../../src/types/Types.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 
-/// @dev What submitTask requires of a certificate. Forged certificates are in `Attacks.t.sol`.
+/// @dev The checks of submitTask. Forged certificates are in `Attacks.t.sol`.
 contract AttestationCenterCertificatesTest is CenterTest {
     // ---- time
 

@@ -9,7 +9,7 @@ import {BlsSigner} from "../support/BlsSigner.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 import {RecordingMarket} from "../support/RecordingMarket.sol";
 
-/// @dev Parts of slashed stake are in `AttestationCenterGuilt.t.sol`.
+/// @dev Fee claims. Claims of slashed stake are in `AttestationCenterGuilt.t.sol`.
 contract AttestationCenterClaimsTest is CenterTest {
     function test_claim__signed_two_of_three__pays_their_shares() public {
         settleBy(1, 3);
@@ -74,7 +74,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments().length, 0);
     }
 
-    /// @dev A rejected performer is in no settlement: the word of a rejection has no performer's slot.
+    /// @dev A rejected performer earns nothing as performer, because a rejection's settlement has no performer slot.
     function test_claim__rejecters_of_a_guilty_performer__each_once() public {
         bytes32 taskId = openAndStart(1);
         uint256 culprit = performerIndex(taskId, 0);
@@ -153,7 +153,7 @@ contract AttestationCenterClaimsTest is CenterTest {
         assertEq(market.payments().length, 0);
     }
 
-    /// @dev An operator is named by its first signing address. The rotated one has no record, and no cursor either.
+    /// @dev An operator is identified by its first signing address. A rotated address has no record and no cursor.
     function test_claim__rotated_signing_address__reverts() public {
         settleBy(1, ALL);
         rotate(0, 9);

@@ -26,7 +26,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         second.challengerScore += 1;
     }
 
-    // ---- what is an offence
+    // ---- conflicting votes
 
     function test_proveConflict__one_operator_approved_two_evaluations__slashed() public {
         vm.expectEmit(address(governance));
@@ -90,7 +90,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         checkStakes(STAKE - SLASHED, STAKE, STAKE);
     }
 
-    // ---- how often
+    // ---- rate limits
 
     function test_proveConflict__same_task_again__slashes_only_others() public {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
@@ -114,7 +114,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         checkStakes(STAKE - SLASHED - (STAKE - SLASHED) / 10 - INFORMER_REWARD, STAKE, STAKE);
     }
 
-    /// @dev The account of the informer says nothing about whose it is.
+    /// @dev The contract cannot tell who controls the informer's account.
     function test_proveConflict__by_the_culprit_under_another_name__the_whole_slash_is_lost() public {
         prove(voteOf(first, true, 1), voteOf(second, true, 1));
         uint256 left = stakeOf(0) + governance.creditOf(informer);
@@ -128,7 +128,7 @@ contract AttestationCenterConflictsTest is CenterTest {
         expectRefused(voteOf(first, true, 1), voteOf(second, true, 1), IAttestationCenter.NothingToSlash.selector);
     }
 
-    // ---- what is none
+    // ---- votes that do not conflict
 
     function test_proveConflict__two_rejections__no_conflict() public {
         expectNoConflict(voteOf(first, false, 1), voteOf(second, false, 1));
@@ -163,7 +163,7 @@ contract AttestationCenterConflictsTest is CenterTest {
     }
 
     function test_proveConflict__votes_on_another_branch_of_the_chain__slashes_nobody() public {
-        // Before a reorganisation, honest operators approved what the other seed block gave.
+        // Before a reorg, honest operators approved an evaluation for the other branch's seed.
         second.inputHash = Digests.inputHash(INPUT_ROOT, keccak256("the seed of a branch that is gone"));
         bytes4 reason = IAttestationCenter.WrongInputHash.selector;
         expectRefused(voteOf(first, true, 1), voteOf(second, true, 1), reason);

@@ -78,7 +78,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(market.resolutions()[0].place.index, 7);
         assertTrue(market.resolutions()[0].isOverturned, "overturned");
         checkStakes(STAKE - SLASHED, STAKE, STAKE - SLASHED);
-        assertEq(governance.creditOf(disputer), INFORMER_REWARD); // whatever was slashed
+        assertEq(governance.creditOf(disputer), INFORMER_REWARD); // regardless of the amount slashed
         assertEq(governance.creditOf(treasury), 2 * SLASHED - INFORMER_REWARD);
         assertEq(governance.pot(), 0);
         for (uint256 index = 0; index < 3; ++index) {
@@ -87,7 +87,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         }
     }
 
-    /// @dev Nobody knows whose account the disputer is. It may be that of all who lied.
+    /// @dev The contract cannot tell who controls the disputer's account. It may be the dishonest signers themselves.
     function test_resolve__signers_disputed_it_under_another_name__they_lose_their_whole_slash() public {
         bytes32 taskId = settleBy(1, ALL);
         dispute(taskId);
@@ -146,7 +146,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         assertEq(governance.creditOf(disputer), INFORMER_REWARD);
     }
 
-    /// @dev Attack: a resolver that lies rules at the end of an epoch, and again at the start of the next one.
+    /// @dev Attack: a dishonest resolver rules at the end of an epoch, and again at the start of the next one.
     function test_resolve__within_epochBlocks__slashes_each_signer_once() public {
         bytes32[4] memory tasks = [settleBy(1, 3), settleBy(2, 3), settleBy(3, ALL), settleBy(4, 3)];
         uint256 next = 3 * (EPOCH_BLOCKS + 1); // the first block of an epoch
@@ -163,7 +163,7 @@ contract AttestationCenterDisputesTest is CenterTest {
         checkStakes(twice, twice, STAKE - SLASHED);
     }
 
-    /// @dev The next operator in a slot has nothing to do with the rulings on the one before.
+    /// @dev Rulings against a slot's previous operator do not affect the next one.
     function test_resolve__slot_has_a_new_operator__it_is_neither_slashed_nor_spared() public {
         bytes32 taskId = settleBy(1, ALL);
         deregister(0);

@@ -13,7 +13,7 @@ contract AttestationCenterGuiltTest is CenterTest {
     bytes32 private constant REASON = "GUILTY";
     uint96 private constant HALF_FEE = 0.05 ether;
 
-    // ---- who is guilty
+    // ---- when the performer is slashed
 
     function test_guilt__rejecters_over_the_quorum__slashed_and_still_active() public {
         bytes32 taskId = openAndStart(1);
@@ -61,11 +61,11 @@ contract AttestationCenterGuiltTest is CenterTest {
         request.quorumBps = 6_667;
         market.open(center, request);
         goToStart(request.taskId);
-        decide(request.taskId, 0, 3, false); // two thirds: enough to reject, not to be sure
+        decide(request.taskId, 0, 3, false); // two thirds: enough to reject, but not to slash
         assertEq(center.settlementCount(), 0);
     }
 
-    // ---- how often
+    // ---- rate limits
 
     function test_guilt__twice_in_one_task__slashed_once() public {
         bytes32 taskId = openAndStart(1);
@@ -170,9 +170,9 @@ contract AttestationCenterGuiltTest is CenterTest {
         assertEq(governance.pot(), 0);
     }
 
-    /// @dev The word that says how much rejecters get says for other settlements which slots have roles.
+    /// @dev `Settlement.value` holds an amount for a rejection, and must not be decoded as the slots of an approval.
     function test_guilt__reward_with_the_bits_of_a_slot__slot_gets_nothing() public {
-        market.setFee(2_000_000); // the bits of half of it are those of a performer in slot 0
+        market.setFee(2_000_000); // half of this fee would decode as a performer in slot 0
         decide(openAndStart(1), 0, 6, false);
         center.claim(operatorOf(0), 1);
         assertEq(governance.creditOf(receiverOf(0)), 0);

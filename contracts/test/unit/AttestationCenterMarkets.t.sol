@@ -11,12 +11,12 @@ import {CertifiedTask, Evaluation, TaskRequest, Verdict} from "../../src/types/T
 import {CenterTest} from "../support/CenterTest.sol";
 import {RecordingMarket} from "../support/RecordingMarket.sol";
 
-/// @dev A second market with the same operators, and what no market may ask for.
+/// @dev A second market with the same operators, and the validation of markets' task requests.
 contract AttestationCenterMarketsTest is CenterTest {
     uint40 private constant PROJECT = 3 * 2 ** 32 + 1; // the first project of market 3
     RecordingMarket private next;
     AvsLogic private nextLogic;
-    bytes private callback; // of this contract, where it is the market
+    bytes private callback; // the call that this contract makes when it acts as the market
 
     function setUp() public override {
         super.setUp();
@@ -68,7 +68,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         market.open(center, nextRequest(2));
     }
 
-    /// @dev Else it could take the id first, and the other market's task could never open.
+    /// @dev Otherwise a market could take the id first, and the other market's task could never open.
     function test_markets__task_with_the_id_of_another_market__refused() public {
         admit(3, nextLogic);
         TaskRequest memory request = nextRequest(1);
@@ -94,7 +94,7 @@ contract AttestationCenterMarketsTest is CenterTest {
 
     // ---- several certificates
 
-    /// @dev Attack: a market reverts or burns gas, and so undoes what was certified for another one.
+    /// @dev Attack: a market reverts or burns gas to undo the certificates of another market in the same batch.
     function test_submitTasks__tasks_of_two_markets__refused() public {
         admit(3, nextLogic);
         (CertifiedTask[] memory tasks, bytes memory signature) = certifyBoth([openAndStart(1), openNext(1)], ALL);
@@ -111,7 +111,7 @@ contract AttestationCenterMarketsTest is CenterTest {
         assertEq(next.verdicts().length, 2);
     }
 
-    /// @dev Attack: while the first of its tasks ends, a market has an operator end the second one too.
+    /// @dev Attack: while its first task is being settled, a market reenters to have the second one settled too.
     function test_submitTasks__market_that_calls_back__no_task_ends_twice() public {
         admit(3, new AvsLogic(address(center), IModelSubmission(address(this))));
         (CertifiedTask[] memory tasks, bytes memory signature) = certifyBoth([openOwn(1), openOwn(2)], ALL);

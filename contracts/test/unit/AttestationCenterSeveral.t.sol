@@ -7,7 +7,7 @@ import {CertifiedTask, Code, Evaluation, TaskStatus} from "../../src/types/Types
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 
-/// @dev Several certificates in one call. A sum of signatures over one message each is made by the sum of what each adds.
+/// @dev Batches of certificates in one `submitTasks` call, whose signature is the sum of the certificates' signatures.
 contract AttestationCenterSeveralTest is CenterTest {
     uint256 private constant COUNT = 3;
 
@@ -15,7 +15,7 @@ contract AttestationCenterSeveralTest is CenterTest {
     CertifiedTask[] private tasks;
     bytes private signature;
 
-    /// @dev Two approvals and a rejection, with other signers each.
+    /// @dev Two approvals and a rejection, each with different signers.
     function setUp() public override {
         super.setUp();
         for (uint32 i = 0; i < COUNT; ++i) {
@@ -54,7 +54,7 @@ contract AttestationCenterSeveralTest is CenterTest {
         expectReason(abi.encodeWithSelector(IAttestationCenter.BadAggregateSignature.selector));
     }
 
-    /// @dev A key that is the identity needs no signature at all. Operators with such keys must sign nothing by it.
+    /// @dev An empty bitmap gives the identity as the aggregate key, which would need no signature at all.
     function test_submitTasks__one_without_signers__reverts() public {
         tasks[1].certificate.bitmap = 0;
         expectReason(abi.encodeWithSelector(IAttestationCenter.NoSigners.selector));

@@ -173,7 +173,7 @@ contract AttestationCenterTasksTest is CenterTest {
         expectEffective(request.taskId, seedBlock + ATTEMPT_BLOCKS - 1, 0);
         expectEffective(request.taskId, seedBlock + ATTEMPT_BLOCKS, 1);
         expectEffective(request.taskId, seedBlock + 3 * ATTEMPT_BLOCKS - 1, 2);
-        vm.roll(seedBlock + 3 * ATTEMPT_BLOCKS); // the deadline's block is no attempt's
+        vm.roll(seedBlock + 3 * ATTEMPT_BLOCKS); // the deadline block belongs to no attempt
         vm.expectRevert(
             abi.encodeWithSelector(IAttestationCenter.DeadlinePassed.selector, seedBlock + 3 * ATTEMPT_BLOCKS)
         );
@@ -188,7 +188,7 @@ contract AttestationCenterTasksTest is CenterTest {
         expectEffective(taskId, seedBlock + 30, 1);
         expectEffective(taskId, seedBlock + 129, 1);
         expectEffective(taskId, seedBlock + 130, 2);
-        decide(taskId, 2, ALL, false); // attempt 1 was silent
+        decide(taskId, 2, ALL, false); // attempt 1 got no certificate
         assertEq(taskOf(taskId).attempt, 3);
         assertEq(taskOf(taskId).attemptOffset, 130);
         expectEffective(taskId, seedBlock + 229, 3);

@@ -5,7 +5,7 @@ import {IAttestationCenter} from "../../src/interfaces/IAttestationCenter.sol";
 import {Code, Evaluation, TaskStatus, Verdict} from "../../src/types/Types.sol";
 import {CenterTest} from "../support/CenterTest.sol";
 
-/// @dev What no machine finishes: operators say so in a task's last attempt, and its expiry passes it on.
+/// @dev UNFINISHED: operators certify it in a task's last attempt, and the expiry reports it to the market.
 contract AttestationCenterUnfinishedTest is CenterTest {
     bytes32 private taskId;
     uint64 private lastAttempt;
@@ -79,7 +79,7 @@ contract AttestationCenterUnfinishedTest is CenterTest {
         assertEq(market.verdicts().length, 0);
     }
 
-    /// @dev The evaluation of an attempt's performer that did not finish.
+    /// @dev Build the UNFINISHED evaluation of an attempt's performer.
     function unfinished(uint8 attempt) private view returns (Evaluation memory evaluation) {
         evaluation = evaluationOf(taskId, attempt);
         evaluation.code = Code.UNFINISHED;

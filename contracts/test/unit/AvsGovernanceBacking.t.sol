@@ -8,7 +8,7 @@ import {Backing} from "../../src/types/Types.sol";
 import {FakeStakeSource} from "../support/FakeStakeSource.sol";
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 
-/// @dev Four operators with the least stake, and one owner with 100 ether elsewhere.
+/// @dev External stake: four operators have the minimum stake, and one owner has 100 ether at the stake source.
 contract AvsGovernanceBackingTest is GovernanceTest {
     uint96 private constant ELSEWHERE = 100 ether;
     uint96 private constant HERE = 4 * MIN_STAKE;
@@ -40,7 +40,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         back(3);
         assertEq(read(3), 0);
         skip(ACTIVATION_DELAY - 1);
-        assertEq(read(3), 0); // reading again puts nothing off
+        assertEq(read(3), 0); // another read does not restart the delay
         skip(1);
         checkNextTotal(HERE); // nobody has read it
         vm.expectEmit(address(governance));
@@ -97,7 +97,8 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         checkNextTotal(HERE + ELSEWHERE);
     }
 
-    /// @dev Attack: an operator lies, and takes the stake that backs it to another one before the ruling.
+    /// @dev Attack: an operator signs a false verdict, and moves its external stake to another operator before the
+    ///      ruling.
     function test_backing__moved_before_the_slash__refused() public {
         backFully(3);
         expectBackingFixed(ownerAt(3), 3);
@@ -129,7 +130,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
 
     function test_backing__more_than_fits__is_cut() public {
         jail(1);
-        topUp(1, 1 ether); // this stake leaves less room, once
+        topUp(1, 1 ether); // this deposit reduces the headroom once
         unjail(1);
         source.set(ownerAt(2), type(uint96).max);
         source.set(ownerAt(3), type(uint96).max);
@@ -140,7 +141,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         checkNextTotal(type(uint96).max);
     }
 
-    /// @dev An operator can take its stake back and seal in one transaction, before anybody reads it.
+    /// @dev An operator can withdraw its external stake and seal in one transaction, before anybody reads the change.
     function test_backing__gone_after_the_seal__next_seal_need_not_wait() public {
         backFully(3);
         checkNextTotal(HERE + ELSEWHERE);
@@ -181,7 +182,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(read(3), ELSEWHERE * 9 / 10);
         vm.expectRevert(IAvsGovernance.NothingToCollect.selector);
         governance.slashBacking(operatorOf(3), CASE);
-        checkBalance(); // what is elsewhere is in no book here
+        checkBalance(); // external stake is not part of the contract's balance
     }
 
     function test_backing__slash_not_collected__votes_do_not_grow_until_it_is() public {
@@ -214,7 +215,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         assertEq(votes, 0);
     }
 
-    /// @dev What was seen before a slash is no longer there.
+    /// @dev A slash discards an increase that was read before it.
     function test_backing__slashed_while_more_waits__wait_begins_again() public {
         backFully(3);
         source.set(ownerAt(3), 2 * ELSEWHERE);
@@ -233,7 +234,7 @@ contract AvsGovernanceBackingTest is GovernanceTest {
         source.setBroken(true);
         vm.expectRevert(FakeStakeSource.Broken.selector);
         governance.readBacking(operatorOf(3));
-        assertEq(read(2), 0); // nobody backs it, so nobody is asked
+        assertEq(read(2), 0); // it has no backing, so the source is not called
         checkNextTotal(HERE + ELSEWHERE);
         for (uint256 i = 0; i < 4; ++i) {
             deregister(i);

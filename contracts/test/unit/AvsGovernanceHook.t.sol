@@ -14,9 +14,9 @@ import {
 } from "../support/GovernanceHooks.sol";
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 
-/// @dev The optional hook: it can refuse an entry, and nothing else.
+/// @dev The optional hook, which can reject a registration but block nothing else.
 contract AvsGovernanceHookTest is GovernanceTest {
-    uint256 private constant OFFERED = 2_000_000; // the gas of each call with a hook that burns what it gets
+    uint256 private constant OFFERED = 2_000_000; // the gas of each call when the hook burns all that it gets
 
     // ---- setLogic
 
@@ -46,7 +46,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         assertEq(hook.calls().length, 0);
     }
 
-    // ---- what it is told
+    // ---- notifications
 
     function test_hook__registration__told_before_and_after() public {
         RecordingHook hook = new RecordingHook();
@@ -97,7 +97,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         assertEq(vm.getRecordedLogs().length, 2); // OperatorRegistered, OperatorDeregistered
     }
 
-    // ---- what it cannot do
+    // ---- limits of the hook
 
     function test_hook__refuses_entry__not_registered() public {
         setHook(new ClosedHook());
@@ -126,7 +126,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         setHook(new FloodingHook(false));
         vm.recordLogs();
         deregisterNew(0);
-        assertEq(vm.getRecordedLogs().length, 2); // an answer of any length is no failure
+        assertEq(vm.getRecordedLogs().length, 2); // return data of any length counts as success
         checkStatus(0, OperatorStatus.EXITING);
     }
 
@@ -152,7 +152,7 @@ contract AvsGovernanceHookTest is GovernanceTest {
         uint256 cheap = gasOfDeparture(0);
         setHook(new FloodingHook(false));
         uint256 dear = gasOfDeparture(1);
-        // The hook pays about 95,000 for the memory of its answer. A copy would cost the caller as much again.
+        // The hook pays about 95,000 gas for the memory of its return data. Copying it would cost the caller as much.
         assertLe(dear, cheap + 120_000);
     }
 

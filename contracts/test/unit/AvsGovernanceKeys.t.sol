@@ -9,8 +9,8 @@ import {Registration} from "../../src/types/Types.sol";
 import {BlsSigner} from "../support/BlsSigner.sol";
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 
-/// @dev What the owner can change while its operator works: signing address, rewards receiver, owner. Signing addresses
-///      10 and above belong to no operator before a rotation.
+/// @dev Changing an operator's signing address, rewards receiver and owner. Signing addresses 10 and above are unused
+///      until a rotation.
 contract AvsGovernanceKeysTest is GovernanceTest {
     // ---- rotateSigningKey
 
@@ -206,7 +206,7 @@ contract AvsGovernanceKeysTest is GovernanceTest {
         governance.acceptOwner(operatorOf(0));
         assertEq(recordOf(0).owner, next);
         assertEq(recordOf(1).owner, ownerAt(1));
-        assertEq(recordOf(0).rewardsReceiver, receiverOf(0)); // one that was named stays
+        assertEq(recordOf(0).rewardsReceiver, receiverOf(0)); // an explicitly set receiver is kept
         expectNotOwner(ownerAt(0));
         deregister(0);
         vm.prank(next);

@@ -92,7 +92,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(destination().balance, STAKE);
     }
 
-    // ---- when the stake is free
+    // ---- unbonding
 
     function test_unbonding__counts_from_the_set_that_superseded_the_key() public {
         registerAndSeal(2);
@@ -279,7 +279,7 @@ contract AvsGovernanceLeavingTest is GovernanceTest {
         assertEq(destination().balance, STAKE);
     }
 
-    /// @dev A ruling slashes an operator once in a while, whoever had its slot before.
+    /// @dev The rate limit of a slot's previous operator does not protect the next one.
     function test_releaseSlot__ruled_against_just_before__next_operator_can_be_slashed() public {
         _ruleAgainstBoth(1);
     }

@@ -151,7 +151,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         complete(0);
         register(3, STAKE);
         assertEq(recordOf(3).slot, 0);
-        assertEq(recordOf(0).stake, 0); // the slot's stake is another's
+        assertEq(recordOf(0).stake, 0); // the slot's stake belongs to another operator
         assertEq(recordOf(0).signingKey, address(0));
         assertEq(recordOf(3).stake, STAKE);
     }
@@ -186,7 +186,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
     function test_registerOperator__not_admitted__reverts() public {
         close();
         bytes memory reason = abi.encodeWithSelector(IAvsGovernance.NotAdmitted.selector, ownerAt(0));
-        admit(operatorOf(0)); // the signing address may not own
+        admit(operatorOf(0)); // admitting the signing address does not admit its owner
         admit(ownerAt(1)); // another owner
         expectRegisterRefused(registrationOf(governance, 0, STAKE), reason);
     }
@@ -315,7 +315,7 @@ contract AvsGovernanceRegistrationTest is GovernanceTest {
         governance.setRegistrationOpen(false);
     }
 
-    /// @dev All signatures are right.
+    /// @dev Build a correctly signed registration with operator 0's signing address and operator 1's BLS key.
     function addressOf0KeyOf1() private view returns (Registration memory) {
         return mixed(0, 1);
     }

@@ -182,7 +182,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         checkSet(3, 3, 2 * STAKE + 1_000 ether);
     }
 
-    /// @dev Anyone may pay. So small payments must not hold a large one back.
+    /// @dev Anyone may deposit, so small deposits must not delay a large one.
     function test_stake__increased_in_each_block__first_part_counts_after_its_delay() public {
         registerAndSeal(2);
         skip(EPOCH_BLOCKS - ACTIVATION_DELAY);
@@ -208,7 +208,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         governance.sealOperatorSet();
         checkSet(2, 63, 6 * STAKE);
         skip(ACTIVATION_DELAY);
-        topUp(0, 4 ether); // the first parts count
+        topUp(0, 4 ether); // the first batches count by now
         checkTotalWithout(4, 5 * STAKE + 17 ether);
         checkTotalWithout(3, 4 * STAKE + 17 ether); // also in the set after the next one
         skip(ACTIVATION_DELAY);
@@ -240,7 +240,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
         assertEq(recordOf(2).slot, 0);
         topUp(2, 7 ether);
         activateAndSeal();
-        checkSet(1, 3, 2 * STAKE + 12 ether); // a second part of its neighbour's still waits
+        checkSet(1, 3, 2 * STAKE + 12 ether); // its neighbour's second batch is still waiting
     }
 
     function test_stake__slashed__counts_less_in_the_next_set() public {
@@ -283,7 +283,7 @@ contract AvsGovernanceSetsTest is GovernanceTest {
     function test_sealOperatorSet__within_the_epoch__reverts() public {
         registerAndSeal(1);
         uint256 nextBlock = vm.getBlockNumber() + EPOCH_BLOCKS;
-        register(1, STAKE); // a new operator is no reason
+        register(1, STAKE); // a new operator does not allow an early seal
         topUp(0, 1 ether);
         slash(0, 100, CASE);
         vm.roll(nextBlock - 1);

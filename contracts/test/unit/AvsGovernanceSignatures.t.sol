@@ -99,7 +99,7 @@ contract AvsGovernanceSignaturesTest is GovernanceTest {
 
     // ---- steps
 
-    /// @dev Neither signature of this registration counts here, where all else is right.
+    /// @dev Assert that each signature of `elsewhere` is rejected in an otherwise valid registration.
     function checkBoth(Registration memory elsewhere) private {
         Registration memory registration = registrationOf(governance, 0, STAKE);
         registration.possession = elsewhere.possession;

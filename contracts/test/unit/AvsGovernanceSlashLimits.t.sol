@@ -6,7 +6,7 @@ import {Cases} from "../../src/libraries/operators/Cases.sol";
 import {Offence, OperatorStatus} from "../../src/types/Types.sol";
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 
-/// @dev How often each kind of offence can take from one operator. Each test runs for all three kinds.
+/// @dev The rate limits of slashes. Each test runs for all three kinds of offence.
 contract AvsGovernanceSlashLimitsTest is GovernanceTest {
     uint256 private constant EPOCH = EPOCH_BLOCKS + 1;
 

@@ -7,7 +7,7 @@ import {Offence, OperatorStatus} from "../../src/types/Types.sol";
 import {GovernanceTest} from "../support/GovernanceTest.sol";
 import {CallingOwner} from "../support/FakeTokens.sol";
 
-/// @dev Stakes that grow or are slashed, and the money that this moves. AvsGovernanceSets has the stakes in sets.
+/// @dev Deposits, slashes and the resulting credits. AvsGovernanceSets tests the stakes in sealed sets.
 contract AvsGovernanceStakeTest is GovernanceTest {
     // ---- increaseStake
 
@@ -147,7 +147,7 @@ contract AvsGovernanceStakeTest is GovernanceTest {
         checkStatus(2, OperatorStatus.NONE);
 
         register(2, STAKE);
-        assertEq(slash(2, 100, CASE), 0.32 ether); // what failed before it registered was not its case
+        assertEq(slash(2, 100, CASE), 0.32 ether); // a failed slash before its registration did not use up the case
     }
 
     function test_slash__jailed__slashed_and_stays_jailed() public {

@@ -69,7 +69,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         assertEq(governance.sealedSet(1).totalStake, first.stake);
     }
 
-    /// @dev The sum of the stakes that count: a jailed one returns to it with what it has when it is unjailed.
+    /// @dev Unjailing adds the operator's current stake back to the total, which must not overflow.
     function test_token__unjail_over_uint96__refused() public {
         token.mint(address(this), type(uint128).max);
         governance.registerOperator(registrationFor(address(this), 0));
@@ -86,7 +86,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         assertEq(governance.sealedSet(1).totalStake, STAKE);
     }
 
-    /// @dev Attack: a jailed stake without limit would keep everybody else out.
+    /// @dev Attack: if a jailed operator's huge stake counted towards the total, nobody else could register.
     function test_token__huge_stake_of_a_jailed_operator__others_register() public {
         token.mint(address(this), type(uint128).max);
         governance.registerOperator(registrationFor(address(this), 0));
@@ -133,9 +133,9 @@ contract AvsGovernanceTokensTest is GovernanceTest {
         governance.registerOperator(registration);
     }
 
-    // ---- a token that calls back
+    // ---- a reentrant token
 
-    /// @dev All calls that move money or slots, or change the sets: none may run inside another.
+    /// @dev Every call that moves funds, or changes slots or sets, is protected against reentrancy.
     function test_token__calls_back__every_call_refused() public {
         CallingToken calling = new CallingToken();
         useToken(calling);
@@ -167,7 +167,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
     }
 
     function test_token__calls_back_as_the_center__slash_refused() public {
-        // Only AttestationCenter can slash, so here the token is in its place.
+        // Only AttestationCenter can slash, so the token takes its place here.
         CallingToken calling = new CallingToken();
         vm.mockCall(address(calling), abi.encodeCall(center.settlementCount, ()), abi.encode(0));
         vm.mockCall(address(calling), abi.encodeWithSelector(center.verifyPossession.selector), abi.encode(true));
@@ -189,7 +189,7 @@ contract AvsGovernanceTokensTest is GovernanceTest {
 
     // ---- steps
 
-    /// @dev A new deployment whose stakes are in this token, of which this contract has enough.
+    /// @dev Deploy again with this stake token, and give this contract enough of it.
     function useToken(PlainToken token_) private {
         deploy();
         token = token_;

@@ -65,7 +65,8 @@ contract BlsSignatureVerifierTest is Test {
     function test_verify__precompile_absent__reverts() public {
         address[4] memory precompiles = [MODEXP, G2_ADD, PAIRING, MAP_FP2_TO_G2];
         for (uint256 i = 0; i < precompiles.length; ++i) {
-            vm.mockCall(precompiles[i], "", ""); // like a call to an account without code: success and an empty answer
+            // Like a call to an account without code: it succeeds and returns nothing.
+            vm.mockCall(precompiles[i], "", "");
             vm.expectRevert(abi.encodeWithSelector(ISignatureVerifier.PrecompileFailed.selector, precompiles[i]));
             verifier.verifyVote(key, DIGEST, vote);
             vm.clearMockedCalls();

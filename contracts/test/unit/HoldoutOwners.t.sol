@@ -22,7 +22,7 @@ contract GreedyGate {
     }
 }
 
-/// @dev An author that makes a call while it is refunded, and keeps the answer.
+/// @dev An author that reenters during its refund, and records the result.
 contract ReenteringAuthor {
     bytes public call;
     bytes public answer;
@@ -36,7 +36,7 @@ contract ReenteringAuthor {
     }
 }
 
-/// @dev The market's rules for competitions, and what an owner can do to one without costing a claimant money.
+/// @dev The market's rules for competitions. Nothing that the owner does may cost a claimant money.
 contract HoldoutOwnersTest is HoldoutTest {
     // ---- the market's rules
 
@@ -143,7 +143,7 @@ contract HoldoutOwnersTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    /// @dev Attack: the owner closes the project once the winning model is about to be shown.
+    /// @dev Attack: the owner closes the project just before the winning model is revealed.
     function test_closeProject__after_enter__claim_is_verified_and_paid() public {
         openCompetition(competitionParams());
         rankThree();

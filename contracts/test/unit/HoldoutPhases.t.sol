@@ -8,7 +8,7 @@ import {Tokens} from "../../src/libraries/Tokens.sol";
 import {Code} from "../../src/types/Types.sol";
 import {HoldoutTest} from "../support/HoldoutTest.sol";
 
-/// @dev What each call accepts and refuses, from the opening of a competition to its first turn.
+/// @dev The checks of each call, from the opening of a competition to its first turn.
 contract HoldoutPhasesTest is HoldoutTest {
     function setUp() public override {
         super.setUp();
@@ -58,7 +58,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         holdout.open(projectId, SEAL, DEADLINE);
     }
 
-    /// @dev The market would not enforce its claims, and would let others in.
+    /// @dev With another gate, the market would not enforce claims and would accept direct commits.
     function test_open__project_without_this_gate__refused() public {
         createGated(defaultParams(), stranger);
         uint40[2] memory projects = [projectId, openProject()];
@@ -119,7 +119,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         holdout.release(projectId, TEST_SET);
     }
 
-    /// @dev Attack: a reorganisation moves a registration, made after the release, to before the deadline.
+    /// @dev Attack: a reorg moves a registration that was made after the release to before the deadline.
     function test_release__before_the_delay_is_over__refused() public {
         expectWrongPhase(IHoldout.Phase.REGISTRATION);
         holdout.release(projectId, TEST_SET);
@@ -179,7 +179,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         claim(alice, 2_000);
     }
 
-    /// @dev Attack: somebody stakes an author's registration on a false gain, so that the author cannot claim.
+    /// @dev Attack: somebody claims a false gain for an author's registration, so that the author cannot claim.
     function test_claim__registration_of_another_author__refused() public {
         register(alice);
         releaseTestSet();
@@ -241,7 +241,7 @@ contract HoldoutPhasesTest is HoldoutTest {
         assertTurn(1);
     }
 
-    /// @dev Attack: a rival starts the short time to reveal while the author sleeps.
+    /// @dev Attack: a rival starts the short reveal period while the author is offline.
     function test_enter__by_others__refused() public {
         rankThree();
         vm.expectRevert(abi.encodeWithSelector(IHoldout.NotYourTurn.selector, alice));

@@ -58,7 +58,7 @@ contract HoldoutVerdictsTest is HoldoutTest {
         assertDrains(3, 0);
     }
 
-    // ---- false and silent claims
+    // ---- false claims and missed turns
 
     /// @dev Attack: a model that beats the baseline claims more than it has, to get ahead of a better one.
     function test_settle__gain_below_the_claim__loses_the_bond_and_the_next_wins() public {

@@ -9,7 +9,7 @@ import {Digests} from "../../src/libraries/Digests.sol";
 import {Outcome} from "../../src/types/Types.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev An account with code, for which a key signs.
+/// @dev An ERC-1271 wallet that accepts the signatures of one key.
 contract Wallet is IERC1271 {
     address private immutable _signer;
 
@@ -22,13 +22,13 @@ contract Wallet is IERC1271 {
     }
 }
 
-/// @dev Authors who do not pay, and reveals that others send.
+/// @dev Commits and reveals on behalf of an author: `commitFor` and `revealFor`.
 contract ModelSubmissionAuthorsTest is MarketTest {
     uint256 private constant KEY = 0xa11ce;
     uint256 private constant OTHER_KEY = 0xb0b;
 
     uint40 private projectId;
-    address private author; // without coins, and without a transaction
+    address private author; // has no ETH, and sends no transactions
 
     function setUp() public override {
         super.setUp();
@@ -96,7 +96,8 @@ contract ModelSubmissionAuthorsTest is MarketTest {
         market.commitFor{value: BOND}(projectId, commitment, author, forged);
     }
 
-    /// @dev Attack: enter a known model again in the name of its author, who would lose places and reputation.
+    /// @dev Attack: replay a known model's commit in its author's name, which costs the author queue slots and
+    ///      reputation.
     function test_commitFor__signature_used_again__refused() public {
         uint32 index = _enter(bob, author, KEY, BETTER);
         skipBlocks(1);
@@ -163,7 +164,7 @@ contract ModelSubmissionAuthorsTest is MarketTest {
 
     // ---- reveals that others send
 
-    /// @dev The consent names one submission: the same commitment may be entered twice.
+    /// @dev The signature covers the submission's index, because the same commitment can be submitted twice.
     function test_revealFor__signature_for_another_submission__refused() public {
         uint32 index = _enter(bob, author, KEY, BETTER);
         bytes32 commitment = commitmentOf(projectId, author, BETTER);

@@ -5,7 +5,7 @@ import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Code, Outcome, ProjectParams, ProjectStatus} from "../../src/types/Types.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev A project's end: closing, the rest of its escrow, suspension.
+/// @dev The end of a project: closing, withdrawing the remaining escrow, and suspension.
 contract ModelSubmissionClosingTest is MarketTest {
     uint256 private constant GRACE = 7 days;
 

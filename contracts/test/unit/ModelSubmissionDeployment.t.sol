@@ -7,7 +7,7 @@ import {IAvsGovernance} from "../../src/interfaces/IAvsGovernance.sol";
 import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev What the constructor accepts and keeps.
+/// @dev The constructor's validation, and the values that it stores.
 contract ModelSubmissionDeploymentTest is MarketTest {
     function test_constructor__arguments__kept() public {
         IAvsGovernance governance = wireMarket(UNBONDING_BLOCKS);

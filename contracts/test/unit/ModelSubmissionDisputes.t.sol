@@ -15,7 +15,7 @@ import {
 } from "../../src/types/Types.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev Disputes of a withheld reward and their rulings. Projects are paid in a token, the disputes' bonds in the coin.
+/// @dev Disputes over a withheld reward, and their rulings. Projects use an ERC-20 token, and dispute bonds are in ETH.
 contract ModelSubmissionDisputesTest is MarketTest {
     uint40 private constant SETTLED = START + 1;
     uint40 private constant UNTIL = SETTLED + DISPUTE_BLOCKS;
@@ -49,7 +49,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         market.release(projectId, index);
     }
 
-    /// @dev Attack: a contributor disputes its own reward, so that the ruling's shorter time ends the wait.
+    /// @dev Attack: a contributor disputes its own reward, so that the shorter ruling period ends the wait early.
     function test_dispute__ruling_shorter_than_the_window__window_stays() public {
         IModelSubmission.Limits memory limits = defaultLimits();
         limits.resolveBlocks = 1;
@@ -131,7 +131,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev A resolver that says nothing must not keep the money.
+    /// @dev An unresponsive resolver must not lock the funds.
     function test_release__no_ruling_in_time__verdict_stands() public {
         disputeBy(stranger, projectId, index);
         vm.roll(SETTLED + RESOLVE_BLOCKS);
@@ -147,7 +147,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    // ---- overturned, nothing built on it
+    // ---- overturned before a later task opened
 
     function test_resolve__overturned__reward_to_the_pool_and_champion_restored() public {
         disputeBy(stranger, projectId, index);
@@ -180,7 +180,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertEq(project.championScore, 15_000);
         assertStatus(projectId, ProjectStatus.OPEN);
 
-        // The next task meets the restored champion.
+        // The next challenger is compared with the restored champion.
         submit(projectId, carol, "bafycarol");
         assertEq(center.requests()[3].championIndex, index);
     }
@@ -277,7 +277,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Both verdicts are overturned, the earlier one first: the earlier lie must not come back as champion.
+    /// @dev Both verdicts are overturned, the earlier one first. The first false champion must not be restored.
     function test_resolve__two_overturned__the_first_lie_does_not_come_back() public {
         uint32 second = submit(projectId, bob, "bafybob");
         settleImproved(projectId);
@@ -290,7 +290,7 @@ contract ModelSubmissionDisputesTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev The project was suspended meanwhile for another reason; it is not announced twice.
+    /// @dev The project is already suspended for another reason, so the event is not emitted again.
     function test_resolve__overturned_in_a_suspended_project__stays_suspended() public {
         submit(projectId, bob, "bafybob");
         settleHead(projectId, Code.EVALUATOR_FAILED, 0, 0, 0);

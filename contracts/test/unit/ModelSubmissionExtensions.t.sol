@@ -71,7 +71,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         waitOutHead(projectId);
         market.advance(projectId, 1);
         assertFinal(projectId, COPY, Outcome.CANCELLED);
-        assertEq(creditOf(bob), BOND + FEE); // whoever paid
+        assertEq(creditOf(bob), BOND + FEE); // regardless of who paid
         assertSolvent();
     }
 
@@ -114,7 +114,7 @@ contract ModelSubmissionExtensionsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev A 256th task has no id. It must not be due, not even after a pause, or the queue would be stuck for good.
+    /// @dev A 256th task would have no id. Not even a pause may grant one, or the queue would be stuck forever.
     function test_expire__255th_task__is_the_last() public {
         _extend(255);
         for (uint256 i = 2; i < 255; ++i) {

@@ -8,14 +8,14 @@ import {Need} from "../../src/types/Market.sol";
 import {Code, Outcome, ProjectParams, RewardRule, SubmissionStatus, TaskRequest} from "../../src/types/Types.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev Stands for a contract that waits for a file of the future, or for a shard's key.
+/// @dev A stand-in for a gate that waits for future data, or for the key of a shard.
 contract Shards is IGate {
     enum Mood {
         HONEST,
         BURNING,
-        ENDLESS, // answers with more bytes than a caller can pay for
-        REFUSING, // with a reason, which is no answer
-        EXPENSIVE // honest, for nearly all the gas that a gate gets
+        ENDLESS, // returns more bytes than a caller could afford to copy
+        REFUSING, // reverts with data, which must not count as an answer
+        EXPENSIVE // honest, but uses nearly all of a gate's gas
     }
 
     bytes32 private _data;
@@ -47,7 +47,7 @@ contract Shards is IGate {
     }
 }
 
-/// @dev Hidden submissions wait for data that nobody has yet.
+/// @dev Gates: unrevealed submissions wait for data that nobody has yet.
 contract ModelSubmissionGateTest is MarketTest {
     uint40 private constant UNTIL = START + 5_000;
 
@@ -108,7 +108,7 @@ contract ModelSubmissionGateTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.EVALUATING);
     }
 
-    /// @dev Attack: an owner's gate closes while the time to reveal runs.
+    /// @dev Attack: an owner's gate closes during the reveal period.
     function test_reveal__gate_closed_again__still_possible() public {
         uint32 index = commit(projectId, alice, BETTER);
         gate.publish("tomorrow");
@@ -165,7 +165,7 @@ contract ModelSubmissionGateTest is MarketTest {
         }
     }
 
-    /// @dev Its author could have learned the data by heart.
+    /// @dev The author could have trained on the data.
     function test_commit__data_are_known__refused() public {
         commit(projectId, alice, BETTER);
         gate.publish("today");
@@ -175,7 +175,7 @@ contract ModelSubmissionGateTest is MarketTest {
         commit(projectId, bob, BETTER);
     }
 
-    /// @dev Nobody could score its model, which all could copy.
+    /// @dev Revealing would let anyone copy a model that nobody can score.
     function test_advance__nobody_has_the_data__silence_costs_the_fee() public {
         uint32 index = commit(projectId, alice, BETTER);
         gate.publish("nobody has this");
@@ -207,7 +207,7 @@ contract ModelSubmissionGateTest is MarketTest {
         reveal(projectId, index, alice, BETTER);
     }
 
-    /// @dev Attack: an owner names a gate as soon as a bond is on its way.
+    /// @dev Attack: an owner sets a gate just as a contributor is about to pay a bond.
     function test_setGate__open_project__refused() public {
         uint40 open = openProject();
         vm.startPrank(owner);

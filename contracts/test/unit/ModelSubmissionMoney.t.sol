@@ -10,7 +10,7 @@ import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {CallingToken, ReenteringReceiver, RefusingReceiver, TaxedToken} from "../support/FakeTokens.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev Money in and out: hostile receivers and tokens, and the way out when all operators have left.
+/// @dev Deposits and withdrawals: hostile receivers and tokens, and recovering funds after all operators have left.
 contract ModelSubmissionMoneyTest is MarketTest {
     uint256 private constant EARNED = uint256(BOND) + MAX_REWARD;
 
@@ -100,7 +100,7 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertFalse(accepted, "a plain transfer would belong to no account");
     }
 
-    // ---- tokens in
+    // ---- token deposits
 
     function test_token__with_value__reverts() public {
         asset = address(token);
@@ -155,9 +155,9 @@ contract ModelSubmissionMoneyTest is MarketTest {
         assertEq(market.escrowOf(address(taxed)), 0);
     }
 
-    // ---- a token that calls back
+    // ---- a reentrant token
 
-    /// @dev During a transfer, neither accounts nor the hook can enter: an account that is paid cannot post a certificate.
+    /// @dev During a transfer, neither users nor AvsLogic can reenter, so a payee cannot post a certificate.
     function test_callback__any_call__refused_within_a_transfer() public {
         uint40 inCoin = openProject();
         submit(inCoin, alice, BETTER);

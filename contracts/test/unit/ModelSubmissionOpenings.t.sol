@@ -16,7 +16,7 @@ import {
 import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev From the reveal to the tasks: advance, time limits, money for the turn, openings, expiry.
+/// @dev Opening tasks: `advance`, timeouts, funding, and expiry.
 contract ModelSubmissionOpeningsTest is MarketTest {
     uint40 internal projectId;
 
@@ -43,7 +43,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(market.advance(projectId, 9), 0);
     }
 
-    // ---- time limits
+    // ---- timeouts
 
     function test_advance__cannot_open_for_openTimeout__cancelled_bond_back() public {
         uint32 index = commit(projectId, alice, BETTER);
@@ -65,7 +65,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Attack: time in which no task could open counts against a contributor that could not reveal.
+    /// @dev Attack: time in which no task could open is counted against a contributor that was unable to reveal.
     function test_advance__operators_back__time_to_reveal_starts_anew() public {
         uint32 index = commit(projectId, alice, BETTER);
         waitOutHead(projectId);
@@ -79,7 +79,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.EVALUATING);
     }
 
-    /// @dev One after another: each has its whole time once it is next.
+    /// @dev Each submission gets its full reveal period once it is the head.
     function test_advance__second_in_line__its_time_starts_as_head() public {
         commit(projectId, alice, BETTER);
         uint32 second = commit(projectId, bob, "bafybob");
@@ -105,7 +105,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         skipBlocks(OPEN_TIMEOUT);
         assertEq(market.advance(projectId, 9), 0);
         skipBlocks(1);
-        vm.expectEmit(address(market)); // it names the task that it had
+        vm.expectEmit(address(market)); // the event has the id of its last task
         emit IModelSubmission.SubmissionSettled(
             projectId, index, taskOf(projectId, index, 0), Outcome.CANCELLED, 0, 0, 0
         );
@@ -114,7 +114,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(creditOf(alice), BOND);
     }
 
-    /// @dev Attack: operators were away once before the reveal, so that the time of the second task is over at once.
+    /// @dev Attack: a wait for operators before the reveal uses up the timeout for opening the second task.
     function test_advance__waited_before_the_reveal__second_wait_has_its_whole_time() public {
         uint32 index = commit(projectId, alice, BETTER);
         center.setMood(FakeAttestationCenter.Mood.REFUSING);
@@ -157,7 +157,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertTrue(opened > 0, "no amount of gas was enough");
     }
 
-    // ---- money for the turn
+    // ---- funding the head's task
 
     /// @dev The first reward leaves one unit too little for the second: it is never evaluated, and keeps its bond.
     function test_advance__pool_too_small_at_its_turn__cancelled_never_evaluated() public {
@@ -197,7 +197,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertEq(market.getProject(projectId).budgetFree, 0);
     }
 
-    /// @dev Nothing is reserved for those behind: if the first does not win, the second can.
+    /// @dev Nothing is reserved for queued submissions, so the second can win if the first does not.
     function test_advance__pool_for_one__second_opens_after_the_first_missed() public {
         ProjectParams memory params = defaultParams();
         params.pool = MAX_REWARD;
@@ -210,7 +210,8 @@ contract ModelSubmissionOpeningsTest is MarketTest {
         assertStatus(projectId, second, SubmissionStatus.EVALUATING);
     }
 
-    /// @dev Attack: an owner leaves the project empty for a whole window, tops up, and lets a stranger drop the head.
+    /// @dev Attack: an owner leaves the project unfunded for a whole reveal period, tops it up, and has the head
+    ///      dropped.
     function test_advance__topped_up_after_the_window__time_to_reveal_starts() public {
         uint32 index = _secondInLine(POOL, 3 * FEE - 1);
         skipBlocks(10 * REVEAL_BLOCKS);
@@ -353,7 +354,7 @@ contract ModelSubmissionOpeningsTest is MarketTest {
 
     // ---- helpers
 
-    /// @dev A model that is public waits for operators, and its time is over.
+    /// @dev Set up a revealed model whose wait for operators has timed out.
     function _reopenedAndTimedOut() private returns (uint32 index) {
         index = submit(projectId, alice, BETTER);
         expireHead(projectId);

@@ -49,7 +49,7 @@ contract ModelSubmissionOutcomesTest is MarketTest {
         settleImproved(projectId);
     }
 
-    /// @dev No event for nothing: neither a slash of 0 nor a credit of 0.
+    /// @dev No event is emitted for a slash or a credit of 0.
     function test_settle__not_improved__only_what_moved_is_announced() public {
         submit(projectId, alice, BETTER);
         vm.recordLogs();

@@ -6,7 +6,7 @@ import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {Outcome, ProjectParams, ProjectStatus, SubmissionStatus} from "../../src/types/Types.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev A pause stops new work, and nothing that brings money out.
+/// @dev A pause stops new work, but never withdrawals.
 contract ModelSubmissionPauseTest is MarketTest {
     uint40 internal projectId;
 
@@ -30,7 +30,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         commit(projectId, alice, BETTER);
     }
 
-    /// @dev Attack: a pause of seven days, longer than any time limit. Nothing becomes public, and no time runs.
+    /// @dev Attack: a pause of seven days, longer than any timeout. No model is revealed, and no timeout runs.
     function test_pause__over_the_whole_window__reveal_refused_and_possible_later() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS + 1);
@@ -48,7 +48,7 @@ contract ModelSubmissionPauseTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.EVALUATING);
     }
 
-    /// @dev Attack: a short pause within the window, ended before anyone looks.
+    /// @dev Attack: a short pause during the reveal period, which ends before anyone calls `advance`.
     function test_pause__short__time_to_reveal_starts_again() public {
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS + 1);

@@ -19,7 +19,7 @@ import {
 import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev A project's beginning: creation, baseline, top-up, metadata.
+/// @dev The start of a project: creation, baseline, top-ups and metadata.
 contract ModelSubmissionProjectsTest is MarketTest {
     // ---- creation
 
@@ -279,7 +279,8 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Attack: fill the pool while a task runs. What it reserved could not come back, and it could never end.
+    /// @dev Attack: fill the pool while a task runs, so that returning its reservation overflows and the task never
+    ///      ends.
     function test_topUp__pool_under_a_running_task__leaves_room_for_its_reward() public {
         useToken();
         uint40 projectId = openProject();
@@ -304,7 +305,7 @@ contract ModelSubmissionProjectsTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Attack: a budget so large that a reserved fee cannot come back to it.
+    /// @dev Attack: make the budget so large that returning a reserved fee overflows.
     function test_topUp__budget__leaves_room_for_what_comes_back() public {
         useToken();
         uint40 projectId = openProject();

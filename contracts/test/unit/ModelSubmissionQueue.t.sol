@@ -88,13 +88,13 @@ contract ModelSubmissionQueueTest is MarketTest {
             abi.encodeWithSelector(IModelSubmission.TooManyPendingOfAccount.selector, MAX_PENDING_PER_ACCOUNT)
         );
         commit(projectId, alice, "4");
-        commit(projectId, bob, "4"); // the limit is each account's own
+        commit(projectId, bob, "4"); // the limit is per account
 
         settleMissed(projectId);
         commit(projectId, alice, "5");
     }
 
-    /// @dev Both limits hold for each project alone.
+    /// @dev Both limits apply per project.
     function test_commit__pending_in_another_project__does_not_count() public {
         commit(projectId, alice, "1");
         commit(projectId, alice, "2");
@@ -139,7 +139,8 @@ contract ModelSubmissionQueueTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Attack: an owner's puppet is next and waits for others to show their models, which the project cannot pay.
+    /// @dev Attack: an owner's sock puppet is the head, and waits for others to reveal models that the project cannot
+    ///      pay for.
     function test_reveal__not_next__refused_and_nothing_public() public {
         uint32 first = commit(projectId, alice, BETTER);
         uint32 second = commit(projectId, bob, "bafybob");
@@ -154,7 +155,7 @@ contract ModelSubmissionQueueTest is MarketTest {
         assertStatus(projectId, second, SubmissionStatus.EVALUATING);
     }
 
-    /// @dev Attack: commit and reveal wait in the mempool as one transaction, and a copy of it gets in first.
+    /// @dev Attack: a transaction that both commits and reveals is copied from the mempool and front-run.
     function test_reveal__transaction_of_the_commit__refused() public {
         uint32 index = commit(projectId, alice, BETTER);
         vm.expectRevert(IModelSubmission.RevealTooEarly.selector);
@@ -180,12 +181,12 @@ contract ModelSubmissionQueueTest is MarketTest {
         assertStatus(projectId, index, SubmissionStatus.COMMITTED);
     }
 
-    /// @dev The time starts with a call, and only its end with another call makes the submission final.
+    /// @dev The reveal period ends only when somebody calls `advance`, so a late reveal before that is accepted.
     function test_reveal__time_over_but_not_final__accepted() public {
-        skipBlocks(1); // no time runs without a submission
+        skipBlocks(1); // no timeout runs on an empty queue
         uint32 index = commit(projectId, alice, BETTER);
         skipBlocks(UNHURRIED_BLOCKS);
-        assertEq(market.advance(projectId, 9), 0); // most reveal by now, and nobody pays for a call
+        assertEq(market.advance(projectId, 9), 0); // the grace period, in which most contributors reveal
         skipBlocks(1);
         uint256 until = vm.getBlockNumber() + REVEAL_BLOCKS;
         vm.expectEmit(address(market));

@@ -7,7 +7,7 @@ import {FeeShare, ProjectParams} from "../../src/types/Types.sol";
 import {FakeAttestationCenter} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev What contributors and keepers look up before they act; projects of a second market; credits of many fees.
+/// @dev The views that contributors and keepers use, project ids in a second market, and crediting many fees at once.
 contract ModelSubmissionReadersTest is MarketTest {
     // ---- before a commit
 
@@ -80,7 +80,7 @@ contract ModelSubmissionReadersTest is MarketTest {
         this.deployWith(limits);
     }
 
-    /// @dev A call of its own, so that the revert is the constructor's.
+    /// @dev External, so that a test can expect the constructor's revert.
     function deployWith(IModelSubmission.Limits memory limits) external {
         deployMarket(limits, UNBONDING_BLOCKS);
     }

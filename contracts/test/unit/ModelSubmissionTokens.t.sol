@@ -8,7 +8,7 @@ import {ProjectParams} from "../../src/types/Types.sol";
 import {PlainToken} from "../support/FakeTokens.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev The tokens that projects may use, and their least fees.
+/// @dev The tokens that projects may use, and their minimum fees.
 contract ModelSubmissionTokensTest is MarketTest {
     function test_setToken__new_token__allowed_with_its_least_fee() public {
         PlainToken another = new PlainToken();
@@ -87,7 +87,7 @@ contract ModelSubmissionTokensTest is MarketTest {
         assertSolvent();
     }
 
-    /// @dev An unknown token must not pass as the coin, whose number in the list is 0.
+    /// @dev An unknown token must not be mistaken for ETH, whose token number is 0.
     function test_createProject__unknown_token__reverts() public {
         ProjectParams memory params = _paramsIn(stranger);
         assertEq(market.minFeeOf(stranger), 0);

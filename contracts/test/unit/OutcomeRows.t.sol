@@ -10,7 +10,7 @@ import {MarketTest} from "../support/MarketTest.sol";
 abstract contract OutcomeRows is MarketTest {
     uint256 private constant CERTIFICATES = 4;
 
-    /// @dev What one outcome must move. `treasury` is without the share of absent signers.
+    /// @dev The expected payments for one outcome. `treasury` excludes the share of absent signers.
     struct Row {
         Outcome outcome;
         uint256 contributor;
@@ -19,8 +19,8 @@ abstract contract OutcomeRows is MarketTest {
         uint256 treasury;
     }
 
-    /// @dev How a certificate came about, and how it must split FEE = 1,003. The rounding of the three attesters' shares
-    ///      leaves `dust`.
+    /// @dev One way of certifying a task, and the expected split of FEE = 1,003. `dust` is what rounding the three
+    ///      attesters' shares leaves.
     struct Certified {
         bool isAggregatorPaid;
         uint96[3] stakes; // of TOTAL = 100
@@ -84,7 +84,8 @@ abstract contract OutcomeRows is MarketTest {
     function test_row__worse() public {
         Numbers memory loss = Numbers(Code.VALID, 10_000, 5_000, -8_000);
         _checkRow(defaultParams(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE));
-        _checkRow(_ownerPaysMisses(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE)); // misses only
+        // The owner pays only for NOT_IMPROVED.
+        _checkRow(_ownerPaysMisses(), loss, Row(Outcome.WORSE, 0, 0, 0, BOND - FEE));
     }
 
     /// @dev The numbers of an evaluation that is not VALID are ignored.
@@ -222,7 +223,7 @@ abstract contract OutcomeRows is MarketTest {
         params.ownerPaysMisses = true;
     }
 
-    /// @dev What alice's submission moved between her, the owner and the treasury. The baseline's fee was paid before.
+    /// @dev Assert the payments between alice, the owner and the treasury. The baseline's fee was paid earlier.
     function _assertAlice(uint32 index, Row memory row, uint256 unearned) private view {
         assertFinal(projectId, index, row.outcome);
         assertEq(creditOf(alice), row.contributor);
@@ -232,7 +233,7 @@ abstract contract OutcomeRows is MarketTest {
         assertSolvent();
     }
 
-    /// @dev Beside the baseline's fee, which the whole set certified.
+    /// @dev Assert the operators' earnings, on top of the baseline's fee, which the whole set certified.
     function _assertOperators(Certified memory certified) private {
         assertEq(creditOf(performer), PERFORMER_FEE + PERFORMER_FEE);
         assertEq(creditOf(aggregator), AGGREGATOR_FEE + certified.aggregator);

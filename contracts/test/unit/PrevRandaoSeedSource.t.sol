@@ -12,7 +12,7 @@ import {History} from "../support/History.sol";
 contract PrevRandaoSeedSourceTest is Headers, History {
     uint256 private constant NUMBER = 20_000;
 
-    /// Block 1 of an anvil with `--hardfork prague`, with one transfer in it: 21 fields, hash and mixHash as it said.
+    /// Block 1 of anvil with `--hardfork prague`, containing one transfer: its 21-field header, hash and mixHash.
     bytes private constant REAL_HEADER = hex"f90261a0be221cd38fb8b449e82e7953d31080ee980798840e96ef2e0011598ae7eeebcfa01dcc4de8dec75d7aab85b567b6ccd41ad312451b948a7413f0a142fd40d49347940000000000000000000000000000000000000000a0ffe898102229d0d1e6"
         hex"8874d8f300ba327294324c89daa2376824d0b56be196fda06dd9a37bc24f352bcab791cc4ff2ed174a0ab4ea0d24910a1c27eb24435f9d4fa0f78dfb743fbd92ade140711c8bbc542b5e307f0ab7984eff35d751969fe57efab901000000000000000000"
         hex"00000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000000"

@@ -212,7 +212,7 @@ contract ProjectRulesTest is MarketTest {
         assertEq(createProject(params), market.projectCount());
     }
 
-    /// @dev Then start again from the defaults.
+    /// @dev Assert that the parameter `name` is rejected, then reset the parameters to their defaults.
     function _refuse(string memory name) private {
         ProjectParams memory refused = params;
         params = defaultParams();

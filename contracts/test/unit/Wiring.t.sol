@@ -12,8 +12,8 @@ import {IModelSubmission} from "../../src/interfaces/IModelSubmission.sol";
 import {FakeAttestationCenter, FakeGovernance} from "../support/FakeAttestationCenter.sol";
 import {MarketTest} from "../support/MarketTest.sol";
 
-/// @dev ModelSubmission's constructor compares the addresses by which the contracts call each other. Each test starts
-///      with the wiring that is right, and changes one address.
+/// @dev ModelSubmission's constructor checks the contracts' references to each other. Each test starts with the correct
+///      wiring and changes one address.
 contract WiringTest is MarketTest {
     address private nobody = makeAddress("nobody"); // has no code
     FakeAttestationCenter private avsLogic;
@@ -34,7 +34,7 @@ contract WiringTest is MarketTest {
         assertEq(address(_deploy()), next);
     }
 
-    /// @dev AttestationCenter names the first market for ever.
+    /// @dev AttestationCenter's immutables always refer to the first market.
     function test_constructor__later_market__center_names_the_first() public {
         center.wire(market, administration, _governance(), treasury);
         IModelSubmission.Limits memory limits = defaultLimits();
@@ -118,7 +118,7 @@ contract WiringTest is MarketTest {
         _refuse(address(center), "avsLogic", nobody, address(avsLogic));
     }
 
-    /// @dev So it is when another transaction of the deployer moved the last address.
+    /// @dev This happens if an unrelated transaction by the deployer shifts the market's address.
     function test_constructor__center_of_another_market__reverts() public {
         center.wire(market, administration, _governance(), treasury);
         _refuse(address(center), "modelSubmission", address(market), next);

@@ -2,14 +2,14 @@
 
     python -m tests.golden.make_bls
 
-Only py_ecc makes it, so that neither the fast backend nor the contract is compared with itself.
-It suits `vm.parseJson`, as `digests.json` does: flat objects, hex text, one shape per array. Points are compressed
-(48 or 96 bytes) and also as the precompiles take them (EIP-2537: 128 or 256 bytes).
+The file is generated with py_ecc only, so neither the fast backend nor the contract is compared with itself. Like
+`digests.json`, it is laid out for `vm.parseJson`: flat objects, hex strings and one shape per array. Points appear both
+compressed (48 or 96 bytes) and in the precompiles' EIP-2537 encoding (128 or 256 bytes).
 
     vote        secret, digest → key, signature, H(digest) under the vote tag
     possession  secret, operator, domain → key hash, digest, proof, H(digest) under the possession tag
     aggregate   several signers of one digest → aggregate key and signature
-    invalid     key and signature that verification of `digest` must refuse, and why
+    invalid     a key and a signature that must fail verification for `digest`, and the reason
 """
 
 import json
@@ -119,7 +119,10 @@ def off_subgroup_g1_eip2537() -> bytes:
 
 
 def off_subgroup_g2() -> Any:
-    """Return a point of y² = x³ + 4(1 + u) outside G2. No smaller x than 2 has a point; py_ecc reads it unchecked."""
+    """Return a point on y² = x³ + 4(1 + u) that is outside G2.
+
+    x = 2 is the smallest x on the curve. py_ecc decodes the point without a subgroup check.
+    """
     return signature_to_G2(compress_off_subgroup_g2())  # type: ignore[arg-type]
 
 
@@ -146,12 +149,12 @@ def encode_g2(point: Any) -> bytes:
 
 
 def compress_off_subgroup_g1() -> BlsPublicKey:
-    """Return x = 4 with the compression flag: on the curve, not in G1."""
+    """Return the compressed point with x = 4, which is on the curve but not in G1."""
     return BlsPublicKey(b"\x80" + bytes(46) + b"\x04")
 
 
 def compress_off_subgroup_g2() -> BlsSignature:
-    """Return x = 2 + 0u with the compression flag; the imaginary part comes first."""
+    """Return the compressed point with x = 2 + 0u, which is outside G2. The imaginary part is encoded first."""
     return BlsSignature(b"\x80" + bytes(47) + bytes(47) + b"\x02")
 
 

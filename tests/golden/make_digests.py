@@ -2,9 +2,10 @@
 
     python -m tests.golden.make_digests
 
-It suits `vm.parseJson`: one array per digest, of flat objects of one shape. Every integer is its 32-byte ABI word
-(two's complement when negative), so Forge reads it as bytes32; addresses are 20 bytes; CIDs and topics are text.
-`core/test_digests.py` checks the EIP-712 digests against eth_account and fails when the file is stale.
+The file is laid out for `vm.parseJson`, with one array of flat, uniform objects per digest. Every integer is written as
+its 32-byte ABI word (two's complement if negative), so Forge reads it as bytes32. Addresses are 20 bytes, and CIDs and
+topics are strings. `core/test_digests.py` checks the EIP-712 digests against eth_account, and fails if the file is
+stale.
 """
 
 import json
@@ -42,7 +43,7 @@ CIDS = (
     Cid("bafkreigh2akiscaildcqabsyg3dfr6chu3fgpregiymsck7e7aqa4s52zy"),
     Cid("bafybeigdyrzt5sfp7udm7hu76uh7y26nf3efuylqabf3oclgtqy55fbzdi"),
     Cid("bafkreifzjut3te7nhyekklss27nh3k72ysco7y32koao5eei66wof36n5e"),
-    Cid("bafkreih" + "a" * 56),  # 64 bytes: the longest that ModelSubmission takes
+    Cid("bafkreih" + "a" * 56),  # 64 bytes, the longest CID that ModelSubmission accepts
 )
 TYPES = (
     digests.COMMITMENT_TYPE,
@@ -91,7 +92,7 @@ def build_vectors() -> dict[str, Vectors]:
 
 
 def vector(**fields: Any) -> dict[str, Any]:
-    """Return one object of the file: names as in the contracts, bytes in hex and integers as words."""
+    """Build one test vector, with camelCase names as in the contracts, bytes as hex and integers as ABI words."""
     return {_to_camel_case(name): _write(value) for name, value in fields.items()}
 
 

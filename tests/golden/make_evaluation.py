@@ -2,10 +2,11 @@
 
     python -m tests.golden.make_evaluation
 
-A change of this file changes official scores: operators of two versions would disagree. Change it only on purpose.
+If the JSON file changes, official scores change and operators on different versions disagree. Regenerate it only on
+purpose.
 
-    cases   artefacts (JSON text, parameters as hex) and seed → one integer for each round
-    task    the square's champion and challenger → result, scores, report
+    cases   artefacts (JSON text, weights as hex) and seed → one integer per round
+    task    champion and challenger of the `square` example → result, scores, report
 """
 
 import json

@@ -1,8 +1,9 @@
-"""Write `holdout.json`: the pseudo-values and the bound that every release must find on a hidden test set.
+"""Write `holdout.json`: the pseudo-values and lower confidence bounds expected on a hidden test set.
 
     python -m tests.golden.make_holdout
 
-Entrants stake their bond on these integers. A change of this file needs a new version of the evaluator format.
+Entrants stake their bond on these integers, so every release must reproduce them. Changing them requires a new version
+of the evaluator format.
 """
 
 import json
@@ -38,7 +39,7 @@ def build_case(metric: str) -> dict[str, Any]:
 
 
 def build_jobs(metric: str) -> list[ScoringJob]:
-    """Return the jobs of a baseline and a challenger."""
+    """Return the scoring jobs for a baseline and a challenger."""
     if metric == NEXT_TOKEN:
         return [build_bigram_job(strength) for strength in (0.25, 1.5)]
     line = encode_tensors(
@@ -48,7 +49,7 @@ def build_jobs(metric: str) -> list[ScoringJob]:
 
 
 def build_bigram_job(strength: float) -> ScoringJob:
-    """Return the job of a model that expects each token again, on a stream in which tokens often repeat."""
+    """Return a scoring job for a bigram model that predicts a repeat of each token, on a repetitive stream."""
     model = architecture(
         [node("y", "Embedding", "text", num_embeddings=VOCABULARY, embedding_dim=VOCABULARY)],
         inputs=[{"id": "text", "shape": [LENGTH], "dtype": "int64"}],

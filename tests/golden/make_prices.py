@@ -1,9 +1,9 @@
-"""Write `prices.json`: graphs over every op, and what they cost on the float32 engine.
+"""Write `prices.json`: graphs that cover every op, with their cost estimates on the float32 engine.
 
     python -m tests.golden.make_prices
 
-Champions sit at their project's ceilings, so a changed price would make operators of two releases disagree on whether
-a model is valid. This program therefore keeps every graph of the file, and only adds some for new ops.
+Champions tend to use their project's full work limit, so a changed cost would make operators on different releases
+disagree on whether a model is valid. This script therefore keeps all existing graphs and only adds graphs for new ops.
 """
 
 import json
@@ -38,7 +38,7 @@ def describe(model: Model) -> dict[str, Any]:
 
 
 def compute_price(case: dict[str, Any]) -> list[int]:
-    """Return the work of a sample and of a batch, the batch size, and the live and the resident elements."""
+    """Return a graph's work per sample and per batch, its batch size, and its live and resident element counts."""
     inputs = [Input(name, tuple(shape), *more) for name, shape, *more in case["inputs"]]
     graph = build_model(inputs, case["nodes"], {name: tuple(shape) for name, shape in case["outputs"].items()}).graph
     resident = sum(node.resident for node in graph.nodes)

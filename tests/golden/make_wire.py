@@ -1,4 +1,7 @@
-"""One example of every message. Run it to write `wire.json`, but only on purpose: old records must stay readable."""
+"""One example of every bus message. Running this module rewrites `wire.json`.
+
+Regenerate the file only on purpose, because old records must stay readable.
+"""
 
 import dataclasses
 import json
@@ -11,7 +14,7 @@ from zarathustra.core.outcomes import Code
 from zarathustra.core.types import Attempt, BlsSignature, Cid, EcdsaSignature, Evaluation, Micro, OperatorId, TaskId
 from zarathustra.wire.codec import encode
 
-# What the fields are that their types do not tell, by their names; for the property tests too.
+# Field names whose meaning the type alone does not give. The property tests use these too.
 ADDRESSES = {
     "operator", "owner", "rewards_receiver", "to", "pointer", "signing_key", "disputer", "performer", "aggregator",
     "contributor", "token", "account", "guardian", "author", "gate",
@@ -22,7 +25,7 @@ BIG = AMOUNTS | {"stake", "amount", "total_stake", "signed_stake", "bitmap", "cu
 
 
 def _make_fact(fact_class: type) -> Any:
-    """Build a fact whose fields are all different and not zero."""
+    """Build a chain event whose fields are distinct and non-zero."""
     values: dict[str, Any] = {}
     hints = get_type_hints(fact_class)
     for number, field in enumerate(dataclasses.fields(fact_class), start=1):

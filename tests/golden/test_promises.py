@@ -1,4 +1,4 @@
-"""A program that was written for an earlier release keeps working."""
+"""Backward compatibility tests: programs written for an earlier release must keep working."""
 
 import pytest
 
@@ -10,7 +10,7 @@ from zarathustra.chain.deployments.releases import NEWEST, RELEASES
 @pytest.mark.filterwarnings("ignore:zarathustra.* is deprecated:DeprecationWarning")  # it imports every old path
 @pytest.mark.parametrize("version", [release.name for release in RELEASES if release is not NEWEST])
 def test_promises__of_an_earlier_release__are_kept(version: str) -> None:
-    """Each listed name was removed or has a new required argument. Restore it, alongside its replacement."""
+    """A failure lists names that were removed or gained a required argument. Restore them beside the new ones."""
     assert load_promises(GOLDEN / "promises" / f"{version}.json").find_broken(read_promises()) == []
 
 

@@ -1,4 +1,4 @@
-"""No example has a deadline: a busy machine is slow, and a right answer stays right."""
+"""Disable Hypothesis deadlines, so that a busy machine does not fail correct tests."""
 
 from hypothesis import settings
 

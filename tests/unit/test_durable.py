@@ -1,4 +1,4 @@
-"""New files: whole or not there at all."""
+"""Tests that new files are created atomically and never overwrite existing ones."""
 
 import errno
 import os

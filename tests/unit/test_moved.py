@@ -1,4 +1,4 @@
-"""Programs written for an earlier release import modules by their old names."""
+"""Tests that modules that moved can still be imported by their old names, with a deprecation warning."""
 
 import re
 import subprocess

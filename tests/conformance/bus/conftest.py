@@ -1,4 +1,4 @@
-"""The suites of the bus run on each of them."""
+"""Fixtures that run the bus conformance tests on every bus implementation."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""One suite for every bus, in memory and on Apache Kafka: what the map loop relies on."""
+"""Conformance tests for the message bus, in memory and on Kafka: the guarantees the consumer loop needs."""
 
 import time
 from collections import defaultdict

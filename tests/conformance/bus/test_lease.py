@@ -1,4 +1,4 @@
-"""One holder at a time, on every bus: what a former holder sends never arrives, however late it wakes up."""
+"""Tests that a lease has one holder at a time on every bus, and that a former holder's writes never arrive."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -27,7 +27,7 @@ async def topic(bus: Bus) -> str:
 
 @asynccontextmanager
 async def open_candidate(bus: Bus, topic: str, *, group: str = "holders") -> AsyncIterator[tuple[Lease, Consumer]]:
-    """Open a candidate; `group` is the name that the candidates of one lease share."""
+    """Open a candidate for the lease. Candidates for the same lease share the consumer group `group`."""
     async with (
         bus.consumer(f"{topic}.{group}", [topic]) as consumer,
         Lease("poster", topic, consumer, lambda: bus.producer(fence=topic)) as lease,
@@ -59,7 +59,7 @@ async def test_lease__two_candidates__one_holds_and_the_other_follows_with_its_s
 
 
 async def test_lease__frozen_holder_thaws__can_neither_send_nor_confirm(bus: Bus, topic: str) -> None:
-    """The other group stands for a broker that gave the partition away without the frozen holder's knowledge."""
+    """A second consumer group simulates a broker that reassigned the partition while the holder was frozen."""
     async with open_candidate(bus, topic) as (frozen, _), open_candidate(bus, topic, group="others") as (active, _):
         await take(frozen)
         await take(active)
@@ -115,7 +115,7 @@ async def test_lease__stranger_writes_to_its_topic__state_has_only_what_is_genui
 
 
 async def test_lease__second_candidate_joins__exactly_one_holds_with_all_state(bus: Bus, topic: str) -> None:
-    """Also if it is the same one as before: it reads the topic again, and finds its earlier claim first."""
+    """The first holder may win again. It then rereads the topic and meets its own earlier claim first."""
     async with open_candidate(bus, topic) as (first, _):
         held = await take(first)
         await first.send([Record(topic, b"k", b"1")])
@@ -128,7 +128,7 @@ async def test_lease__second_candidate_joins__exactly_one_holds_with_all_state(b
             await until(is_settled)
             for lease in (first, second):
                 if lease.term is not None:
-                    await lease.confirm()  # the other one did not claim
+                    await lease.confirm()  # the other candidate made no claim
 
 
 async def test_fenced_producer__many_at_once__every_record_arrives(bus: Bus, topic: str) -> None:

@@ -1,4 +1,4 @@
-"""The client of the evaluator over HTTP: what each answer means to an operator's services."""
+"""Tests for how the evaluator's HTTP client turns each response into a result or an error."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -29,7 +29,7 @@ def answer_with(**answer: Any) -> Handler:
 
 @asynccontextmanager
 async def connect(on_request: Handler) -> AsyncIterator[EvaluatorClient]:
-    """Yield a client of a service that answers every question so."""
+    """Yield a client connected to a server that handles every request with `on_request`."""
     app = web.Application()
     app.add_routes([web.get("/{path}", on_request), web.post("/{path}", on_request)])
     async with serve_http(app, "127.0.0.1:0") as port, EvaluatorClient(f"tcp:127.0.0.1:{port}") as client:
@@ -37,7 +37,7 @@ async def connect(on_request: Handler) -> AsyncIterator[EvaluatorClient]:
 
 
 async def refuse(**answer: Any) -> ZarathustraError:
-    """Return why an evaluation failed."""
+    """Return the error that an evaluation raises when the server sends the given response."""
     async with connect(answer_with(**answer)) as client:
         with pytest.raises((Retry, Invalid)) as caught:
             await client.evaluate(square_request())

@@ -1,4 +1,4 @@
-"""A service as a process: exit codes, signals, logs, and its HTTP side on a loopback port."""
+"""Tests that run a service as a real process: exit codes, signals, logs and HTTP endpoints on loopback."""
 
 import asyncio
 import json
@@ -38,7 +38,7 @@ class Service:
     lines: list[str] = field(default_factory=list)
 
     async def read_until(self, message: str) -> dict[str, Any]:
-        """Return the next log line with that message."""
+        """Return the next log line that contains `message`."""
         async with asyncio.timeout(START_SECONDS):
             while line := await self._read_line():
                 if message in line:
@@ -79,7 +79,7 @@ async def running_service(**settings: str) -> AsyncIterator[Service]:
 
 
 async def ask(url: str) -> tuple[int, Any]:
-    """Return status and body. A service does not answer for a moment when its start has succeeded."""
+    """GET a URL and return the status and body. Retries, because a service is briefly unreachable after startup."""
     async with asyncio.timeout(START_SECONDS), aiohttp.ClientSession() as session:
         while True:
             with suppress(aiohttp.ClientConnectionError):
@@ -252,7 +252,7 @@ def test_parse_listen__bad__is_refused(text: str) -> None:
 async def test_service__hangs_at_exit__is_ended_and_shows_where(manner: str) -> None:
     async with running_service(PASSWORD=PASSWORD, MANNER=manner) as service:
         await service.read_until("Task looked at")
-        if manner == "blocked loop":  # the others stop by themselves, because their job ends
+        if manner == "blocked loop":  # in the other cases the job ends and the service exits unprompted
             service.process.send_signal(signal.SIGTERM)
         assert await service.wait() == 1
     assert "most recent call first" in "".join(service.lines)

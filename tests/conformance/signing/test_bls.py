@@ -1,4 +1,4 @@
-"""What every `BlsBackend` guarantees, and the attacks it must refuse. The slow backend gets small batches."""
+"""Conformance tests for every `BlsBackend`, including known attacks. The slow backend gets small batches."""
 
 from collections.abc import Callable
 
@@ -120,7 +120,7 @@ def test_signature__malformed__is_refused_everywhere(backend: BlsBackend, why: s
 
 
 def test_signature__plus_a_point_of_small_order__is_refused(backend: BlsBackend) -> None:
-    """The pairing may ignore such a point: only the subgroup check finds it."""
+    """The pairing may ignore a point of small order, so only the subgroup check detects it."""
     shifted = _shift_signature(SIGNATURES[0], lambda point: add(point, small_order_g2()))
     _assert_refused(Reason.BAD_SIGNATURE, lambda: backend.verify(KEYS[0], DIGEST, shifted))
 
@@ -227,7 +227,7 @@ def _assert_refused(reason: Reason, call: Callable[[], object]) -> None:
 
 
 def _shift_signature(signature: BlsSignature, change: Callable[..., object]) -> BlsSignature:
-    """Return the signature's point after `change`, computed by py_ecc without any check."""
+    """Apply `change` to a signature's curve point with py_ecc, without validating the result."""
     point = signature_to_G2(signature)  # type: ignore[arg-type]
     return BlsSignature(bytes(G2_to_signature(change(point))))  # type: ignore[arg-type]
 

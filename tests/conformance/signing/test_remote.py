@@ -1,4 +1,4 @@
-"""What only a signer in another process can meet: others before it, none at all, and callers it must not answer."""
+"""Tests specific to the remote signer: failover, an unreachable signer, TLS and unauthorized callers."""
 
 from collections.abc import AsyncIterator
 from pathlib import Path
@@ -25,7 +25,7 @@ NOBODY = "unix:/nobody/listens/here"
 
 @pytest.fixture
 async def desk(tmp_path: Path) -> AsyncIterator[str]:
-    """The address of a signer that votes."""
+    """Start a remote signer that can vote, and yield its address."""
     async with open_holder(open_broker(), tmp_path / "votes") as holder, open_desk(holder, LOOPBACK) as address:
         yield address
 
@@ -77,7 +77,7 @@ async def test_tls__caller_without_a_certificate_of_the_authority__gets_no_answe
             assert caught.value.reason is Reason.SIGNER_UNREACHABLE
 
 
-@pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])  # clients name no host to a server at a bare address
+@pytest.mark.parametrize("host", ["localhost", "127.0.0.1"])  # clients send no SNI to an IP address
 async def test_tls__files_are_renewed_while_both_sides_run__new_connections_have_them(
     tmp_path: Path, host: str
 ) -> None:
@@ -85,8 +85,8 @@ async def test_tls__files_are_renewed_while_both_sides_run__new_connections_have
     async with open_holder(open_broker(), tmp_path / "votes") as holder, open_desk(holder, LOOPBACK, ours) as desk:
         address = desk.replace("localhost", host)
         running, outdated = ask_at(address, certificates=ours), ask_at(address, certificates=late)
-        late.cert_file.write_bytes(ours.cert_file.read_bytes())  # and then the key: for a moment they do not fit
-        make_certificates(tmp_path, host)  # of another authority
+        late.cert_file.write_bytes(ours.cert_file.read_bytes())  # until the key is copied too, the pair does not match
+        make_certificates(tmp_path, host)  # signed by a different CA
         await running.fetch_public_key()
         with pytest.raises(Retry):
             await outdated.fetch_public_key()

@@ -1,4 +1,4 @@
-"""What every `Signer` guarantees. A new implementation joins by adding itself to the fixture."""
+"""Conformance tests for every `Signer`. To test a new implementation, add it to the fixture."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -46,7 +46,7 @@ async def open_signer(kind: str, directory: Path) -> AsyncIterator[Signer]:
 
 @pytest.fixture(params=["ecdsa", "local-fast", "remote-unix"])
 async def record_signer(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[RecordSigner]:
-    """Every signer of records, voting or not."""
+    """Yield each implementation of `RecordSigner`, including those that cannot sign votes."""
     if request.param == "ecdsa":
         yield EcdsaSigner(KEYS.ecdsa, DOMAIN)
         return

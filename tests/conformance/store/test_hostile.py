@@ -1,4 +1,4 @@
-"""The fetcher against servers that refuse, hang, send slowly, redirect, compress or send wrong bytes. Loopback."""
+"""Tests for the IPFS fetcher against loopback servers that fail, hang, stall, redirect, compress or lie."""
 
 import asyncio
 import gzip
@@ -40,7 +40,7 @@ DATA = make_content(3 * CHUNK_BYTES + 1)
 BLOCKS: dict[BlockId, bytes] = {}
 ROOT = build_file(DATA, BLOCKS.__setitem__).block_id
 LEAVES = 3
-SLOW_SIZES = [LEAVES * CHUNK_BYTES - number for number in range(3)]  # of files with other leaves each
+SLOW_SIZES = [LEAVES * CHUNK_BYTES - number for number in range(3)]  # each size gives different leaf blocks
 SOCKET_BUFFERS = 16 << 20  # what the kernel may accept from an endless sender after the client stopped reading
 MISSING = b'{"Message":"block was not found locally (offline): ipld: could not find b","Code":0,"Type":"error"}'
 
@@ -71,7 +71,7 @@ failing = pytest.mark.parametrize(("behaviour", "word"), FAILURES.values(), ids=
 
 @asynccontextmanager
 async def serve_blocks(directory: Path, blocks: Mapping[BlockId, bytes]) -> AsyncIterator[str]:
-    """Serve a node that has these blocks."""
+    """Start an IPFS node that stores the given blocks, and yield its URL."""
     with DirectoryBlocks(directory) as kept:
         for block_id, block in blocks.items():
             kept.put(block_id, block)
@@ -80,14 +80,14 @@ async def serve_blocks(directory: Path, blocks: Mapping[BlockId, bytes]) -> Asyn
 
 
 def find_asked(hostile: HostileServer, blocks: Mapping[BlockId, bytes]) -> BlockId:
-    """Return the block that the newest request is for."""
+    """Return the ID of the block that the latest request asked for."""
     (asked,) = (block_id for block_id in blocks if block_id.cid in hostile.requests[-1])
     return asked
 
 
 @pytest.fixture
 async def honest(tmp_path: Path) -> AsyncIterator[str]:
-    """An honest node that has the file."""
+    """Start a well-behaved node that stores the test file, and yield its URL."""
     async with serve_blocks(tmp_path, BLOCKS) as url:
         yield url
 
@@ -116,7 +116,7 @@ async def test_fetch__bad_endpoint_first__is_left_after_one_block(honest: str, b
 
 
 async def test_fetch__slow_endpoint_first__is_left_after_one_block(honest: str) -> None:
-    """It is in time for each block, but not for all blocks of a large file."""
+    """The slow endpoint meets the timeout per block, but would miss the total timeout for a large file."""
 
     async def serve_slowly(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
         await asyncio.sleep(0.5)
@@ -130,7 +130,7 @@ async def test_fetch__slow_endpoint_first__is_left_after_one_block(honest: str) 
 
 
 async def test_prepare__strangers_serve_slowly__few_of_their_files_hold_connections() -> None:
-    """Else the files of five slow tasks keep everybody else's waiting."""
+    """Otherwise the slow files of five tasks would block all other downloads."""
     blocks: dict[BlockId, bytes] = {}
     *roots, quick = (
         build_file(content, blocks.__setitem__).block_id for content in (*map(make_content, SLOW_SIZES), b"quick")
@@ -148,7 +148,7 @@ async def test_prepare__strangers_serve_slowly__few_of_their_files_hold_connecti
     limits = FetchLimits(slow_seconds=0, slow_files=1)  # every file counts as slow after its first block
     async with hostile_server(serve_leaves_late) as node, Fetcher([rpc_endpoint(node.url)], limits=limits) as fetcher:
         preparing = [asyncio.create_task(fetcher.prepare(root.cid, max_bytes=len(DATA))) for root in roots]
-        await until(lambda: len(asked) == 1)  # and not all leaves: each would hold a connection
+        await until(lambda: len(asked) == 1)  # only one leaf, since each holds a connection
         assert await fetcher.fetch(quick.cid, max_bytes=5) == b"quick"
         assert len(asked) == 1
         goes_on.set()
@@ -156,7 +156,7 @@ async def test_prepare__strangers_serve_slowly__few_of_their_files_hold_connecti
 
 
 async def test_prepare__only_a_gateway_has_the_file__own_node_keeps_it(honest: str, tmp_path: Path) -> None:
-    """Else one that comes slowly the second time holds the room for everybody's models."""
+    """Otherwise a file that is served slowly the second time would hold the memory that all models share."""
     async with serve_store(tmp_path / "own") as own:
         async with Fetcher([rpc_endpoint(own), Endpoint(EndpointKind.GATEWAY, honest)]) as fetcher:
             assert await fetcher.prepare(ROOT.cid, max_bytes=len(DATA)) == len(DATA)
@@ -165,7 +165,7 @@ async def test_prepare__only_a_gateway_has_the_file__own_node_keeps_it(honest: s
 
 
 async def test_fetch__each_node_has_another_half__is_joined(tmp_path: Path) -> None:
-    """A node that lacks one block is asked again for the next."""
+    """A node that lacks one block is still asked for the next block."""
     halves = [dict([*BLOCKS.items()][number::2]) for number in range(2)]
     async with serve_blocks(tmp_path / "0", halves[0]) as first, serve_blocks(tmp_path / "1", halves[1]) as second:
         for order in ((first, second), (second, first)):
@@ -186,7 +186,7 @@ async def test_fetch__each_node_has_another_half__is_joined(tmp_path: Path) -> N
 async def test_fetch__node_serves_other_files_and_does_not_find_one__counts_as_absent(
     kind: EndpointKind, search: Behaviour
 ) -> None:
-    """Kubo searches its network on, and never says that nobody has a block; gateways end the search."""
+    """Kubo searches the network indefinitely and never reports a block as missing. Gateways time out instead."""
     known, unknown = (build_file(content, lambda _block_id, _block: None).block_id for content in (b"x", b"y"))
 
     async def search_on(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
@@ -202,7 +202,7 @@ async def test_fetch__node_serves_other_files_and_does_not_find_one__counts_as_a
 
 
 async def test_fetch__file_comes_a_little_at_a_time__counts_as_absent() -> None:
-    """Else a contributor that serves slowly enough keeps its submission open, and pays nothing."""
+    """Otherwise a contributor could keep a submission pending for free by serving its file slowly."""
 
     async def serve_slowly(hostile: HostileServer, writer: asyncio.StreamWriter) -> None:
         block_id = find_asked(hostile, BLOCKS)
@@ -218,7 +218,7 @@ async def test_fetch__file_comes_a_little_at_a_time__counts_as_absent() -> None:
 
 
 async def test_prepare__others_hold_all_places_of_slow_files__is_not_reported_as_absent(honest: str) -> None:
-    """Else strangers who serve slowly cost an honest contributor its bond."""
+    """Otherwise attackers who serve files slowly could cost an honest contributor the bond."""
     limits = FetchLimits(total_seconds=0.3, slow_seconds=0, slow_files=0)
     async with Fetcher([rpc_endpoint(honest)], limits=limits) as fetcher:
         with pytest.raises(Retry) as caught:
@@ -287,7 +287,7 @@ async def test_fetch__every_endpoint_stalls__ends_at_the_total_deadline() -> Non
 async def test_fetch__server_sets_a_cookie__gets_none_back_and_is_asked_for_plain_bytes() -> None:
     behaviour = answering("404 Not Found", b"", "Set-Cookie: track=me")
     async with hostile_server(behaviour) as hostile:
-        named = hostile.url.replace("127.0.0.1", "localhost")  # clients keep no cookies of an IP address
+        named = hostile.url.replace("127.0.0.1", "localhost")  # clients store no cookies for IP addresses
         async with Fetcher([rpc_endpoint(named)], limits=LIMITS) as fetcher:
             for _ in range(2):
                 with pytest.raises(Retry):
@@ -312,7 +312,7 @@ async def test_fetch__small_dag_that_declares_terabytes__is_refused_after_its_ro
     leaf = dag.leaf(b"ab")
     branch = dag.branch([leaf] * 4000, [60 << 30] * 4000)
     assert len(dag.blocks[branch]) < 300_000
-    del dag.blocks[leaf]  # a fetch of the leaf would end as unavailable
+    del dag.blocks[leaf]  # fetching the leaf would fail as unavailable
     async with serve_blocks(tmp_path, dag.blocks) as url, Fetcher([rpc_endpoint(url)], limits=LIMITS) as fetcher:
         with pytest.raises(Invalid, match=r"^oversize:"):
             await fetcher.fetch(branch.cid, max_bytes=64 << 20)

@@ -1,4 +1,4 @@
-"""The embedded store against clients that bring too much, stop or leave: nothing stays behind, and reads go on."""
+"""Tests that oversized, stalled or aborted uploads leave nothing in the embedded store and block no reads."""
 
 import asyncio
 import io
@@ -49,7 +49,7 @@ async def test_add__quota_used_up__is_store_full_and_leaves_nothing(tmp_path: Pa
         assert caught.value.reason is Reason.STORE_FULL
         assert count_files(tmp_path) == before
         assert await reader.fetch(kept, max_bytes=CHUNK_BYTES) == make_content(CHUNK_BYTES)
-        await writer.add(make_content(2 * CHUNK_BYTES))  # what was refused takes no room
+        await writer.add(make_content(2 * CHUNK_BYTES))  # the rejected upload uses no quota
 
 
 async def test_add__chunked_body_over_the_limit__is_refused_and_leaves_nothing(tmp_path: Path) -> None:
@@ -113,7 +113,7 @@ async def test_copy__file_was_here_for_long__stays_until_others_fetched_it(tmp_p
 
 
 async def test_copy__large_file__is_never_held(tmp_path: Path) -> None:
-    """Performers copy the files of many tasks at one time."""
+    """Performers copy the files of many tasks concurrently, so files must not be buffered in memory."""
     elsewhere = MemoryStore()
     cid = await elsewhere.add(bytes(64 << 20))
     async with serve_store(tmp_path) as url:
@@ -125,7 +125,7 @@ async def test_copy__large_file__is_never_held(tmp_path: Path) -> None:
 
 
 async def send_part_of_a_body(url: str, folder: Path) -> None:
-    """Send some MiB, wait until the store has written part of it into `folder`, and reset the connection."""
+    """Send a few MiB, wait until the store has written some of it to `folder`, and reset the connection."""
     host, port = url.removeprefix("http://").split(":")
     _reader, writer = await asyncio.open_connection(host, int(port))
     writer.write(START_OF_BODY + make_content(8 * CHUNK_BYTES))

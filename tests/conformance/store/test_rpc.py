@@ -1,4 +1,4 @@
-"""What ipfshttpclient 0.7.0 may expect of a node: the embedded store, and Kubo where `IPFS_API_URL` names one."""
+"""Compatibility tests with ipfshttpclient 0.7.0, for the embedded store and for Kubo if `IPFS_API_URL` is set."""
 
 import asyncio
 import io
@@ -28,7 +28,7 @@ async def url(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator[s
 
 
 async def ask(url: str, method: str, *arguments: object, **options: object) -> Any:
-    """Call the client in a thread, because the embedded store runs in this loop."""
+    """Call the blocking client in a thread, because the embedded store runs on this event loop."""
 
     def call() -> Any:
         bound: Any = ipfshttpclient.Client(format_multiaddr(url), timeout=20)

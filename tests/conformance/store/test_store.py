@@ -1,4 +1,4 @@
-"""What every content store guarantees: in memory, embedded over HTTP, and Kubo where `IPFS_API_URL` names one."""
+"""Conformance tests for every content store: in-memory, embedded, and Kubo if `IPFS_API_URL` is set."""
 
 import os
 from collections.abc import AsyncIterator
@@ -28,7 +28,7 @@ async def store(request: pytest.FixtureRequest, tmp_path: Path) -> AsyncIterator
 
 
 def fresh(size: int) -> bytes:
-    """Return content that no node has yet: a real node keeps what earlier runs gave it."""
+    """Return random content that no node has yet. A real node still has the files of earlier test runs."""
     return os.urandom(size)
 
 

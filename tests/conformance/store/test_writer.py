@@ -1,4 +1,4 @@
-"""The writer against nodes that are down, silent or wrong."""
+"""Tests for the IPFS writer against nodes that are down, unresponsive or return wrong results."""
 
 import asyncio
 import json
@@ -57,7 +57,7 @@ async def test_pin__own_node_is_silent__is_retried_even_when_others_have_the_fil
 
 
 async def test_add__node_s_own_default_is_another_chunker__names_ours() -> None:
-    """Kubo's recommended profile cuts files into 1 MiB, and everything above 256 KiB would get another CID."""
+    """Kubo's recommended profile uses 1 MiB chunks, which would change the CID of every file above 256 KiB."""
     asked: list[str] = []
     data = bytes(2 * CHUNK_BYTES)
 
@@ -71,12 +71,12 @@ async def test_add__node_s_own_default_is_another_chunker__names_ours() -> None:
     app.add_routes([web.post("/api/v0/add", on_add)])
     async with serve_http(app, "127.0.0.1:0") as port:
         assert await Writer(f"http://127.0.0.1:{port}", source=MemoryStore()).add(data) == compute_cid(data)
-    assert ["max-file-links=174" in query for query in asked] == [False, True]  # earlier content stores refuse the name
+    assert ["max-file-links=174" in query for query in asked] == [False, True]  # older stores reject this option
 
 
 @pytest.mark.parametrize("is_refused", [True, False], ids=["earlier content store", "Kubo before 0.38"])
 async def test_pin__node_tells_no_names__pins_for_good(is_refused: bool) -> None:
-    """Else no other project could see that the pin ends, and that it needs the file for longer."""
+    """Without pin names, another project that needs the file for longer could not see that the pin expires."""
     pins: dict[str, str] = {}
 
     async def on_pin(request: web.Request) -> web.Response:

@@ -1,4 +1,4 @@
-"""The contracts' ABI, the fact classes and the protobuf messages have the same names in the same order."""
+"""Tests that the contract ABIs, the event classes and the protobuf messages have the same fields in order."""
 
 import dataclasses
 import re
@@ -19,13 +19,13 @@ from zarathustra.core.task import TaskStatus
 from zarathustra.v1 import chain_events_pb2
 
 ENUM_FILES = [ROOT / "contracts" / "src" / name for name in ("types/Types.sol", "interfaces/IHoldout.sol")]
-# OpenZeppelin's events; no program here reads them.
+# OpenZeppelin's events, which no service reads.
 FOREIGN_EVENTS = {
     "CallExecuted", "CallSalt", "CallScheduled", "Cancelled", "DefaultAdminDelayChangeCanceled",
     "DefaultAdminDelayChangeScheduled", "DefaultAdminTransferCanceled", "DefaultAdminTransferScheduled",
     "EIP712DomainChanged", "MinDelayChange", "RoleAdminChanged", "RoleGranted", "RoleRevoked",
 }  # fmt: skip
-# Events of our contracts that no consumer needs: a setting is read where it is used.
+# Events of our contracts that no consumer needs. Settings are read from the contracts when they are used.
 UNREAD_EVENTS = {
     "BackingRead", "BackingSlashed", "DataNamed", "LogicChanged", "LogicFailed", "MarketAdmitted",
     "OperatorBacked", "OperatorOwnerOffered", "ParametersChanged", "RegistrationOpened", "StakeCredited",
@@ -86,7 +86,7 @@ def test_abi__struct__has_the_fields_of_its_class(value_class: type) -> None:
 
 
 def test_abi__evaluation__is_what_submit_task_decodes() -> None:
-    """No ABI describes a struct inside `bytes`: compare with the struct that AvsLogic takes."""
+    """The ABI does not describe a struct encoded in `bytes`, so compare with the struct that AvsLogic takes."""
     verdict = input_of(abi.AVS_LOGIC, "afterTaskSubmission", 0)
     evaluation = next(component for component in verdict.components if component.name == "evaluation")
     assert evaluation.canonical_type == EVALUATION_TYPE
@@ -117,7 +117,7 @@ def test_enum__numbers__are_the_contracts(enum_class: type[IntEnum]) -> None:
 
 
 def test_abi__two_errors_of_one_selector__have_one_meaning() -> None:
-    """`describe_revert` looks a selector up in all contracts at once."""
+    """`describe_revert` looks up a selector across all contracts, so selectors must be unambiguous."""
     meanings: dict[bytes, set[Entry]] = {}
     for contract in (release.load_abi(name) for release in RELEASES for name in release.contracts):
         for selector, entry in contract.errors.items():

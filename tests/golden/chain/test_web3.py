@@ -1,4 +1,4 @@
-"""Our calldata, event topics and creation code equal those of web3, the library that others use."""
+"""Tests that our calldata, event topics and contract creation code match those of web3.py."""
 
 import dataclasses
 import json
@@ -69,7 +69,7 @@ def _web3_contract(name: str) -> Any:
 
 
 def _to_web3(value: object) -> object:
-    """Give structs as tuples and addresses with their checksum."""
+    """Convert a value to the form that web3.py expects, with structs as tuples and checksummed addresses."""
     if dataclasses.is_dataclass(value) and not isinstance(value, type):
         return tuple(_to_web3(getattr(value, field.name)) for field in dataclasses.fields(value))
     if isinstance(value, list):

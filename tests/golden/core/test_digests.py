@@ -1,4 +1,4 @@
-"""The code computes what the golden file holds, and so does an independent EIP-712 implementation."""
+"""Tests that our code and an independent EIP-712 implementation both reproduce the golden digests."""
 
 import json
 from typing import Any
@@ -45,7 +45,7 @@ def test_signed_digest__eth_account_encodes_the_same_struct__digests_agree(name:
         assert "0x" + typed.body.hex() == vector["evaluationHash"]
 
 
-# name in the file, its output field, type text
+# (name in the golden file, output field, EIP-712 type string)
 IDENTIFIERS = (
     ("task", "digest", digests.TASK_TYPE),
     ("input", "inputRoot", digests.INPUT_TYPE),
@@ -59,7 +59,7 @@ IDENTIFIER_VECTORS = [(out, text, vector) for name, out, text in IDENTIFIERS for
 
 @pytest.mark.parametrize("output,type_text,vector", IDENTIFIER_VECTORS)
 def test_identifier__recomputed_from_its_type_text__agrees(output: str, type_text: str, vector: dict[str, Any]) -> None:
-    """Only the type text comes from the code; each word is built from the file by the rules of the ABI."""
+    """Only the type string comes from our code. Each word is ABI-encoded from the golden file."""
     words = [keccak(type_text.encode())]
     for kind, field in _parse_fields(type_text):
         value = _parse_value(kind, vector[field])
@@ -87,7 +87,7 @@ def test_golden_file__shape__is_what_forge_can_parse() -> None:
 
 
 def _parse_fields(type_text: str) -> list[tuple[str, str]]:
-    """`Vote(bytes32 taskId,…)` → [("bytes32", "taskId"), …]. A nested struct's type follows; its field is its hash."""
+    """Parse an EIP-712 type string into (type, name) pairs. A nested struct becomes `bytes32`, for its hash."""
     inside = type_text[type_text.index("(") + 1 : type_text.index(")")]
     fields = [(kind, field) for kind, field in (part.split(" ") for part in inside.split(","))]
     return [("bytes32" if kind[0].isupper() else kind, field) for kind, field in fields]

@@ -1,4 +1,4 @@
-"""The bits that every operator computes. Whoever changes one also gives the engine another number."""
+"""Golden tests for the exact engine's output bits. Any change to them requires a new engine version."""
 
 from importlib import import_module
 from typing import Any
@@ -28,7 +28,7 @@ def test_digests__torch_in_place_of_numpy__are_those_of_the_source() -> None:
 
 
 def test_policy__torch_in_place_of_numpy__plays_the_same_episodes() -> None:
-    """Each of its answers changes what it sees next, so that one other bit would grow."""
+    """Each action changes the policy's next observation, so a one-bit difference would be amplified."""
     pytest.importorskip("array_api_compat")
 
     by_numpy, by_torch = play(np), play(import_module("array_api_compat.torch"))
@@ -38,7 +38,7 @@ def test_policy__torch_in_place_of_numpy__plays_the_same_episodes() -> None:
 
 
 def play(xp: Any) -> Round:
-    """Let the policy of `examples/heating` run its houses for a day."""
+    """Run the policy of `examples/heating` for one simulated day, with the array library `xp`."""
     folder = ROOT / "examples" / "heating"
     architecture = parse_architecture((folder / "architecture.json").read_bytes())
     tensors = parse_parameters((folder / "initial.safetensors").read_bytes(), architecture.tensors)

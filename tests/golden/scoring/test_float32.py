@@ -1,4 +1,4 @@
-"""The bits of the float32 engine, which every operator computes. A change needs an engine with another name."""
+"""Golden tests for the float32 engine's output bits. Any change to them requires a new engine name."""
 
 import json
 from dataclasses import replace

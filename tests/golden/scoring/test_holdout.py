@@ -1,4 +1,4 @@
-"""Scores on a hidden test set are the recorded integers."""
+"""Tests that scores on a hidden test set equal the integers in the golden file."""
 
 import json
 

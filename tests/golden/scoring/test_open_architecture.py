@@ -1,4 +1,4 @@
-"""The bytes of `architecture/2` and of a model file, and the scores that every release must find for them."""
+"""Golden tests for the encoding of `architecture/2` and of a model file, and for the resulting scores."""
 
 from tests.kit.scoring.open_models import build_parabola, open_architecture, open_request
 from zarathustra.core.promotion import jackknife_lower_bound, mean_score

@@ -1,4 +1,4 @@
-"""The prices and limits of the float32 engine are frozen: they decide which models are valid."""
+"""Tests that the float32 engine's op costs and limits never change, since they decide which models are valid."""
 
 import json
 from dataclasses import astuple

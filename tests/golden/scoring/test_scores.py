@@ -1,4 +1,4 @@
-"""Official scores equal the committed file to the last digit."""
+"""Tests that official scores exactly match the golden file."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""`bls.json` is made by py_ecc; the fast backend and an implementation of the standard's API compute the same."""
+"""Tests that the fast BLS backend and the standard ciphersuite API reproduce py_ecc's vectors in `bls.json`."""
 
 import json
 from typing import Any
@@ -29,7 +29,7 @@ def test_golden_file__rebuilt_with_the_fast_backend__is_the_same() -> None:
 
 @pytest.mark.parametrize("vector", GOLDEN["vote"])
 def test_vote_signature__standard_ciphersuite_signs__agrees(vector: dict[str, Any]) -> None:
-    """The standard's `Sign` hashes to the curve under our vote tag."""
+    """The standard ciphersuite's `Sign` uses the same domain separation tag as our votes."""
     secret = int(vector["secret"], 16)
     assert bytes(G2ProofOfPossession.SkToPk(secret)) == _raw(vector, "key")
     assert bytes(G2ProofOfPossession.Sign(secret, _raw(vector, "digest"))) == _raw(vector, "signature")

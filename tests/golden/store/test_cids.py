@@ -1,4 +1,4 @@
-"""Our builder names files as a real Kubo does; `tests/kit/store/kubo_cids.py` recorded Kubo's answers."""
+"""Tests that our CIDs match those of a real Kubo node, as recorded by `tests/kit/store/kubo_cids.py`."""
 
 import json
 

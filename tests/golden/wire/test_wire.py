@@ -1,4 +1,4 @@
-"""The bytes of every message, and that proto and dataclasses name the same fields."""
+"""Golden tests for the encoding of every bus message, and for matching protobuf and dataclass fields."""
 
 import dataclasses
 import json

@@ -1,4 +1,4 @@
-"""In any order of finishing, the committed offset is the lowest unfinished one: never higher, never lower."""
+"""Property tests that the committed offset is always the lowest unfinished one, in any order of completion."""
 
 from itertools import accumulate
 
@@ -11,7 +11,7 @@ from zarathustra.bus.offsets import OffsetTracker
 
 @st.composite
 def deliveries(draw: st.DrawFn) -> tuple[list[int], list[int]]:
-    """Rising offsets with holes, and an order in which some of them finish."""
+    """Generate increasing offsets with gaps, and a random order in which some of them finish."""
     start = draw(st.integers(0, 10**12))
     gaps = draw(st.lists(st.integers(1, 4), max_size=40))
     offsets = list(accumulate(gaps, initial=start))

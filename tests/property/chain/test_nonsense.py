@@ -1,4 +1,4 @@
-"""Whatever a node answers, a reader returns a value or says that the node failed: another node may be well."""
+"""Property tests that a malformed RPC response gives a value or a node error, so that failover can work."""
 
 from collections.abc import Awaitable, Callable
 from contextlib import suppress
@@ -69,7 +69,7 @@ def make_node() -> ContractNode:
 
 
 def count_requests(name: str) -> int:
-    """Return how many requests a reader makes to a node that is well."""
+    """Return how many requests the named read function sends to a healthy node."""
     bodies: list[Any] = []
     with suppress(Retry, Invalid):
         simulate(READERS[name](DistortedRpc(make_node().rpc, lambda body: bodies.append(body) or body)))

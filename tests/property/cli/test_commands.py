@@ -1,4 +1,4 @@
-"""Commands with malformed input end with a status and a reason, never with a traceback."""
+"""Property tests that malformed CLI input gives an exit status and a reason, never a traceback."""
 
 from contextlib import suppress
 from pathlib import Path
@@ -17,7 +17,7 @@ from zarathustra.sdk.project.terms import find_problems, parse_terms
 STATUSES = {0, 1, 2, 3, 4}
 LIMITS = MarketLimits(16, 2, 7_200, 10, 0, 14_400, 7_200, Wei(1), Wei(1))
 TERMS = (FOLDER / "terms.toml").read_text()
-# Each takes one file, and needs no network before it is read.
+# Commands that take one file and read it before they use the network.
 READERS = (
     ("config", "init", "--network"),
     ("network", "add", "other"),
@@ -40,7 +40,7 @@ def empty_home(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
 
 
 def run(*arguments: str) -> int:
-    """Return the status; any other end than an exit fails the test."""
+    """Run the CLI and return its exit status. Any exception other than `SystemExit` fails the test."""
     with pytest.raises(SystemExit) as ended:
         main(arguments)
     return int(ended.value.code or 0)

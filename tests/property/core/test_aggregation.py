@@ -1,4 +1,4 @@
-"""Rules of the fold: order and duplicates change nothing, and every certificate has its quorum."""
+"""Property tests for vote aggregation: order and duplicates do not matter, and every certificate has a quorum."""
 
 from dataclasses import dataclass
 
@@ -31,7 +31,7 @@ LATER = BLOCK + RULES.collect_blocks
 
 @dataclass(frozen=True)
 class Scene:
-    """A task, its operators, and what they said about it, in some order."""
+    """A task, its operator set, and the operators' messages about the task."""
 
     task: Task
     operators: OperatorSet
@@ -40,7 +40,7 @@ class Scene:
 
 @st.composite
 def scenes(draw: st.DrawFn) -> Scene:
-    """Each operator votes on one of two proposals, abstains, keeps silent, forges or contradicts itself."""
+    """Generate a task with two proposals, where each operator votes, abstains, stays silent, forges or equivocates."""
     stakes = draw(st.lists(st.integers(1, 100), min_size=1, max_size=7))
     operators = build_operators(*stakes)
     task = build_task(quorum_bps=draw(st.integers(6_600, 9_000)))
@@ -63,14 +63,14 @@ def scenes(draw: st.DrawFn) -> Scene:
 
 @st.composite
 def shuffled_scenes(draw: st.DrawFn) -> tuple[Scene, list[Change]]:
-    """A scene, and what its operators said, in another order and with repetitions."""
+    """Generate a scenario, and a shuffled copy of its messages with duplicates."""
     scene = draw(scenes())
     repeated = [*scene.said, *draw(st.lists(st.sampled_from(scene.said), max_size=6))]
     return scene, draw(st.permutations(repeated))
 
 
 def play(scene: Scene, said: list[Change] | tuple[Change, ...]) -> Driven:
-    """Give the fold everything that was said while it collects votes, then end the collection."""
+    """Feed all messages to the state machine while it collects votes, then end the collection period."""
     driven = drive([read(scene.task, scene.operators, block=BLOCK), *said])
     return drive([read(scene.task, scene.operators, block=LATER)], driven=driven)
 
@@ -78,7 +78,7 @@ def play(scene: Scene, said: list[Change] | tuple[Change, ...]) -> Driven:
 @given(shuffled_scenes())
 @settings(max_examples=200, deadline=None)
 def test_fold__any_order_and_duplicates__same_state(drawn: tuple[Scene, list[Change]]) -> None:
-    """The states are compared before a certificate is issued: the time of issue depends on the order of votes."""
+    """States are compared before any certificate is issued, because the time of issue depends on the vote order."""
     scene, said = drawn
     patient = drive([read(scene.task, scene.operators, block=scene.task.seed_block - 1), *scene.said])
     other = drive([read(scene.task, scene.operators, block=scene.task.seed_block - 1), *said])
@@ -167,7 +167,7 @@ def test_fold__state_saved_and_loaded_in_between__nothing_changes(
 @given(st.integers(0, 2**32 - 1), st.integers(1, 40))
 @settings(max_examples=50, deadline=None)
 def test_fold__honest_operators_beyond_the_quorum__approve_whatever_others_do(seed: int, byzantine: int) -> None:
-    """67 of 100 operators are honest. The others forge, contradict themselves or are silent: they cannot stop it."""
+    """67 honest operators out of 100 reach approval even if the others forge, equivocate or stay silent."""
     operators = build_operators(*[1] * 100)
     task = build_task()
     proposal = build_proposal(task)

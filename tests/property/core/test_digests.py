@@ -1,4 +1,4 @@
-"""Hashes of one-word fields agree with eth_abi's encoding, for every type and value."""
+"""Property tests that struct hashes of single-word fields match eth_abi's encoding for every type and value."""
 
 from eth_abi.abi import encode
 from eth_hash.auto import keccak

@@ -1,4 +1,4 @@
-"""Our hash function beside the reference's."""
+"""Property test that our Keccak-256 matches a reference implementation."""
 
 from eth_hash.auto import keccak as reference
 from hypothesis import given

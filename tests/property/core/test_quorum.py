@@ -1,4 +1,4 @@
-"""Rules of the quorum, for any stake and any allowed threshold."""
+"""Property tests for the quorum rules, for any stakes and any allowed threshold."""
 
 from fractions import Fraction
 
@@ -9,7 +9,7 @@ from zarathustra.core.quorum import BPS, is_approved, is_rejected
 from zarathustra.core.types import Bps, Wei
 
 stakes = st.integers(0, 2**96 - 1)
-thresholds = st.integers(6_600, 9_000).map(Bps)  # what a project may choose
+thresholds = st.integers(6_600, 9_000).map(Bps)  # the range that a project may choose from
 
 
 @given(stakes, stakes, stakes, thresholds)

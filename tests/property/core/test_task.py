@@ -1,4 +1,4 @@
-"""Attempts over blocks, compared with a walk that applies the contract's rules block by block."""
+"""Property tests for a task's attempt schedule, compared with a block-by-block simulation of the contract."""
 
 from dataclasses import dataclass, replace
 
@@ -21,7 +21,7 @@ from zarathustra.core.types import Attempt, BlockNumber, Seed
 
 @dataclass(frozen=True)
 class Life:
-    """A task's terms, and the blocks in which a certificate rejects the current attempt."""
+    """A task's attempt settings, and the blocks in which a certificate rejects the current attempt."""
 
     attempt_blocks: int
     max_attempts: int
@@ -38,9 +38,9 @@ SEED_BLOCK = 100
 
 
 def walk(life: Life) -> list[tuple[Task, int, int | None, int]]:
-    """Return for each block: the task as stored before it, the block, its attempt, and the attempt's first block.
+    """Simulate a task block by block, without the division that the real code uses.
 
-    It counts blocks one by one, without division.
+    Each entry holds the task as stored before the block, the block number, the attempt and the attempt's first block.
     """
     task = build_task(seed_block=SEED_BLOCK, attempt_blocks=life.attempt_blocks, max_attempts=life.max_attempts)
     seen: list[tuple[Task, int, int | None, int]] = []

@@ -1,4 +1,4 @@
-"""Metadata from strangers: every file is parsed or refused, and what is parsed keeps its limits."""
+"""Property tests that untrusted project metadata is either rejected or parsed within all limits."""
 
 import json
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""A damaged model file is refused with a reason, or gives bounded outputs. Nothing else is ever raised."""
+"""Property tests that a corrupted model file is rejected with a reason or gives bounded outputs, never a crash."""
 
 import json
 from contextlib import suppress

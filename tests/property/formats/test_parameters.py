@@ -1,4 +1,4 @@
-"""The safetensors reader beside the format's own library: every file that it accepts, the library accepts too."""
+"""Property tests that our safetensors reader accepts only files that the official library accepts too."""
 
 import json
 import struct
@@ -23,7 +23,7 @@ DATA = RAW[8 + HEADER_BYTES :]
 
 scalars = st.one_of(st.none(), st.booleans(), st.integers(-2, 64), st.floats(-2, 64), st.text(max_size=3))
 values = st.one_of(scalars, st.lists(scalars, max_size=3), st.dictionaries(st.text(max_size=3), scalars, max_size=2))
-# Near the valid values, so that some files are accepted.
+# Values close to valid ones, so that some of the mutated files are accepted.
 near = st.one_of(st.sampled_from(["F32", "F16", [8, 1], [8.0, 1], [1, 8], [0, 32], [True, 8], {"a": "b"}]), values)
 
 

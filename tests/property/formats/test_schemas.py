@@ -1,6 +1,7 @@
-"""The published JSON Schemas against the parsers: what a schema refuses, the parser refuses.
+"""Property tests that the parsers reject every file that the published JSON Schemas reject.
 
-Hypothesis damages whole files at any place. A schema that is too strict is found when the parser takes the result.
+Hypothesis mutates complete files at random positions. If a parser accepts a file that the schema rejects, the schema is
+too strict.
 """
 
 import json
@@ -43,7 +44,7 @@ PARSERS: Mapping[str, Callable[[str], object]] = {
     "ticket": parse_ticket,
     "network": lambda text: parse_network_file(text, ROOT),
 }
-# More of each format than the examples use.
+# Documents that use more features of each format than the examples do.
 WHOLE: Mapping[str, Any] = {
     **EXAMPLES,
     "architecture": {**EXAMPLES["architecture"], "base": {"cid": "bafk", "nodes": ["hidden1", "y"]}, "engine": "cuda"},
@@ -85,7 +86,7 @@ VALUES = SCALARS | st.lists(SCALARS, max_size=3) | st.dictionaries(KEYS, SCALARS
 
 @st.composite
 def damaged(draw: st.DrawFn, document: Any) -> Any:
-    """Replace, remove or add something at one place of a document."""
+    """Replace, remove or add one value at a random position in a JSON document."""
     if not isinstance(document, dict | list) or not document or draw(st.integers(0, 5)) == 0:
         return draw(VALUES)
     copy: Any = document.copy()

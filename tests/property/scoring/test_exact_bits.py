@@ -1,4 +1,4 @@
-"""An output has the same bits whatever computes it: kernels, threads, and batches of any size."""
+"""Property tests that the exact engine is bit-identical across kernels, thread counts and batch sizes."""
 
 import json
 import os

@@ -1,6 +1,7 @@
-"""The float32 engine returns the bits of its numpy twin on every instruction set, for any batch size and worker count.
+"""Property tests that the float32 engine is bit-identical to its NumPy reference implementation.
 
-FLOAT32_NETWORKS=10000 runs the nightly count, and the tests on emulated ARM.
+They cover every instruction set, batch size and worker count. Set FLOAT32_NETWORKS=10000 for the nightly sample size,
+which also enables the tests on emulated ARM.
 """
 
 import json
@@ -35,7 +36,7 @@ ROUNDS = 3
 
 @pytest.fixture(scope="module")
 def builds(tmp_path_factory: pytest.TempPathFactory) -> list[Kernels]:
-    """The libraries that run here. Without AVX-512, its tile sizes compiled for AVX2 stand in for that library."""
+    """Return the kernel builds that run on this CPU. Without AVX-512, its tile sizes are compiled for AVX2."""
     libraries = find_libraries()
     assert libraries, "no compiled kernels: run `make prepare`"
     if LIBRARIES / "kernels-avx512.so" not in libraries:
@@ -65,11 +66,11 @@ def test_loaded_model__any_number_of_workers__same_scores_and_losses() -> None:
     results = [score_network(seed, workers=1) for seed in range(NETWORKS // 5)]
 
     assert [score_network(seed, workers=2 + seed % 2) for seed in range(len(results))] == results
-    assert len(set(results)) > len(results) / 3  # the others are refused, or always lose the maximum
+    assert len(set(results)) > len(results) / 3  # the rest are rejected or always hit the loss cap
 
 
 def score_network(seed: int, *, workers: int) -> object:
-    """Return the joined scores and losses of all workers, or the reason why the network has none."""
+    """Score a random network and return the workers' combined scores and losses, or the reason for rejection."""
     architecture, tensors, _ = build_network(seed, 1, FAMILIES["small"])
     inputs = {
         item.id: {"generator": "integers", "low": 0, "high": architecture.count_rows(item.id) - 1}

@@ -1,4 +1,4 @@
-"""No bit of a float32 output depends on other samples or on later tokens, even if those are infinite or NaN."""
+"""Property tests that a float32 output never depends on other samples or later tokens, even infinite or NaN."""
 
 from dataclasses import replace
 
@@ -16,7 +16,7 @@ from zarathustra.scoring.float32.graph import Graph
 from zarathustra.scoring.float32.native import load_kernels
 from zarathustra.scoring.float32.reference import Kernels
 
-LENGTH = 29  # more than a block of queries
+LENGTH = 29  # longer than one block of attention queries
 WINDOW = {"in_channels": 4, "out_channels": 4, "kernel_size": 3}
 # Ops whose positions lie along the last axis. With these arguments, output position p reads inputs up to p.
 CAUSAL_CASES = [
@@ -46,7 +46,7 @@ SEQUENCES = Family(FLOAT32, (*SEQUENCE_OPS, *("Attention", "SelfAttention") * 4)
 
 
 def corrupt(architecture: Architecture, samples: Samples, where: tuple[object, ...], seed: int) -> Samples:
-    """Return a copy with other values at an index of each input: large, special or NaN, and other tokens."""
+    """Return a copy of the samples with large, special or NaN values, or random tokens, at index `where`."""
     random, changed = np.random.default_rng(seed), {name: x.copy() for name, x in samples.items()}
     for item in architecture.inputs:
         part = changed[item.id][where]

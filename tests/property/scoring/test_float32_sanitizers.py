@@ -1,6 +1,6 @@
-"""The C kernels under AddressSanitizer and UBSan, fuzzed with random networks through the production wrappers.
+"""Fuzz the C kernels with random networks under AddressSanitizer and UBSan, through the production wrappers.
 
-Zig instruments the code, but has no AddressSanitizer runtime: GCC's runtimes are preloaded into Python instead.
+Zig instruments the code but has no AddressSanitizer runtime, so GCC's runtimes are preloaded into Python instead.
 """
 
 import shutil
@@ -17,7 +17,7 @@ from zarathustra.scoring.float32.native import load_kernels
 
 pytestmark = pytest.mark.skipif(not IS_NIGHTLY, reason="nightly: it needs GCC's libasan and libubsan")
 
-SANITIZERS = ("-fsanitize=address", "-fsanitize=undefined", "-fno-sanitize-recover=all")  # zig drops a joined list
+SANITIZERS = ("-fsanitize=address", "-fsanitize=undefined", "-fno-sanitize-recover=all")  # Zig ignores a joined list
 FLAGS = (*TARGETS["avx2"], *LANGUAGE, *SANITIZERS, "-O1", "-g", "-fPIC", "-shared", "-nostdlib", "-Wno-psabi")
 
 

@@ -1,4 +1,4 @@
-"""Rules that hold for the jackknife on any hidden test set."""
+"""Property tests for the jackknife blocks and pseudo-values of any hidden test set."""
 
 from fractions import Fraction
 

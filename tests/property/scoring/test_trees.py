@@ -1,4 +1,4 @@
-"""Forests predict as their definition says: on every build of the kernels, and after export to ONNX."""
+"""Property tests that tree ensembles match their definition on every kernel build and after ONNX export."""
 
 import numpy as np
 import onnx
@@ -66,7 +66,7 @@ def test_add_forest__thousands_of_categories__onnx_runtime_agrees() -> None:
 
 
 def test_read_forest__damaged_tensors__refused_or_safe_to_walk() -> None:
-    """The C kernel trusts a forest, so each one that passes must keep every index in range and end in leaves."""
+    """The C kernel does no checks, so a validated forest must have all indices in range and end in leaves."""
     random, passed = np.random.default_rng(0), 0
     for seed in range(2 * NETWORKS):
         forest, rows = draw_forest(seed % 50)

@@ -1,4 +1,4 @@
-"""`find_invalid` names exactly the bad members of a batch, for any subset and any kind of fault."""
+"""Property tests that `find_invalid` finds exactly the bad signatures in a batch, for any kind of fault."""
 
 from collections.abc import Callable
 

@@ -1,4 +1,4 @@
-"""Signatures and the vote log under arbitrary inputs."""
+"""Property tests for ECDSA signatures, signed envelopes and the slashing-protection database."""
 
 import tempfile
 from pathlib import Path
@@ -62,7 +62,7 @@ def test_verify_envelope__one_bit_flipped_anywhere__is_refused(
 @settings(max_examples=50, deadline=None)
 @given(st.lists(st.tuples(votes, input_hashes, st.booleans()), max_size=20))
 def test_vote_log__any_votes_and_restarts__signs_the_first_choice_only(steps: list[tuple]) -> None:  # type: ignore[type-arg]
-    """The model is a dictionary of first choices. The third value of a step says whether to restart before the vote."""
+    """Compares with a dict of first votes. The third value of each step says whether to restart before voting."""
     first: dict[tuple[bytes, int, bytes], tuple[bytes, bool]] = {}
     with tempfile.TemporaryDirectory() as folder:
         log = open_log(Path(folder) / "votes.db")

@@ -1,4 +1,4 @@
-"""The codec on every type of record: a value comes back equal from its bytes, and bad bytes are only refused."""
+"""Property tests that every record type round-trips through the codec, and that bad bytes only raise Invalid."""
 
 import dataclasses
 import json
@@ -38,7 +38,7 @@ RANGES = {
     "challenger_score": (-MAX_SCORE_MICRO, MAX_SCORE_MICRO),
     "gain_lower_bound": (-(2**62), 2 * MAX_SCORE_MICRO),
 }
-NARROW = 2**31 - 1  # the proto's smallest integer
+NARROW = 2**31 - 1  # the maximum of the narrowest protobuf integer
 
 
 def plain(kind: Any) -> Any:
@@ -48,7 +48,7 @@ def plain(kind: Any) -> Any:
 
 
 def values_of(name: str, kind: Any) -> st.SearchStrategy[Any]:
-    """Valid values of one field."""
+    """Return a strategy for valid values of one field."""
     kind = plain(kind)
     simple: dict[Any, st.SearchStrategy[Any]] = {
         bool: st.booleans(),
@@ -74,7 +74,7 @@ def values_of(name: str, kind: Any) -> st.SearchStrategy[Any]:
 
 @cache
 def instances(value_class: type) -> st.SearchStrategy[Any]:
-    """Valid values of a fact or message."""
+    """Return a strategy for valid instances of a chain event or message class."""
     hints = get_type_hints(value_class)
     fields = {field.name: values_of(field.name, hints[field.name]) for field in dataclasses.fields(value_class)}
     return st.builds(value_class, **fields)
@@ -106,7 +106,7 @@ def test_json_view__any_value__is_json_that_javascript_reads_exactly(value: Any)
 names = st.one_of(st.sampled_from(sorted(RECORD_TYPES)), st.text(max_size=20))
 wild_bytes = st.one_of(
     st.binary(max_size=400),
-    # a good record with a part removed, added or overwritten: most of it still parses
+    # A valid record with some bytes removed, added or overwritten, so that most of it still parses.
     st.builds(
         lambda value, start, length, piece: (data := encode(value))[:start] + piece + data[start + length :],
         records,
@@ -118,7 +118,7 @@ wild_bytes = st.one_of(
 
 
 def try_to(action: Callable[[], object]) -> str:
-    """Return why the action was refused, or "" if it was not. It may raise only Invalid, with a text for the log."""
+    """Run `action` and return the text of the Invalid error that it raises, or "". Other errors propagate."""
     try:
         action()
     except Invalid as error:
@@ -149,7 +149,7 @@ def test_evaluator_codec__any_bytes__are_a_value_or_invalid(data: bytes) -> None
 
 @pytest.mark.parametrize("length", [33, 5_000])
 def test_decode__number_longer_than_any_word__is_invalid_with_a_short_text(length: int) -> None:
-    """Python refuses to format an integer of more than 4,300 digits: an error about it must not stop the service."""
+    """Python cannot format an integer of more than 4,300 digits. The error message must not crash the service."""
     proposal = build_proposal(build_task())
     certificate = messages.CertificateIssued(proposal, True, SetVersion(1), 1, BlsSignature(bytes(96)))
     message = encode(certificate)
@@ -177,7 +177,7 @@ def _varint(number: int) -> bytes:
 
 
 def test_codec__facts__are_all_drawn() -> None:
-    """The strategies are built from the union, so that they cover a new fact at once."""
+    """The strategies are derived from the `Fact` union, so they cover new event types automatically."""
     facts = {fact for union in get_args(events.Fact) for fact in (get_args(union) or (union,))}
     for fact in facts:
         instances(fact)

@@ -1,4 +1,4 @@
-"""The script that contributors get trains for every kind of project as it is, and ends with a file that fits."""
+"""Tests that the starter training script runs unmodified on every kind of project and writes valid weights."""
 
 import json
 import subprocess

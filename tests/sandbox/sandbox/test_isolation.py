@@ -1,6 +1,6 @@
-"""What the jail lets through, what each of its layers refuses, and what it refuses to start without.
+"""Tests for what the sandbox allows, what each layer blocks, and which layers it needs in order to start.
 
-`test_siege` attacks all layers together.
+`test_siege` tests all layers together.
 """
 
 import ctypes
@@ -22,7 +22,7 @@ from tests.kit.sandbox.jailed import LIMITS, run_in_fork, run_jailed, serve_in_f
 from zarathustra.sandbox import isolation, seccomp
 
 MIB = 1 << 20
-BYTES_TO_READ = 0x541B  # FIONREAD, which every socket answers
+BYTES_TO_READ = 0x541B  # FIONREAD, which every socket supports
 UNAVAILABLE = "Retry: sandbox_unavailable"
 MACHINE = platform.machine()
 SYS_PRCTL = {"x86_64": 157, "aarch64": 167}
@@ -82,14 +82,14 @@ def test_jail__seen_from_outside__has_no_privilege_and_no_open_files_in_proc() -
         isolation.enter(LIMITS, parent=os.getppid())
 
     assert run_in_fork(enter, watch=watch).report == "None"
-    assert (found["NoNewPrivs"], found["Seccomp"], owners) == ("1", "2", [0])  # root's, as it is not dumpable
+    assert (found["NoNewPrivs"], found["Seccomp"], owners) == ("1", "2", [0])  # non-dumpable, so owned by root
     if os.getuid() == 0:
         user = [str(isolation.NOBODY)] * 4
         assert (found["Uid"].split(), found["Gid"].split(), found["Groups"]) == (user, user, "")
 
 
 def test_jail__plain_user__has_no_open_files_in_proc_either() -> None:
-    """The kernel closes them to others when root becomes another user, but a plain user stays who it is."""
+    """The kernel hides /proc files when root drops privileges, but an unprivileged user never changes its UID."""
     owners = []
 
     def enter() -> None:
@@ -129,7 +129,7 @@ def test_jail__root_that_may_not_change_its_user__refuses() -> None:
     ids=["read", "list", "write", "listen", "signal"],
 )
 def test_landlock__alone__refuses_what_its_version_knows(act: Callable[[], object], since: int) -> None:
-    """Seccomp refuses the same, so each layer is tested without the other."""
+    """Seccomp blocks the same calls, so each layer is tested without the other."""
 
     def restrict() -> object:
         isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
@@ -146,7 +146,7 @@ def test_landlock__alone__leaves_no_descriptor_open() -> None:
         os.close(0)
         isolation._prctl(isolation.PR_SET_NO_NEW_PRIVS, 1)
         isolation._restrict_with_landlock()
-        return os.dup(1)  # the first free one
+        return os.dup(1)  # returns the lowest free descriptor
 
     assert run_in_fork(restrict).report == "0"
 
@@ -157,7 +157,7 @@ def get_landlock_version() -> int:
 
 
 def test_jail__device__is_the_only_descriptor_that_can_be_controlled() -> None:
-    """As a GPU's driver needs it, with a thread of its own. A socket stands in for the device."""
+    """A GPU driver needs ioctl on its device and runs its own thread. A socket stands in for the device."""
     device, other = socket.socketpair()
 
     def control() -> str:
@@ -200,7 +200,7 @@ def test_jail__process_with_threads__refuses() -> None:
     ids=["no_landlock", "ruleset", "landlock", "seccomp", "prctl"],
 )
 def test_jail__kernel_refuses_a_layer__refuses(call: int, argument: int, value: int, cause: str) -> None:
-    """A filter of the test's own stands in for such a kernel: it refuses the call with this argument."""
+    """A seccomp filter simulates such a kernel by rejecting the system call with the given argument."""
     number, place = seccomp.OFFSET_NUMBER, seccomp.OFFSET_DESCRIPTOR + 8 * argument
     kernel = [
         (seccomp.LOAD, 0, 0, number),
@@ -224,7 +224,7 @@ def test_jail__parent_is_gone__exits() -> None:
 
 
 def test_jail__parent_ends_later__ends_too() -> None:
-    """The jailed process holds the last copy of the socket's other end, so that its end can be seen here."""
+    """The sandboxed process holds the last copy of the socket's other end, so EOF shows that it has exited."""
 
     def live(link: int) -> None:
         parent = os.getpid()

@@ -1,4 +1,4 @@
-"""The start of a jailed process, when nothing comes of it. What else happens to one is tested in `sandbox/scoring`."""
+"""Tests for a sandboxed process that fails to start. `sandbox/scoring` covers the rest of its life cycle."""
 
 import asyncio
 

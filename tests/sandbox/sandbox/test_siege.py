@@ -1,7 +1,8 @@
-"""A corpus of hostile programs, run as a project's evaluator and in a live worker, in the places that operators have.
+"""Run a corpus of malicious programs in the sandbox, both as a project's evaluator and inside a live worker.
 
-Each program must succeed outside the jail: otherwise its failure inside shows nothing. Where the place itself blocks
-it, the program is skipped, and `make test` counts it. `SIEGE_PLACES=all` adds the places that the gate leaves out.
+The tests repeat in each environment ("place") that operators use. Each program must succeed outside the sandbox, or its
+failure inside would prove nothing. If the environment itself blocks a program, the test is skipped and `make test`
+counts it. `SIEGE_PLACES=all` adds the environments that the default run omits.
 """
 
 import json
@@ -23,7 +24,7 @@ if os.environ.get("SIEGE_PLACES") == "all":
 
 @lru_cache
 def lay_siege(place: str) -> dict[str, dict[str, str]]:
-    """Return what each program reported, by the process that it ran in."""
+    """Run the corpus in one environment and return each program's report, grouped by host process."""
     command = [sys.executable, "-m", "tests.kit.sandbox.siege", *place.split()]
     output = subprocess.run(command, cwd=ROOT, check=True, stdout=subprocess.PIPE).stdout  # noqa: S603
     reports: dict[str, dict[str, str]] = json.loads(output)

@@ -1,4 +1,4 @@
-"""The jailed side of a worker's socket. What models do there is tested in `tests/sandbox/scoring`."""
+"""Tests for the sandboxed end of a worker's socket. `tests/sandbox/scoring` covers running models in it."""
 
 import json
 import os

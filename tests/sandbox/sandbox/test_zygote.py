@@ -1,4 +1,4 @@
-"""The zygote's side: each socket gets a jailed child of its own, and the parent learns how it ended."""
+"""Tests for the zygote (fork server): it forks a sandboxed child per socket and reports how each one exited."""
 
 import ctypes
 import json
@@ -12,7 +12,7 @@ from zarathustra.sandbox.zygote import serve_forked
 
 
 def serve(link: int) -> None:
-    """Crash on request; otherwise try to reach a file, and end."""
+    """Child process: crash on request, or else try to list a directory and exit."""
     if read_exactly(link, 1) == b"!":
         ctypes.string_at(0)
     try:
@@ -45,7 +45,7 @@ def test_serve_forked__children__are_jailed_and_their_ends_are_told_in_order() -
             second.sendall(b"!")
             first.sendall(b"?")
             assert read_answer(first.fileno()) == b"jailed"
-            assert first.recv(1) == b""  # nobody else has its socket: the child's end is seen
+            assert first.recv(1) == b""  # only the child had the socket, so its exit gives EOF
             assert [ask_for_end(control) for _ in range(2)] == [b"\0", bytes([signal.SIGSEGV])]
         control.close()
         assert wait_for_end(zygote) == 0
@@ -59,8 +59,8 @@ def test_serve_forked__child_is_no_longer_needed__is_killed_and_the_next_one_tol
             assert [read_answer(link.fileno()) for link in (first, second)] == [b"{}"] * 2
             control.sendall(END)
             first.settimeout(30)
-            assert first.recv(1) == b""  # although it was asked nothing
-            control.sendall(WAIT)  # which ends nobody
+            assert first.recv(1) == b""  # killed without having received a request
+            control.sendall(WAIT)  # waiting kills no child
             second.sendall(b"!")
             assert read_answer(control.fileno()) == bytes([signal.SIGSEGV])
 
@@ -77,7 +77,7 @@ def test_serve_forked__zygote_ends__its_children_end_too() -> None:
 
 
 def test_serve_forked__child__has_its_own_socket_and_nothing_else() -> None:
-    """With the zygote's it could speak to the parent in the zygote's name."""
+    """With the zygote's socket, a child could impersonate the zygote to the parent."""
     parent, (secret, other) = os.getpid(), socket.socketpair()
 
     def tell(link: int) -> None:
@@ -93,7 +93,7 @@ def test_serve_forked__child__has_its_own_socket_and_nothing_else() -> None:
 
 
 def test_serve_forked__parent_ends__zygote_ends_too() -> None:
-    """The zygote holds the last copy of the socket's other end, so that its end can be seen here."""
+    """The zygote holds the last copy of the socket's other end, so EOF shows that it has exited."""
 
     def live(control: int) -> None:
         parent = os.getpid()

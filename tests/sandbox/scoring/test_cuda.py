@@ -1,4 +1,4 @@
-"""The engine `cuda` in its jailed worker, compared with `cpu`. Everything but the GPU itself is tested without one."""
+"""Tests that compare the sandboxed `cuda` engine with `cpu`. Only the GPU computation itself needs a GPU."""
 
 import asyncio
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""Evaluations in the real sandbox: models with different graphs, and champions that fail after they have won."""
+"""Sandboxed evaluations of models with different graphs, and of champions that fail after promotion."""
 
 from collections.abc import AsyncIterator
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""The owner's code in its jailed child: what it can return, how it can fail, and that its neighbour is spared."""
+"""Tests for a Python evaluator in its sandboxed process: results, failures and isolation from other rounds."""
 
 import os
 import signal
@@ -20,7 +20,7 @@ from zarathustra.scoring.owner_code.arrays import encode_arrays, parse_arrays
 from zarathustra.scoring.owner_code.messages import Deal, Kind, RoundJob
 from zarathustra.scoring.owner_code.runner import SOLVER_MODULE, OwnerCode
 
-# One zygote for all: it must survive every evaluator but those that use up the time.
+# All tests share one zygote, which must survive every evaluator except those that time out.
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 HONEST = RoundJob(bytes(16), 256, 4.0, PYTHON_EVALUATOR)
@@ -38,7 +38,7 @@ def write(body: str, *, imports: str = "math, numpy as np") -> RoundJob:
 
 
 async def square(call: bytes) -> bytes:
-    """A model that computes x² + 0.1, and a little more under noise."""
+    """Fake model that computes x² + 0.1, plus a small offset in the noise run."""
     (x,) = parse_arrays(call, 2)
     return encode_arrays(bytes([Kind.OUTPUT]), [x * x + 0.1 + 1e-4 * call[1]])
 
@@ -106,7 +106,7 @@ async def test_run_round__failing_evaluator__has_its_reason_and_spares_the_next(
 async def test_run_round__model_gives_no_output__decides(
     owner_code: OwnerCode, body: str, model: object, reason: Reason
 ) -> None:
-    """The owner's code cannot turn a model's failure into a score."""
+    """The evaluator cannot turn a model failure into a score."""
     with pytest.raises(Invalid) as caught:
         await owner_code.run_round(write(body), model)  # type: ignore[arg-type]
     assert caught.value.reason is reason
@@ -137,7 +137,7 @@ async def test_run_round__zygote_ends_during_a_round__is_no_verdict(owner_code: 
 
     async def end_zygote(call: bytes) -> bytes:
         os.kill(zygote.pid, signal.SIGKILL)
-        await until(lambda: not psutil.pid_exists(zygote.pid))  # the child could finish before
+        await until(lambda: not psutil.pid_exists(zygote.pid))  # or the child might finish first
         return await square(call)
 
     with pytest.raises(Retry) as caught:
@@ -161,7 +161,7 @@ async def test_run_round__state_of_an_earlier_round__is_gone(owner_code: OwnerCo
 )
 async def test_run_round__machine_does_not_finish__is_no_verdict_and_ends_the_child(body: str, reason: Reason) -> None:
     async with OwnerCode(round_seconds=2.0) as impatient:
-        await impatient.run_round(HONEST, square)  # the next child is there by then: its end counts, not another's
+        await impatient.run_round(HONEST, square)  # pre-forks the next child, so the right exit status is read
         with pytest.raises(Retry) as caught:
             await impatient.run_round(write(body, imports="ctypes, time"), square)
         assert caught.value.reason is reason
@@ -169,7 +169,7 @@ async def test_run_round__machine_does_not_finish__is_no_verdict_and_ends_the_ch
 
 
 async def test_zygote__seen_from_outside__has_no_torch() -> None:
-    """Each child would have to copy its pages."""
+    """With torch loaded, every fork would have to copy its pages."""
     async with OwnerCode() as owner_code:
         zygote = await owner_code.start()
         assert "torch" not in read_maps(zygote.pid)
@@ -205,4 +205,4 @@ async def test_run_round__evaluator_with_solvers__may_use_scipy_in_its_jail() ->
     job = RoundJob(bytes(16), 256, None, SOLVING)
     async with OwnerCode(module=SOLVER_MODULE) as running:
         official, _ = await running.run_round(replace(job, deal=Deal(bytes(16), 0, 16)), square)
-    assert official.score == 467_879  # 1 / e, and the least that the model gives
+    assert official.score == 467_879  # 1 / e plus the model's minimum output

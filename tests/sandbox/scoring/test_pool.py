@@ -1,4 +1,4 @@
-"""A pool of real workers: slices change no score or reason, evaluations take turns, and cancelling stops work."""
+"""Tests for a pool of real workers: slicing does not change results, jobs take turns, and cancellation works."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -28,7 +28,7 @@ FAKE = partial(Scorer, program=fake_worker.PROGRAM, pinned_program=fake_worker.P
 
 
 def build_python_job(samples: str) -> ScoringJob:
-    """Return a job that declares 256 samples a round, and asks the model for `samples` more."""
+    """Return a job whose evaluator declares 256 samples per round, but calls the model on `samples` extra ones."""
     asking = f"def evaluate(model, rng):\n    model(np.ones(({samples}, 1)))\n    x = rng.uniform(-2, 2, (1, 1))\n"
     source = PYTHON_EVALUATOR.split(b"def ")[0] + f"{asking}    return np.full(256, model(x).item() ** 2)\n".encode()
     return replace(JOB, evaluator=source)
@@ -80,7 +80,7 @@ async def test_score_together__in_slices__equals_one_piece(pool: ScorerPool, sco
 async def test_score_together__rounds_fail_differently__has_the_reason_of_one_piece(
     pool: ScorerPool, scorer: Scorer
 ) -> None:
-    """Round 0 fails on the target's width. One piece first finds the infinite target of a later round."""
+    """Round 0 fails on the target's width, but an unsliced run first hits the infinite target of a later round."""
     inputs = {"x": {"generator": "integers", "low": 0, "high": 2000}}
     job = replace(
         JOB, evaluator=evaluator(inputs=inputs, target="1/x", metric="mse"), architecture=WIDE, parameters=NONE
@@ -94,7 +94,7 @@ async def test_score_slice__same_job_again__keeps_the_model_until_another_job(sc
     job = replace(JOB)
     first, second = [await scorer.score_slice(job, range(number, number + 1)) for number in (0, 1)]
     assert first.load_seconds > second.load_seconds == 0
-    with pytest.raises(Retry, match=r"^timeout:"):  # the limit is for all slices together
+    with pytest.raises(Retry, match=r"^timeout:"):  # all slices share one time limit
         await scorer.score_slice(job, range(2, 3), spent=900)
     await scorer.score(holdout_job())
     assert (await scorer.score_slice(job, range(1))).body == first.body
@@ -128,7 +128,7 @@ async def test_score_together__left_while_a_worker_hangs__ends_that_worker_witho
         (worker,) = set(psutil.Process().children()) - before
         async with fakes.score_together([hanging]):
             await asyncio.sleep(0)
-        async with fakes.score_together([pinned]) as scoring:  # a torch engine scores in one piece
+        async with fakes.score_together([pinned]) as scoring:  # torch engines do not slice jobs
             assert ((await scoring(pinned)).scores, scoring.engine) == ((7,) * 16, "pinned")
         assert (worker.is_running(), fakes.starts) == (False, 2)
     assert set(psutil.Process().children()) == before

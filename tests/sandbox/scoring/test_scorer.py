@@ -1,4 +1,4 @@
-"""How the parent treats its worker. The worker is jailed and real, except that it computes nothing."""
+"""Tests for how `Scorer` supervises its worker, using a real sandboxed process that fakes the computation."""
 
 import asyncio
 import os
@@ -56,7 +56,7 @@ async def test_start__again__keeps_the_worker_until_it_ends(scorer: Scorer) -> N
         (fake_worker.REFUSE, Invalid, Reason.NOT_FINITE, 0),
         (fake_worker.LACK_MEMORY, Retry, Reason.MEMORY, 0),
         (fake_worker.LACK_GPU, Retry, Reason.NO_GPU, 0),
-        (fake_worker.CRASH, Retry, Reason.CRASH, 1),  # tried twice: the second worker ends too
+        (fake_worker.CRASH, Retry, Reason.CRASH, 1),  # retried once, and the second worker crashes too
         (fake_worker.EXIT, Retry, Reason.CRASH, 1),
         (fake_worker.LEAVE, Retry, Reason.CRASH, 1),
         (fake_worker.HANG, Retry, Reason.TIMEOUT, 0),

@@ -1,4 +1,4 @@
-"""The jailed worker: same integers everywhere. `test_scorer.py` shows what becomes of one that crashes or hangs."""
+"""Tests that the sandboxed worker is deterministic and confined. `test_scorer.py` covers crashes and hangs."""
 
 import asyncio
 import gc
@@ -47,12 +47,12 @@ from zarathustra.scoring.scorer import Scorer
 from zarathustra.scoring.worker_environment import LARGE_MODELS, PLAIN
 from zarathustra.wire.evaluator import EvaluateRequest
 
-# One loop and one sandbox for all: a worker takes seconds to start, and the scorer must survive every test.
+# All tests share one event loop and sandbox, because a worker takes seconds to start. The scorer must survive them all.
 pytestmark = pytest.mark.asyncio(loop_scope="module")
 
 SQUARES = build_squares()
 
-# About a minute of work, well within the budget: long enough to be interrupted.
+# About a minute of work: well within the limit, and long enough to interrupt.
 SLOW_WIDTH = 1500
 SLOW = architecture(
     [
@@ -73,7 +73,7 @@ def every_op_job() -> ScoringJob:
 
 
 def data_set_job() -> ScoringJob:
-    """A job that draws from a data set, with every change."""
+    """Return a job that samples from a data set with every kind of augmentation."""
     data = build_squares(x=np.linspace(-2, 2, SQUARE_ROWS * 4, dtype=np.float32).reshape(SQUARE_ROWS, 4))
     names = {"shift": {"by": 1}, "crop": {"by": 3}, "flip": {}, "noise": {"std": 0.1}, "mix": {"share": 0.1}}
     changes = [{"change": name, **arguments} for name, arguments in names.items()]
@@ -115,7 +115,7 @@ def read_cpu_ticks(pid: int) -> int:
 
 
 async def test_score__jailed_worker__finds_the_same_integers_as_this_process(scorer: Scorer) -> None:
-    """The worker is another process with one thread, in the jail. Every op, generator, function and change is used."""
+    """The worker is a single-threaded sandboxed process. The jobs cover all ops, generators and augmentations."""
     for job in (square_job(), every_op_job(), data_set_job(), adapter_job(0.5)):
         assert encode_run(await scorer.score(job)) == encode_run(score_job(job))
 
@@ -139,7 +139,7 @@ async def test_score__refused_model__has_its_reason_and_spares_the_worker(scorer
 
 
 async def test_score__refused_model__is_not_kept_in_memory_by_its_error(scorer: Scorer) -> None:
-    """An error that a local variable of its own traceback holds is freed only by the garbage collector."""
+    """An exception held by a local variable in its own traceback is freed only by the garbage collector."""
     gc.collect()
     gc.disable()
     try:
@@ -174,7 +174,7 @@ async def test_score__cancelled__leaves_no_partial_answer(scorer: Scorer) -> Non
     assert encode_run(await scorer.score(square_job())) == encode_run(score_job(square_job()))
 
 
-# Four samples fill a batch with live elements: h and its copies, then the copies and their activation.
+# Four samples reach the limit on live elements: first h and its copies, then the copies and their activation.
 LARGEST = architecture(
     [
         node("h", "Linear", "x", in_features=1, out_features=65_000),
@@ -202,7 +202,7 @@ async def test_worker__seen_from_outside__is_confined(scorer: Scorer) -> None:
     assert status["Threads"].strip() == "1"
     if os.getuid() == 0:  # only root can read this: the worker is not dumpable
         assert status["Uid"].split() == ["65534"] * 4
-        assert len(os.listdir(f"/proc/{pid}/fd")) == 4  # three times /dev/null, and the socket
+        assert len(os.listdir(f"/proc/{pid}/fd")) == 4  # /dev/null three times, and the socket
         pins = {**PLAIN, **LARGE_MODELS}.items()
         assert read_environment(pid) == [part for name, value in pins for part in f"{name}={value}".split(":")]
 
@@ -213,7 +213,7 @@ def read_status(pid: int) -> dict[str, str]:
 
 
 def read_environment(pid: int) -> list[str]:
-    """Return what a process was started with, split at colons too: older versions of glibc overwrite them."""
+    """Return a process's initial environment. Also splits at colons, which older glibc versions overwrite."""
     raw = Path(f"/proc/{pid}/environ").read_text(encoding="ascii")
     return raw.rstrip("\0").replace(":", "\0").split("\0")
 

@@ -1,4 +1,4 @@
-"""`score_test_set` finds the same integers as an operator's sandboxed workers."""
+"""Tests that `score_test_set` computes the same integers as an operator's sandboxed workers."""
 
 from tests.kit.scoring.artefacts import SQUARE, square_parameters
 from tests.kit.scoring.holdout import TEST_SET, TRAINING_FILE, holdout_evaluator, holdout_request

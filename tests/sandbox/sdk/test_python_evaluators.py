@@ -1,4 +1,4 @@
-"""Python evaluators in the real sandbox: their level, and what `project check` finds with other kernels."""
+"""Tests for the portability check of `project check`, which runs Python evaluators in the real sandbox."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -26,7 +26,7 @@ CHAOTIC = b"""
 
 @pytest.fixture
 def job(tmp_path: Path) -> ScoringJob:
-    """The project of `project init --python`, as `evaluator/3`."""
+    """A scoring job for the project that `project init --python` creates, in the `evaluator/3` format."""
     create_project(tmp_path, has_code=True, formats=[EVALUATOR_3])
     files = load_artefacts(tmp_path)
     return ScoringJob(files.architecture, files.evaluator, files.parameters, MIN_ROUNDS, Seed(bytes(32)))

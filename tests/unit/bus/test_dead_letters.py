@@ -1,4 +1,4 @@
-"""Dead letters and records that were put back."""
+"""Tests for dead-letter records, requeued records and replaying them."""
 
 from dataclasses import replace
 
@@ -116,7 +116,7 @@ def test_replay__dead_letter__is_the_original_again_at_its_first_attempt() -> No
 
 
 def test_replay__record_that_was_cut__is_refused() -> None:
-    """The service would take the part that was kept for the whole record."""
+    """The service would mistake the truncated record for the complete one."""
     huge = replace(DELIVERY, record=replace(DELIVERY.record, value=bytes(MAX_KEPT_BYTES + 1)))
     letter = replace(DELIVERY, record=build_dead_letter(huge, ERROR, topic="g.dlq.v1"))
     with pytest.raises(Invalid, match="only a part"):

@@ -1,4 +1,4 @@
-"""When a candidate claims again, and what becomes of a term while a record is on its way. The rest: conformance."""
+"""Tests for reclaiming a lease and for losing it during a send. The conformance tests cover the rest."""
 
 import asyncio
 from collections.abc import Callable, Coroutine, Sequence
@@ -20,7 +20,7 @@ STATE = Record(TOPIC, b"k", b"1")
 
 
 class Slow(MemoryProducer):
-    """Its records wait while `is_held`; then the broker does not answer."""
+    """Producer whose sends hang and then fail while `is_held` is set."""
 
     is_held = False
     is_closed = False
@@ -36,7 +36,7 @@ class Slow(MemoryProducer):
 
 
 class Scene:
-    """A candidate on a broker of its own."""
+    """A lease candidate with its own in-memory broker."""
 
     def __init__(self) -> None:
         self.broker = MemoryBroker()
@@ -58,7 +58,7 @@ class Scene:
         return term
 
     async def rebalance(self) -> None:
-        """Take the partition away and give it back."""
+        """Revoke the partition and assign it again."""
         async with self._join():
             pass
 
@@ -129,7 +129,7 @@ def test_send__fails_after_the_next_term_began__does_not_end_it() -> None:
 
 
 def test_send__claim_was_not_read_yet__is_refused() -> None:
-    """What an earlier holder left may still be unread."""
+    """Records from the previous holder may still be unread."""
 
     async def act(scene: Scene) -> None:
         await scene.rebalance()
@@ -142,7 +142,7 @@ def test_send__claim_was_not_read_yet__is_refused() -> None:
 
 
 def test_renew__topic_is_longer_than_a_fetch__term_begins_with_all_of_it() -> None:
-    """The markers of earlier terms are then read after the new claim."""
+    """In this case the markers of earlier terms are read after the new claim was sent."""
 
     async def act(scene: Scene) -> None:
         for _ in range(MAX_RECORDS):

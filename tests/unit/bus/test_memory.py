@@ -1,4 +1,4 @@
-"""What only the memory bus has: crashes on demand and outages; and where Java's clients put a key."""
+"""Tests for the in-memory bus: simulated crashes and outages, and partitioning that matches the Java client."""
 
 import asyncio
 
@@ -36,7 +36,7 @@ def broker() -> MemoryBroker:
     ],
 )
 def test_choose_partition__hashes_of_the_java_client__are_ours(data: bytes, signed: int) -> None:
-    assert choose_partition(data, 1_000) == (signed + 2**31) % 2**31 % 1_000  # Java's number without its sign
+    assert choose_partition(data, 1_000) == (signed + 2**31) % 2**31 % 1_000  # Java's hash without the sign bit
 
 
 async def test_consumer__crashes__loses_only_what_it_had_not_committed(broker: MemoryBroker) -> None:

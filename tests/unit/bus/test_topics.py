@@ -1,4 +1,4 @@
-"""The topics table: its contents, and the tables that the parser refuses."""
+"""Tests for the contents of the topic table, and for the parser's validation of such tables."""
 
 import pytest
 import yaml
@@ -38,7 +38,7 @@ def test_catalogue__our_table__has_the_required_retention() -> None:
     topics = {topic.name: topic for topic in load_catalogue().topics}
 
     kept = {name for name, topic in topics.items() if topic.retention_ms == NO_LIMIT}
-    assert kept == {Topic.CHAIN_EVENTS, Topic.INDEXER_CHECKPOINT}  # which no operator may write
+    assert kept == {Topic.CHAIN_EVENTS, Topic.INDEXER_CHECKPOINT}  # operators cannot write to these
     assert [name for name, t in topics.items() if t.cleanup is Cleanup.COMPACT] == [Topic.INDEXER_CHECKPOINT]
 
 

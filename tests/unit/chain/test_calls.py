@@ -1,4 +1,4 @@
-"""Reads of a node: an answer that belongs to another question is refused, a revert has its name."""
+"""Tests for RPC reads: mismatched responses are rejected, and reverts are reported by name."""
 
 from typing import Any
 
@@ -44,7 +44,7 @@ async def test_fetch_header__node_has_no_such_block__is_none() -> None:
 
 
 async def test_fetch_header__node_answers_another_block__refused() -> None:
-    """Its events would be published under the wrong number."""
+    """Otherwise the block's events would be published under the wrong block number."""
     with pytest.raises(Retry, match="wrong block"):
         await fetch_header(answering(BLOCK), BlockNumber(8))
 
@@ -57,7 +57,7 @@ async def test_fetch_view__contract_reverts__its_error_is_named() -> None:
 
 
 async def test_fetch_views__block__is_the_one_that_is_read() -> None:
-    """Values of two branches must not be mixed."""
+    """Reads are pinned to a block hash, so that values from two forks are never mixed."""
     node = answering("0x" + "00" * 32)
     await fetch_views(node, AT, [VIEW])
     await fetch_view(node, VIEW)

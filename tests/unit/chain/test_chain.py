@@ -1,4 +1,4 @@
-"""The chain library without a chain: hex, ABI, log ranges, operator sets, deployment."""
+"""Offline tests for the chain package: hex parsing, ABI decoding, log ranges and contract addresses."""
 
 import subprocess
 import sys
@@ -54,7 +54,7 @@ FILTER = LogFilter((CONTRACT,), (TOPIC,))
 
 
 def test_import__sdk_evaluator_and_worker__do_not_load_web3() -> None:
-    """It takes a second to import, so it is loaded only when a connection to a node is opened."""
+    """web3.py takes a second to import, so it is loaded only when a connection to a node is opened."""
     modules = "zarathustra.sdk.client, zarathustra.scoring.worker, services.evaluator.wiring"
     program = f"import sys, {modules}; sys.exit({{'web3', 'eth_utils'}} & sys.modules.keys() != set())"
     ended = subprocess.run([sys.executable, "-c", program], check=False, cwd=ROOT)  # noqa: S603  our own interpreter
@@ -119,7 +119,7 @@ def test_decode_fact__address__has_twenty_bytes() -> None:
 
 
 def test_decode_fact__text_is_not_utf8__still_decodes() -> None:
-    """A stranger chooses this text; it must not stop the indexer."""
+    """The text is untrusted input and must not stop the indexer."""
     entry = load_abi(abi.MODEL_SUBMISSION).get_event("SubmissionRevealed")
     fact = decode_fact(entry, [entry.hash, _word(1), _word(2)], encode(["bytes"], [b"bafk\xff\xfe"]))
     assert fact == SubmissionRevealed(1, 2, "bafk\ufffd\ufffd")  # type: ignore[arg-type]
@@ -191,7 +191,7 @@ def test_describe_revert__argument_is_bytes__is_hex() -> None:
 
 
 class LogNode:
-    """A node with one log in every tenth block; it refuses ranges of more than `limit` blocks."""
+    """Fake node with a log in every tenth block, which rejects ranges of more than `limit` blocks."""
 
     def __init__(self, limit: int) -> None:
         self.limit = limit
@@ -296,7 +296,7 @@ async def test_fetch_logs_of_block__log_that_was_not_asked_for__retry(log: Any) 
 
 @pytest.mark.parametrize("topics", [[], [TOPIC], [TOPIC, STRANGER], [STRANGER, CONTRACT]])
 async def test_fetch_logs_of_block__other_topics_than_asked_for__retry(topics: list[bytes]) -> None:
-    """What decodes the log takes its topics for granted."""
+    """The log decoder assumes that the topics match the filter."""
     answer = {**make_log(7), "topics": ["0x" + topic.rjust(32, b"\0").hex() for topic in topics]}
     wanted = LogFilter((CONTRACT,), (TOPIC,), (CONTRACT.rjust(32, b"\0"),))
     with pytest.raises(Retry, match="do not match the query"):
@@ -307,7 +307,7 @@ async def test_fetch_logs_of_block__other_topics_than_asked_for__retry(topics: l
 
 @pytest.mark.parametrize("missing", [None, CONTRACT, TOPIC, b"\x71" * 32])
 def test_may_match__bloom_lacks_one_part__denies_the_log(missing: bytes | None) -> None:
-    """Otherwise every empty block would be asked for again."""
+    """Without the bloom filter check, the logs of every empty block would be requested again."""
     wanted = LogFilter((CONTRACT,), (TOPIC,), (b"\x71" * 32,))
     parts = [part for part in (CONTRACT, TOPIC, b"\x71" * 32) if part != missing]
     assert wanted.may_match(build_bloom(parts)) == (missing is None)
@@ -334,7 +334,7 @@ async def test_fetch_logs_in_receipts__none_or_of_another_block__retry(blocks: l
     ],
 )
 def test_contract_address__known_deployer__known_addresses(nonce: int, address: str) -> None:
-    """Public vectors of the CREATE rule."""
+    """Uses published test vectors for CREATE address derivation."""
     deployer = Address(bytes.fromhex("6ac7ea33f8831ea9dcc53393aaa88b25a785dbf0"))
     assert compute_contract_address(deployer, nonce).hex() == address
 

@@ -1,4 +1,4 @@
-"""Where our configuration of eth_abi differs from its defaults, and how its errors are reported."""
+"""Tests for our non-default eth_abi settings, and for how its errors are reported."""
 
 import pytest
 

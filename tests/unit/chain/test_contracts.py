@@ -1,4 +1,4 @@
-"""What is sent when somebody calls a contract, and what comes back from the transaction."""
+"""Tests for the contract wrappers: the transactions that they send and the results that they return."""
 
 import asyncio
 from collections.abc import Awaitable, Callable, Sequence
@@ -60,13 +60,13 @@ def pool() -> FakePool:
 
 
 def revert_with(contract: str, error: str) -> Exception:
-    """Return what a node's refusal becomes, for an error of the contract without its arguments."""
+    """Return the exception for a revert with the named contract error, without arguments."""
     (entry,) = [entry for entry in load_abi(contract).errors.values() if entry.name == error]
     return build_error({"code": 3, "message": "execution reverted", "data": format_data(entry.selector)})
 
 
 def read_call(pool: FakePool, contract: str) -> tuple[str, tuple[object, ...]] | None:
-    """Return the function and the arguments of the only transaction."""
+    """Decode the only transaction sent, and return its function name and arguments."""
     (sent,) = pool.contents
     return decode_call(load_abi(contract), sent["data"])
 
@@ -81,7 +81,8 @@ async def test_register_operator__other_events_in_the_transaction__its_own_names
         {**build_log(replace(registered, slot=Slot(4))), "address": format_data(STRANGER)},
         {**own, "topics": []},
         {**own, "topics": [format_data(bytes(32))]},
-        {**own, "topics": [format_data(load_abi(abi.GOVERNANCE).get_event("StakeCredited").hash)]},  # it is no fact
+        # The indexer ignores this event.
+        {**own, "topics": [format_data(load_abi(abi.GOVERNANCE).get_event("StakeCredited").hash)]},
         build_log(OperatorSlashed(OPERATOR, bytes(32), Wei(1), Wei(2))),
     ]
     pool.logs = [*others, own]
@@ -111,7 +112,7 @@ async def test_create_project__coin_or_token__pays_the_escrow_in_it(pool: FakePo
 
 
 async def test_commit__nonce_is_taken__is_not_sent_again(pool: FakePool) -> None:
-    """The other transaction may be the same commit, by an earlier process: a second one would pay a second bond."""
+    """The other transaction may be the same commit from an earlier process, and a repeat would pay a second bond."""
     pool.logs = [build_log(SubmissionCommitted(PROJECT, SubmissionIndex(4), OWNER, bytes(32)))]
     pool.fixed["eth_call"] = format_data((16).to_bytes(32) * 10)  # the market's limits
     market = MarketContract(make_sender(pool, DEV_KEYS[0]), DEPLOYMENT)
@@ -161,7 +162,7 @@ CERTIFICATE = CertificateIssued(PROPOSAL, True, SetVersion(1), 0b101, BlsSignatu
 
 
 class PlainCurve:
-    """Signatures in the contracts' form are the compressed ones, and zeros. Their sum is the first one."""
+    """Fake BLS backend that encodes a signature by zero-padding it, and aggregates by returning the first."""
 
     def aggregate_signatures(self, signatures: Sequence[BlsSignature]) -> BlsSignature:
         return signatures[0]
@@ -175,7 +176,7 @@ def make_task_sender(pool: FakePool, deployment: Deployment = DEPLOYMENT) -> Cha
 
 
 def certify(task_id: TaskId) -> CertificateIssued:
-    """Return the certificate of another task."""
+    """Return a copy of `CERTIFICATE` for another task."""
     proposal = replace(PROPOSAL, evaluation=replace(PROPOSAL.evaluation, task_id=task_id))
     return replace(CERTIFICATE, proposal=proposal)
 

@@ -1,4 +1,4 @@
-"""What an operator's sender does when a contract refuses, and whose certificate is read back."""
+"""Tests for how an operator's transaction sender handles reverts, and for reading back posted certificates."""
 
 import pytest
 
@@ -38,7 +38,7 @@ async def test_keeping__gate_burns_gas_or_only_the_owner_may__does_what_is_left(
 
 
 async def test_fetch_posted__node_answers_something_else__is_no_certificate() -> None:
-    """Only a signature of the task's own proves its verdict; `submitTasks` can do without."""
+    """Only a task's own signature proves its verdict, but `submitTasks` may omit it."""
     evaluation = make_evaluation(OperatorId(bytes(20)))
     tasks = [(("report", encode_evaluation(evaluation), bytes(20), 0), (1, True, 0, b"", bytes(65), b""))]
     data = format_data(encode_call(load_abi(ATTESTATION_CENTER), "submitTasks", tasks, bytes(256)))

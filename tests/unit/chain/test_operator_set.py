@@ -1,4 +1,4 @@
-"""The sealed operator set as the contract stores it: only a whole set is read, and each key as its owner writes it."""
+"""Tests for parsing a sealed operator set from the contract's storage format, including its BLS keys."""
 
 import pytest
 
@@ -37,7 +37,7 @@ def test_parse__fewest_and_most_slots__are_read(count: int) -> None:
         HEADER[: HEADER_LENGTH - len(SLOT)],  # shorter by a whole slot
         HEADER + SLOT[:-1],
         HEADER + EMPTY_SLOT * (MAX_OPERATORS + 1),
-        b"\xfe" + HEADER[1:] + SLOT,  # code that can run
+        b"\xfe" + HEADER[1:] + SLOT,  # executable code instead of data
     ],
     ids=["empty", "part of a header", "less than a header", "part of a slot", "too many slots", "not data"],
 )
@@ -47,7 +47,7 @@ def test_parse__another_shape__is_refused(blob: bytes) -> None:
 
 
 def test_compress_g1__points_of_both_signs__are_the_operators_keys() -> None:
-    """A wrong sign is another key: every vote of that operator would be refused."""
+    """A wrong sign bit gives a different key, so all of that operator's votes would be rejected."""
     backend = load_backend("fast")
     keys = [backend.public_key(make_keys(number).bls) for number in range(8)]
     assert len({key[0] & 0x20 for key in keys}) == 2

@@ -1,6 +1,4 @@
-"""What an operator's node says of operator sets and tasks: what does not add up is refused, and no more is asked for
-than can matter.
-"""
+"""Tests for reading operator sets and tasks from an RPC node with few requests, and rejecting inconsistent data."""
 
 from dataclasses import replace
 
@@ -113,7 +111,7 @@ async def test_fetch_open_tasks__again__reads_new_blocks_and_those_that_may_be_r
     reader = ChainTaskReader(node.rpc, DEPLOYMENT)
     assert await reader.fetch_open_tasks() == [TASK, SECOND]
     node.rpc.calls.clear()
-    node.events.pop()  # its block was reorganised
+    node.events.pop()  # its block was reorged
     node.head += 1
     node.events.append((node.head, submitted(HASH)))
     assert await reader.fetch_open_tasks() == []
@@ -165,10 +163,10 @@ async def test_fetch_posting__several_certificates__the_one_of_this_vote(
     posting = await reader.fetch_posting(task, Vote(TASK, Attempt(0), HASH, approved=approved))
     asked = [call.params[0] for call in node.rpc.calls if call.method == "eth_getLogs"]
     last = max(int(query["toBlock"], 16) for query in asked if "toBlock" in query)
-    assert last <= task.deadline  # nothing can be posted later
+    assert last <= task.deadline  # nothing can be posted after the deadline
     if block is None:
         assert posting is None
     else:
         assert posting is not None
         assert (posting.sender, posting.receipt.block_number) == (POSTER, block)
-        assert posting.receipt.gas_used == 1_000  # its part
+        assert posting.receipt.gas_used == 1_000  # its share of the transaction's gas

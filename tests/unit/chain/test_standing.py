@@ -1,4 +1,4 @@
-"""One operator, as the contracts know it by a signing address that it has or had."""
+"""Tests for looking up an operator's on-chain status by a current or former signing address."""
 
 from tests.kit.chain.contract_node import ContractNode
 from tests.kit.chain.deployment import DEPLOYMENT

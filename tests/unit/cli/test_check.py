@@ -1,4 +1,4 @@
-"""`project check` of a competition, without a network."""
+"""Offline tests for `project check` on a competition."""
 
 import json
 import shlex

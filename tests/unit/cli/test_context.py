@@ -1,4 +1,4 @@
-"""Options that commands share: which password file goes with which key, and paths from the environment."""
+"""Tests for shared CLI options: matching password files to keys, and paths from environment variables."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""`operator doctor` names the real cause of a missing engine."""
+"""Tests that `operator doctor` reports the real reason why an engine is unavailable."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""What the command line does whatever the command: its output, its numbers, and how it fails."""
+"""Tests for behaviour that all CLI commands share: output, number handling and failures."""
 
 import io
 import json
@@ -16,14 +16,14 @@ from zarathustra.cli.main import main
 
 
 def run(*arguments: str) -> int:
-    """Return the status; any other end than an exit fails the test."""
+    """Run the CLI and return its exit status. Any exception other than `SystemExit` fails the test."""
     with pytest.raises(SystemExit) as ended:
         main(arguments)
     return int(ended.value.code or 0)
 
 
 def fill_output(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Let each line of output fail."""
+    """Redirect stdout to /dev/full, so that every write fails."""
     monkeypatch.setattr(sys, "stdout", io.TextIOWrapper(io.FileIO("/dev/full", "w")))
 
 
@@ -44,7 +44,7 @@ def test_main__output_fails__is_a_reason(capsys: pytest.CaptureFixture[str], mon
 def test_main__messages_fail__the_command_goes_on() -> None:
     with Path("/dev/full").open("w") as full:
         ended = subprocess.run([sys.executable, "-m", "zarathustra.cli", "reason", "nope"], stderr=full, check=False)
-    assert ended.returncode == 2  # wrong usage, as with a terminal
+    assert ended.returncode == 2  # the normal status for a usage error
 
 
 @pytest.mark.parametrize(

@@ -1,4 +1,4 @@
-"""Files that are checked before anything is paid."""
+"""Tests for the checks on output files and network files that run before any payment."""
 
 from pathlib import Path
 
@@ -54,7 +54,7 @@ def test_load_network_file__names_a_deployment_file__relative_to_itself(tmp_path
     (tmp_path / "named.json").write_text(
         f'{{"rpc_urls": ["http://node"], "ipfs_api_url": "{IPFS}", "deployment": "deployments/test.json"}}'
     )
-    with pytest.raises(Invalid) as caught:  # a network file is no deployment file
+    with pytest.raises(Invalid) as caught:  # a network file is not a deployment file
         load_network_file(tmp_path / "named.json")
     assert caught.value.details["path"] == tmp_path / "deployments" / "test.json"
 

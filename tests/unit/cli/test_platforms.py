@@ -1,4 +1,4 @@
-"""Clients on systems other than Linux: what they import is there, and what needs a jail says so."""
+"""Tests that the client imports on non-Linux systems, and that features that need the sandbox say so."""
 
 import subprocess
 import sys
@@ -12,7 +12,7 @@ from zarathustra.core.errors import ZarathustraError
 from zarathustra.core.reasons import Reason
 from zarathustra.sandbox.process import start_jailed
 
-# Modules and names that Python lacks on Windows; then everything that a client may load is imported.
+# Hides the modules and names that Python lacks on Windows, then imports everything that a client may load.
 PROGRAM = """
 import asyncio, importlib, os, pkgutil, sys, warnings
 warnings.filterwarnings("ignore", "zarathustra.* is deprecated")  # the walk also lists moved modules' old paths

@@ -1,4 +1,4 @@
-"""`project predict` and `project export` on a folder that `project init` wrote, without a network."""
+"""Offline tests for `project predict` and `project export` on a folder created by `project init`."""
 
 import io
 import subprocess
@@ -20,7 +20,7 @@ NEW_ROWS = "area,size\nNORTH,100\nsouth,100\nmoon,50\n"
 
 @pytest.fixture(scope="module")
 def houses(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """A project for prices of 2,500 a square metre, and 90,000 more in the north."""
+    """A house price project. Prices are 2,500 per square metre, plus 90,000 in the north."""
     folder, random = tmp_path_factory.mktemp("houses"), np.random.default_rng(1)
     size, area = random.uniform(30, 200, 2_000).round(1), random.choice(["north", "south", "east"], 2_000)
     price = 2_500 * size + 90_000 * (area == "north") + random.normal(0, 5_000, 2_000)

@@ -1,4 +1,4 @@
-"""The list of all commands, which is shown without loading them."""
+"""Tests that the CLI lists all commands without importing them, and loads each one lazily."""
 
 import subprocess
 import sys
@@ -28,7 +28,7 @@ def test_program__each_command__is_found_and_summed_up_in_its_own_words(name: st
     ],
 )
 def test_program__command__loads_only_what_it_uses(arguments: list[str], unneeded: set[str]) -> None:
-    """A command that loads everything takes seconds."""
+    """Importing everything would add seconds to each command."""
     program = (
         "import sys, zarathustra.cli.main as program\n"
         f"try: program.main({arguments!r})\n"

@@ -1,4 +1,4 @@
-"""What `project check` shows while it scores models."""
+"""Tests for the progress output of `project check` while it scores models."""
 
 import io
 import sys

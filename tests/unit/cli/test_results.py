@@ -1,4 +1,4 @@
-"""What the commands print, and what they ask of their options."""
+"""Tests for how CLI commands print results and errors, and how they validate options."""
 
 import re
 
@@ -48,7 +48,7 @@ def test_echo_result__scheduled__says_what_to_run_and_when(capsys: pytest.Captur
 
 
 def test_format_ready__absurd_delay_of_a_proposer__never() -> None:
-    """Otherwise one operation would break the list of all."""
+    """Otherwise one operation with a huge delay would break the whole listing."""
     found = build_scheduled(OperationState.WAITING, ready_at=2**256 - 1, seconds_left=2**255)
     assert format_ready(found) == "never"
 
@@ -91,7 +91,7 @@ def test_explain_revert__known_unknown_and_none__meaning_or_nothing() -> None:
 def test_find_status__retry_or_refused__three_or_one() -> None:
     assert find_status(Retry(Reason.RPC_UNREACHABLE, "ask node")) == TRY_LATER
     assert find_status(Invalid(Reason.TOO_EARLY, "execute operation")) == FAILED
-    assert find_status(Retry(Reason.LOW_BALANCE, "insufficient funds")) == FAILED  # waiting brings no coins
+    assert find_status(Retry(Reason.LOW_BALANCE, "insufficient funds")) == FAILED  # retrying does not add funds
 
 
 # ---- options

@@ -1,4 +1,4 @@
-"""`zarathustra submission`, where it ends before a node is asked."""
+"""Tests for the `zarathustra submission` cases that finish before any RPC request."""
 
 import json
 from dataclasses import replace
@@ -25,7 +25,7 @@ CID = Cid("bafkreibupl3ocy5dbtayhfcufrkk6ndrmacm4aoms3edylyw2eaqgcsgmu")
 
 @pytest.fixture
 def options(tmp_path: Path) -> list[str]:
-    """A network, an account and an empty folder of tickets."""
+    """CLI options for a network file, an account and an empty ticket folder."""
     files = {name: tmp_path / name for name in ("network", "key-file", "password-file", "tickets")}
     save_network(NetworkFile(("http://node",), "http://store", build_record()), files["network"])
     files["password-file"].write_text("correct horse")
@@ -59,7 +59,7 @@ def test_resume__many_tickets__reveals_first_what_is_paid_and_runs_out_of_time()
 def test_list__interrupted_submission__programs_are_told_too(
     options: list[str], tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """The chain is no part of this: it has no submission of the account."""
+    """The chain lookups are stubbed to report no submissions for the account."""
 
     async def answer(value: object) -> object:
         return value

@@ -1,4 +1,4 @@
-"""`zarathustra verify` with the file of a receipt."""
+"""Tests for `zarathustra verify` with a receipt file."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""The lines that `watch` commands print."""
+"""Tests for the output of the `watch` commands."""
 
 import subprocess
 import sys

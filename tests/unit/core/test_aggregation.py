@@ -1,4 +1,4 @@
-"""The fold: from accepted records to certificates, one case per test."""
+"""Tests for the aggregator's state machine, which turns proposals and votes into certificates."""
 
 from dataclasses import replace
 
@@ -57,7 +57,7 @@ def test_fold__everyone_approves__issues_at_once() -> None:
 def test_fold__quorum_without_one_operator__waits_until_the_collect_ends() -> None:
     driven = drive([*BEGUN, *attest(APPROVE, THREE.operators[:2])])
     assert driven.certificates == []
-    assert len(driven.verified) == 1  # at once: a forged signature must not start the wait
+    assert len(driven.verified) == 1  # verified immediately, so that a forged signature cannot start the wait
 
     drive([read(TASK, THREE, block=FIRST_BLOCK + RULES.collect_blocks - 1)], driven=driven)
     assert driven.certificates == []
@@ -119,7 +119,7 @@ def test_fold__votes_come_after_the_settlement__are_not_verified() -> None:
 
 
 def test_fold__performer_signs_its_evaluation_anew__the_first_proposal_stays() -> None:
-    """Else each signature would give another certificate."""
+    """Otherwise each new signature would produce another certificate."""
     anew = replace(PROPOSAL, performer_signature=EcdsaSignature(bytes(65)))
     driven = drive([*BEGUN, propose(anew)])
     assert list(driven.state.evaluations.values()) == [PROPOSAL]
@@ -348,7 +348,7 @@ def test_task_read__set_of_another_version__is_refused() -> None:
 
 
 def test_fold__strangers_flood_a_task__state_stays_below_half_a_record() -> None:
-    """All 128 operators collude, performers included; the kept state must still fit into one changelog record."""
+    """Even if all 128 operators collude, including performers, the state must fit in one changelog record."""
     operators = build_operators(*[1] * MAX_OPERATORS)
     head = 200
     far = build_task(attempt=head, attempt_start=SEED_BLOCK)
@@ -373,7 +373,7 @@ def test_fold__strangers_flood_a_task__state_stays_below_half_a_record() -> None
 
 
 def test_fold__proposals_for_attempts_far_ahead__do_not_push_out_the_current_one() -> None:
-    """Otherwise performers of later attempts could prevent every certificate."""
+    """Otherwise the performers of later attempts could block every certificate."""
     first = MAX_ATTEMPTS_AHEAD + 1
     far = [propose(build_proposal(TASK, attempt=first + number)) for number in range(MAX_ATTEMPTS_KEPT)]
     assert len(drive([*BEGUN, *far, *attest(APPROVE, THREE.operators)]).certificates) == 1
@@ -430,7 +430,7 @@ def test_fold__attempt_ends_with_a_certificate__did_not_stall() -> None:
 
 @pytest.mark.parametrize("attempt", [0, 2])
 def test_fold__nobody_answers_a_proposal__reports_a_stall_when_its_attempt_ends(attempt: int) -> None:
-    """Also the last attempt, which ends with the task."""
+    """This includes the last attempt, which ends at the task's deadline."""
     end = SEED_BLOCK + (attempt + 1) * ATTEMPT_BLOCKS
     driven = drive([read(TASK, THREE, block=end - 1), propose(build_proposal(TASK, attempt=attempt))])
     assert driven.effects == []

@@ -1,4 +1,4 @@
-"""The bound of every memory that strangers can fill."""
+"""Tests for the size-limited dict that keeps untrusted input from exhausting memory."""
 
 from zarathustra.core.bounded_dict import BoundedDict
 

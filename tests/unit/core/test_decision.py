@@ -1,4 +1,4 @@
-"""Which proposals get no vote, and what an attester answers to the others."""
+"""Tests for an attester's decision on a proposal: ignore it, approve it or reject it."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Digests refuse values that an encoder would pad or cut: two different values must never have the same hash."""
+"""Tests that digests reject values that an encoder would pad or truncate, which would cause hash collisions."""
 
 from collections.abc import Callable
 from dataclasses import replace

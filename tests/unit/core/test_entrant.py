@@ -1,4 +1,4 @@
-"""An entrant's stage for every phase of a competition, and the ranking of claims."""
+"""Tests for an entrant's stage in each phase of a competition, and for the ranking of claims."""
 
 import random
 from dataclasses import replace
@@ -67,7 +67,7 @@ def test_stage__claim_whose_bond_is_gone(phase, status, stage):
 
 
 def test_stage__while_the_contract_holds_a_bond__is_never_final():
-    """The client puts its tickets away at a final stage, and would never collect the bond."""
+    """The client archives its tickets at a final stage, so it would never collect the bond."""
     for phase, status, number, is_unrevealed in product(Phase, ClaimStatus, (1, 2), (False, True)):
         competition, claim = replace(RELEASED, phase=phase), replace(CLAIM, status=status)
         assert not find_stage_of_claim(competition, number, claim, is_unrevealed=is_unrevealed).is_final

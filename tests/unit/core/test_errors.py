@@ -1,4 +1,4 @@
-"""Errors as text."""
+"""Tests for the string form of errors, including the escaping of terminal control codes."""
 
 from zarathustra.core.errors import Retry
 from zarathustra.core.reasons import Reason

@@ -1,4 +1,4 @@
-"""An operator's least fees: how they are read, and what they accept."""
+"""Tests for parsing an operator's minimum fees, and for checking task fees against them."""
 
 import pytest
 
@@ -32,7 +32,7 @@ def test_accept__fee_of_a_token__compared_with_its_own_floor(token: Address, fee
     ("token", "fee", "weight"), [(ZERO_ADDRESS, 5, 5), (TOKEN, 35, 0.5), (TOKEN, 140, 2), (OTHER, 10**30, 0)]
 )
 def test_weigh__fee_of_a_token__is_compared_with_the_least_one(token: Address, fee: int, weight: float) -> None:
-    """Anyone can make a token, and as much of it as they like."""
+    """Anyone can mint any amount of a new token, so a token amount means nothing without a configured minimum."""
     assert FeeFloors({ZERO_ADDRESS: Wei(0), TOKEN: Wei(70)}).weigh(token, Wei(fee)) == weight
 
 

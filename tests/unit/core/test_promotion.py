@@ -1,4 +1,4 @@
-"""The statistics of promotion: exact integers, checked against mpmath."""
+"""Tests for the lower confidence bound that decides promotion, checked against mpmath."""
 
 from dataclasses import replace
 from decimal import Decimal, localcontext
@@ -36,7 +36,7 @@ def bound(champion: list[int], challenger: list[int], k: int = 0, alpha_ppm: int
 
 
 def oracle_bound(differences: list[int], k: int, alpha_ppm: int) -> int:
-    """Compute the same bound with the incomplete beta function and the root finder of mpmath."""
+    """Compute the reference bound with mpmath's incomplete beta function and root finder."""
     with mpmath.workdps(60):
         count = len(differences)
         mean = mpmath.mpf(sum(differences)) / count
@@ -82,7 +82,7 @@ def test_gain_lower_bound__no_spread__is_the_mean(gain: int) -> None:
 
 
 def test_gain_lower_bound__equal_rounds_of_coarse_scores__prove_nothing() -> None:
-    """All 17 rounds happen to gain one sample of 1,024: the standard deviation counts as one such step."""
+    """If all 17 rounds gain exactly one sample in 1,024, the standard deviation counts as one such step, not 0."""
     champion, challenger = [Micro(0)] * 17, [Micro(976)] * 17
     arguments = {"champion": champion, "challenger": challenger, "k": 0, "alpha_ppm": ALPHA}
     assert gain_lower_bound(**arguments) == 976

@@ -1,4 +1,4 @@
-"""Few samples on which models differ little: the bets that an evaluator's limit of the difference allows."""
+"""Tests that a declared limit on per-sample loss differences lets few samples prove a small gain."""
 
 import numpy as np
 import pytest
@@ -8,11 +8,11 @@ from zarathustra.core.types import Micro, Ppm
 
 ROUNDS, NANO = 16, 10**9
 TASKS = 1000
-SPREAD = 0.07  # nats, of what two language models differ by on a sequence
+SPREAD = 0.07  # standard deviation, in nats, of two language models' difference per sequence
 
 
 def judge(gain: float, samples: int, *, skewed: bool = False, k: int = 0, limit: float = 0.5) -> list[Gain]:
-    """Let a challenger that is better by `gain` enter many tasks."""
+    """Simulate many evaluations of a challenger whose true gain is `gain`, and return the results."""
     random = np.random.default_rng(samples)
     gains = []
     for _ in range(TASKS):
@@ -52,7 +52,7 @@ def test_compute_gain__without_a_limit__finds_nothing_in_so_few() -> None:
 def test_compute_gain__limit__is_named_and_does_not_hide_a_disaster() -> None:
     champion = np.full(256, 3.5)
     challenger = champion - 0.1
-    challenger[::20] = 9.0  # beyond the limit, so the bets are won; the rounds see it
+    challenger[::20] = 9.0  # the betting test clips these, but the t-test on rounds sees them
 
     gain = compute_gain(build_run(champion, 0.5), build_run(challenger, 0.5), k=0, alpha_ppm=Ppm(10_000))
 

@@ -1,4 +1,4 @@
-"""The two locks together, and the bets against a plain loop."""
+"""Tests for the two conditions of promotion: the t-test on rounds and the betting test on samples."""
 
 import math
 
@@ -19,7 +19,7 @@ Integers = NDArray[np.int64]
 
 
 def draw_losses(seed: int, gain: float = 0.0) -> tuple[Integers, Integers]:
-    """Draw squared errors around 0.01 that two models mostly share; the challenger's are smaller by `gain`."""
+    """Sample correlated squared errors near 0.01 for two models, with the challenger's lower by the fraction `gain`."""
     common, own, other = np.random.default_rng(seed).standard_normal((3, ROUNDS * SAMPLES))
     champion, challenger = ((0.9 * common + 0.44 * one) ** 2 * NANO / 100 for one in (own, other))
     return champion.astype(np.int64), ((1 - gain) * challenger).astype(np.int64)
@@ -40,7 +40,7 @@ def find_round_bound(champion: Integers, challenger: Integers, k: int) -> int:
 
 
 def bet_plainly(champion: Integers, challenger: Integers) -> float:
-    """Play the same bets, one sample after the other."""
+    """Reference implementation of the betting test, as a plain loop over the samples."""
     start = champion.size // 8
     width = CLIP * sum(champion[:start].tolist()) // start
     capital = best = 1.0
@@ -82,7 +82,7 @@ def test_compute_gain__equal_model__is_never_promoted() -> None:
 
 
 def test_compute_gain__rare_disasters__are_seen_by_the_rounds() -> None:
-    """20 % better nearly always, and a loss of 16 on 1 of 3,000 samples: bets on cut losses would promote it."""
+    """The model is usually 20% better but has a loss of 16 on 1 in 3,000 samples. Betting alone would promote it."""
     champion, challenger = draw_losses(3, 0.2)
     challenger[np.random.default_rng(3).random(challenger.size) < 1 / 3000] = 16 * NANO
     assert compute_best_capital(champion, challenger, MAX_LOSS_NANO) > 1e6
@@ -90,7 +90,7 @@ def test_compute_gain__rare_disasters__are_seen_by_the_rounds() -> None:
 
 
 def test_compute_gain__rounds_look_better_by_luck__needs_the_bets_too() -> None:
-    """One sample a round is better by 0.01: the rounds have hardly any spread, but 32 samples prove little."""
+    """One sample per round is better by 0.01. The rounds have almost no variance, but 32 samples prove little."""
     challenger, _ = draw_losses(4)
     champion = challenger.copy()
     champion[::SAMPLES] += NANO // 100
@@ -99,7 +99,7 @@ def test_compute_gain__rounds_look_better_by_luck__needs_the_bets_too() -> None:
 
 
 def find_borderline() -> tuple[Integers, Integers, int]:
-    """Return losses whose rounds open their lock, and a k whose 1/α_k is within a thousandth of the capital."""
+    """Return losses that pass the t-test, and a k whose threshold 1/α_k is within 0.1% of the betting capital."""
     for seed in range(100, 1000):
         champion, challenger = draw_losses(seed, 0.05)
         capital = compute_best_capital(champion, challenger, MAX_LOSS_NANO)
@@ -134,7 +134,7 @@ def test_compute_gain__no_losses__has_the_bound_of_the_rounds_and_says_so() -> N
 
 
 def test_compute_gain__few_samples_whose_losses_have_a_limit__find_what_others_miss() -> None:
-    """Stakes are shares of the largest loss: of one that no sample can have, they would be far too small."""
+    """Bets are scaled by the maximum loss. Using an unreachable maximum would make them far too small."""
     random = np.random.default_rng(1)
     champion, challenger = ((random.random(32 * 28) < share).astype(np.int64) * NANO for share in (0.9, 0.7))
     scores = [

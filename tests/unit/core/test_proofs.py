@@ -1,4 +1,4 @@
-"""Evidence of conflicting votes: when the fold has enough of it, and what it never reports."""
+"""Tests for when the aggregator's state machine reports conflicting votes as slashing evidence."""
 
 from dataclasses import replace
 
@@ -37,12 +37,12 @@ def list_found(driven: Driven) -> list[ConflictFound]:
 
 
 def cast(proposal: EvaluationProposed, *, approved: bool = True) -> CastVote:
-    """Return the culprit's vote as evidence."""
+    """Return the misbehaving operator's signed vote on a proposal, in the form used as evidence."""
     signature = fake_signature(vote_on(proposal, approved=approved), CULPRIT.operator_id)
     return CastVote(proposal.evaluation, approved, signature)
 
 
-# ---- what is reported
+# ---- conflicts that are reported
 
 
 def test_fold__approves_and_rejects_one_evaluation__both_signed_votes_are_reported() -> None:
@@ -63,7 +63,7 @@ def test_fold__approves_two_evaluations__both_signed_votes_are_reported() -> Non
 def test_fold__evaluation_comes_after_the_votes__reported_then() -> None:
     driven = drive([read(TASK, THREE), *attest(APPROVE, [CULPRIT]), *attest(REJECT, [CULPRIT])])
     assert list_found(driven) == []
-    assert driven.verified == []  # without the evaluation there is nothing to file
+    assert driven.verified == []  # the evidence is incomplete without the evaluation
 
     drive([propose(PROPOSAL)], driven=driven)
     assert len(list_found(driven)) == 1
@@ -85,7 +85,7 @@ def test_fold__two_operators_contradict_themselves__each_is_reported() -> None:
     assert [found.operator for found in list_found(driven)] == [one.operator_id for one in both]
 
 
-# ---- once
+# ---- each conflict is reported once
 
 
 def test_fold__three_conflicting_votes_and_repetitions__reported_once() -> None:
@@ -102,7 +102,7 @@ def test_fold__state_is_saved_and_loaded__not_reported_again() -> None:
 
 
 def test_fold__crash_before_the_state_is_saved__the_next_block_reports_the_same() -> None:
-    """The loop saves a state after its effects: after a crash the earlier one is folded again."""
+    """The loop saves state after performing effects, so a crash replays the input on the earlier state."""
     driven = drive([*BEGUN, *attest(APPROVE, [CULPRIT])])
     saved = driven.state
     drive(attest(REJECT, [CULPRIT]), driven=driven)
@@ -110,7 +110,7 @@ def test_fold__crash_before_the_state_is_saved__the_next_block_reports_the_same(
     assert list_found(again) == list_found(driven)
 
 
-# ---- what is no evidence
+# ---- votes that are not evidence
 
 
 BRANCH, LATER = build_proposal(TASK, input_name="the other branch"), build_proposal(TASK, attempt=1)
@@ -163,7 +163,7 @@ def test_fold__honest_operators__only_the_culprits_signatures_are_verified() -> 
     assert set(driven.verified) == {(CULPRIT.operator_id,)}
 
 
-# ---- before it is filed
+# ---- checks before filing
 
 
 def test_is_punishable__both_votes_on_the_tasks_input__true() -> None:

@@ -1,4 +1,4 @@
-"""The reason table: every code has one reason, with texts for people."""
+"""Tests that every reason code is unique and has human-readable texts."""
 
 from enum import Enum
 
@@ -21,7 +21,7 @@ class Ambiguous(Enum):
 
 
 class Repeated(Enum):
-    """Two names for one value: Python makes the second an alias of the first."""
+    """An enum with two names for one value, which Python treats as an alias."""
 
     ONE = REQUIRED
     AGAIN = REQUIRED  # noqa: PIE796  (what this test is about)

@@ -1,4 +1,4 @@
-"""Which addresses a stranger may lead a request to."""
+"""Tests for the SSRF guard, which decides the IP addresses that untrusted URLs may reach."""
 
 import pytest
 

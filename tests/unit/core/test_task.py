@@ -1,4 +1,4 @@
-"""Attempts by block, performers, turns, and the truth table of the quorum."""
+"""Tests for a task's attempt schedule, the rotation of performers and aggregators, and the quorum rule."""
 
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ def test_effective_attempt__rejected_certificate__next_starts_at_once() -> None:
     ("block", "following"), [(99, 0), (100, 1), (109, 1), (110, 2), (120, None), (129, None), (130, None)]
 )
 def test_is_next_attempt__as_blocks_pass__only_the_one_that_follows(block: int, following: int | None) -> None:
-    """A proposal for it is worth waiting for; one for any other attempt is not."""
+    """A proposal for the next attempt is worth holding until it starts. Proposals for other attempts are not."""
     found = [attempt for attempt in range(5) if is_next_attempt(TASK, Attempt(attempt), BlockNumber(block))]
     assert found == ([] if following is None else [following])
 

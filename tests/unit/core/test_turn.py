@@ -1,4 +1,4 @@
-"""A contributor's decisions after the commit."""
+"""Tests for choosing a contributor's next action after the commit."""
 
 from itertools import product
 

@@ -1,4 +1,4 @@
-"""Facts that check themselves: a value that the contracts could not hold does not exist here either."""
+"""Tests that value objects reject lengths and numbers that the contracts could not store."""
 
 from dataclasses import replace
 from typing import Any

@@ -1,4 +1,4 @@
-"""Compose gives every service of ours what it needs, and no more rights than that."""
+"""Tests that the Docker Compose files give each service the settings it needs and no extra privileges."""
 
 import dataclasses
 import re
@@ -25,7 +25,7 @@ OWN = {  # container → service
 
 
 def list_given(container: str) -> set[str]:
-    """The variables with a value, without `_FILE`; `.env` gives what its example asks for."""
+    """Return the variables that are set for a container, with `_FILE` resolved. `.env.example` stands in for `.env`."""
     given = {name for name, text in CONTAINERS[container]["environment"].items() if not text.startswith("${")}
     if "env_file" in CONTAINERS[container]:
         lines = (COMPOSE / ".env.example").read_text().splitlines()
@@ -54,7 +54,7 @@ def test_containers__each__has_no_rights(container: str) -> None:
 
 
 def test_containers__told_to_stop_by_a_reboot__start_again() -> None:
-    """They end with status 0 then. Docker takes that for a success, unless it is to start them in any case."""
+    """Services exit with status 0 on a reboot, so the `on-failure` restart policy would leave them stopped."""
     policies = {name: container.get("restart") for name, container in CONTAINERS.items()}
     assert {policies.pop(name) for name in JOBS} == {"on-failure:3"}  # a job would otherwise run again forever
     assert set(policies.values()) == {"unless-stopped"}

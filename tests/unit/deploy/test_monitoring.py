@@ -1,4 +1,4 @@
-"""Dashboards and alerts name only metrics, labels and runbooks that exist."""
+"""Tests that dashboards and alerts refer only to metrics, labels and runbooks that exist."""
 
 import re
 from collections.abc import Iterator
@@ -24,7 +24,7 @@ ALERTS = [
     for rule in group["rules"]
 ]
 OF_HISTOGRAMS = ("_bucket", "_count", "_sum")
-OF_EVERY_SERVICE = {  # by the client library, and by Prometheus itself
+OF_EVERY_SERVICE = {  # exported by the client library or by Prometheus
     "process_start_time_seconds", "process_resident_memory_bytes", "process_cpu_seconds_total", "up",
 }  # fmt: skip
 
@@ -38,7 +38,7 @@ def list_expressions() -> Iterator[str]:
 
 @cache
 def list_metrics() -> frozenset[str]:
-    """Every series that services have."""
+    """Return the names of all Prometheus series that the services export."""
     by_service = find_metrics(read_sources(ROOT), SERVICES)
     declared = [(build_full_name(service, one.name), one.kind) for service in SERVICES for one in by_service[service]]
     series = {name for name, kind in declared if kind != "histogram"}

@@ -1,4 +1,4 @@
-"""The verdict of a chaos run: everything that can go wrong is seen."""
+"""Tests that the audit of a chaos run detects each kind of failure."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -30,7 +30,7 @@ def post(task_id: TaskId) -> CertificatePosted:
 
 
 def build_history() -> History:
-    """A run in which one submission went well, with every record sent twice."""
+    """Build the history of a run with one successful submission, in which every record was sent twice."""
     chain = MarketChain()
     chain.mine(*publish(), *enter(1, 1, Outcome.IMPROVED, 900_000))
     events = [timed.record for timed in chain.records if isinstance(timed.record, ChainEvent)]
@@ -48,7 +48,7 @@ def find(kind: type) -> ChainEvent:
 
 
 def again(event: ChainEvent) -> History:
-    """The same fact a second time, in another place on chain."""
+    """Return the good history with `event` duplicated at another log index."""
     copy = replace(event, log_index=99)
     return replace(GOOD, events=[*GOOD.events, copy], records=[*GOOD.records, copy])
 

@@ -1,4 +1,4 @@
-"""The list of attacks and the table of roles name a test in every entry, and those tests exist."""
+"""Tests that every entry in the documented lists of attacks and roles cites tests that exist."""
 
 import re
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The pages of the contracts against the ABI: every call is explained, and nothing is named that does not exist."""
+"""Tests that the contract docs explain every state-changing function and mention only names that exist."""
 
 import importlib
 import re
@@ -18,12 +18,12 @@ ROOT = Path(__file__).parents[3]
 FOLDER = ROOT / "docs" / "contracts"
 SOURCES = ROOT / "contracts" / "src"
 NAMED = ("function", "event", "error")
-# Identifiers of other programs: the library whose contract Administration is, a field of JSON-RPC, a source's name.
+# Identifiers defined elsewhere: OpenZeppelin base contracts, a JSON-RPC method and the name of a seed source.
 OTHERS = frozenset({"AccessControlDefaultAdminRules", "TimelockController", "eth_getBlockByNumber", "prevrandao"})
 
 
 def read_own_words(contract: str) -> str:
-    """What a person wrote on the page: the generated signatures and the drawings left out."""
+    """Return the prose of a contract's page, without the generated signatures and the fenced blocks."""
     text = (FOLDER / f"{contract}.md").read_text(encoding="utf-8")
     return re.sub(r"```.*?```", "", text.partition(START)[0] + text.partition(END)[2], flags=re.DOTALL)
 
@@ -33,13 +33,13 @@ def find_literals(contract: str) -> list[str]:
 
 
 def find_names(contract: str) -> set[str]:
-    """The names in literals, with and without their arguments."""
+    """Return the names in a page's inline code, with any argument lists removed."""
     return {literal.partition("(")[0] for literal in find_literals(contract)}
 
 
 @cache
 def list_signatures() -> frozenset[str]:
-    """`Name(argument, …)` of every function, event and error."""
+    """Return the signature `Name(argument, …)` of every function, event and error."""
     return frozenset(
         f"{item['name']}({', '.join(parameter['name'] for parameter in item['inputs'])})"
         for contract in CONTRACTS
@@ -50,7 +50,7 @@ def list_signatures() -> frozenset[str]:
 
 @cache
 def list_words() -> frozenset[str]:
-    """Names in the ABI, of parameters and fields too, and in the declarations of types."""
+    """Return all identifiers in the ABIs, including parameters and fields, and in Solidity enums and structs."""
     words = set(OTHERS | set(CONTRACTS))
     for contract in CONTRACTS:
         for item in load_items(contract):
@@ -83,7 +83,7 @@ def test_readme__every_contract__has_a_page_and_a_row() -> None:
     assert [contract for contract in CONTRACTS if f"[{contract}]({contract}.md)" not in readme] == []
 
 
-# ---- nothing is named that does not exist
+# ---- every mentioned name exists
 
 
 @pytest.mark.parametrize("contract", CONTRACTS)
@@ -111,7 +111,7 @@ def is_command(words: list[str]) -> bool:
 
 
 def is_importable(dotted: str) -> bool:
-    """Whether a module has such a member, or there is such a module."""
+    """Return whether a dotted name is an importable module or a member of one."""
     parts = dotted.split(".")
     for end in range(len(parts), 0, -1):
         try:

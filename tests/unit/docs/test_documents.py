@@ -1,4 +1,4 @@
-"""Documents against the code: generated pages, named paths and settings, and where to change what."""
+"""Tests that the docs match the code: generated pages, file paths, settings and "Where to change what"."""
 
 import ast
 import dataclasses
@@ -53,7 +53,7 @@ EXAMPLES = frozenset(
         "preprocessing.json",
         "tokenizer.json",
         "brief.md",
-        "zarathustra/network",  # of an installed package
+        "zarathustra/network",  # a path in the installed package
         *OPERATORS_OWN,
     }
 )
@@ -61,7 +61,7 @@ EXAMPLES = frozenset(
 
 @cache
 def list_files() -> tuple[str, ...]:
-    """Our own files, relative to the repository."""
+    """Return the project's own files, as paths relative to the repository root."""
     files = [path for folder in FOLDERS for path in (ROOT / folder).rglob("*") if path.is_file()]
     files += [path for path in ROOT.iterdir() if path.is_file()]
     relative = (path.relative_to(ROOT) for path in files)
@@ -70,13 +70,13 @@ def list_files() -> tuple[str, ...]:
 
 @cache
 def read_files() -> Mapping[str, str]:
-    """The text of those that are text."""
+    """Return the contents of the project's text files, by path."""
     texts = {name: ROOT / name for name in list_files() if name.endswith(SUFFIXES) and "safetensors" not in name}
     return {name: path.read_text(encoding="utf-8") for name, path in texts.items()}
 
 
 def list_literals(path: Path) -> set[str]:
-    """What a document sets as code, within one line."""
+    """Return the inline code spans of a Markdown document."""
     return set(re.findall(r"(?<!`)`([^`\n]+)`(?!`)", path.read_text(encoding="utf-8")))
 
 
@@ -86,7 +86,7 @@ def list_generated() -> Mapping[Path, str]:
 
 
 def build_pages() -> Mapping[Path, str]:
-    """The pages that are generated as a whole: not those of the contracts."""
+    """Return the fully generated pages, which excludes the contract pages."""
     whole = (Path("docs"), Path("docs/reference"))
     return {path: text for path, text in list_generated().items() if path.parent in whole}
 
@@ -164,7 +164,7 @@ def test_metrics__declared_without_literals__is_refused(call: str) -> None:
 
 
 def test_metrics__reached_modules__are_in_the_import_closure() -> None:
-    """Names that lead from `__main__` to a metric, against grimp's graph of imports."""
+    """Cross-checks our search for each service's metrics against grimp's import graph."""
     modules = {name: ast.parse(text) for name, text in read_sources(ROOT).items()}
     owners, links = {declaration.owner for declaration in find_declarations(modules)}, link_names(modules)
     graph = grimp.build_graph("zarathustra", "services", cache_dir=None)
@@ -186,7 +186,7 @@ class Case:
 
 
 def list_cases() -> Iterator[Case]:
-    """Every op once, as the warm-up uses it, and what it leaves out."""
+    """Yield a case for every op in the warm-up model, plus argument combinations that the warm-up omits."""
     architecture = parse_architecture(build_every_op())
     shapes = {item.id: item.shape for item in architecture.inputs}
     for node in architecture.nodes:
@@ -215,7 +215,7 @@ def test_ops__closed_form__is_what_the_measure_computes(case: Case) -> None:
 
 
 def name_sizes(case: Case, takes: str, cost: Cost) -> dict[str, Any]:
-    """The names that formulas use: those of the page, the arguments, and the sizes that `takes` names."""
+    """Return the variables for the ops page's formulas: its symbols, the op's arguments and sizes from `takes`."""
     shape = case.shapes[0]
     named: dict[str, Any] = {}
     if takes.startswith("("):
@@ -245,7 +245,7 @@ def compute(formula: str, names: Mapping[str, Any]) -> Any:
 
 
 def compute_shape(formula: str, names: Mapping[str, Any]) -> Shape:
-    """The shape in brackets: a single size is one, too."""
+    """Evaluate a parenthesized shape formula from the ops page. A single size gives a 1-tuple."""
     inner = formula[1 : formula.rindex(")")]
     # Names inside a comprehension are looked up among the globals.
     return tuple(eval(f"({inner},)", {"__builtins__": {}, **names}))  # noqa: S307
@@ -260,7 +260,7 @@ def list_tensors(rule: str, names: Mapping[str, Any]) -> dict[str, tuple[Shape, 
     return tensors
 
 
-# ---- paths and settings that documents name
+# ---- paths and settings mentioned in the docs
 
 
 @pytest.mark.parametrize("document", DOCUMENTS, ids=lambda path: str(path.relative_to(ROOT)))
@@ -270,7 +270,7 @@ def test_paths__named_in_documents__exist(document: Path) -> None:
 
 
 def is_path(name: str) -> bool:
-    """Whether a literal names something of the repository: below a folder of ours, or a file by its ending."""
+    """Return whether inline code looks like a repository path, judging by its top folder or file extension."""
     if not re.fullmatch(r"(?!/)[\w.<>*/-]+", name) or name in EXAMPLES or "node_modules" in name:
         return False
     return name.startswith(tuple(f"{folder}/" for folder in FOLDERS)) or (
@@ -279,7 +279,10 @@ def is_path(name: str) -> bool:
 
 
 def exists(name: str, folder: Path) -> bool:
-    """From the repository or the document's folder; a name without one of our folders may be any file's ending."""
+    """Return whether a path exists relative to the repository or the document's folder.
+
+    A path that does not start with a top-level folder may also match the end of any file's path.
+    """
     pattern = re.sub(r"<\w+>", "*", name).rstrip("/")
     if any(ROOT.glob(pattern)) or any(folder.glob(pattern)):
         return True
@@ -298,7 +301,7 @@ def test_settings__named_on_the_metrics_page__exist() -> None:
     assert list_capitals(ROOT / "docs" / "reference" / "metrics.md") <= known
 
 
-# Capitals that are no settings: placeholders, log levels, codes, outcomes, and how a client logs in to Kafka.
+# Upper-case words that are not settings: placeholders, log levels, codes, outcomes and Kafka login mechanisms.
 WORDS = frozenset(
     {
         *("NAME", "NAME_FILE"),
@@ -324,9 +327,9 @@ def test_links__in_documents__lead_to_files(document: Path) -> None:
     assert [target for target in targets if not (document.parent / target).exists()] == []
 
 
-# ---- the way of one submission
+# ---- life of a submission
 
-MOST_FILES = 12  # that somebody who is new here must open
+MOST_FILES = 12  # the most files that a newcomer should have to open
 
 
 def test_way__each_step__names_functions_that_are_in_their_files() -> None:
@@ -343,7 +346,7 @@ def test_way__each_step__names_functions_that_are_in_their_files() -> None:
 
 # ---- where to change what
 
-SHARE = 0.75  # of the members: a file that names as many has to learn of a new one
+SHARE = 0.75  # a file that mentions this fraction of the members must be updated for a new one
 
 FACTS = get_args(events.Fact)
 VOCABULARIES: Mapping[str, Collection[str]] = {
@@ -356,20 +359,20 @@ VOCABULARIES: Mapping[str, Collection[str]] = {
 
 
 def read_changes() -> Mapping[str, set[str]]:
-    """The files of each entry, by what is to be done."""
+    """Parse "Where to change what" into a mapping from each kind of change to the files that it lists."""
     text = ARCHITECTURE.read_text(encoding="utf-8").partition("## Where to change what")[2]
     entries = re.findall(r"^- \*\*(.+?)\*\*: (.+?)(?=^- |\Z)", text, re.MULTILINE | re.DOTALL)
     return {name: set(re.findall(r"`([\w.<>/-]+/[\w.<>/-]+)`", files)) for name, files in entries}
 
 
 def is_written(name: str) -> bool:
-    """Whether people write a file: others are generated, and documents say by themselves what they are about."""
+    """Return whether a file is hand-written source, as opposed to generated code or documentation."""
     is_generated = Path(name) in list_generated() or "_pb2" in name or name.startswith("zarathustra/chain/abi/")
     return not is_generated and not name.startswith(("docs/", "README.md"))
 
 
 def find_naming(members: Collection[str]) -> set[str]:
-    """The files that people write and that name most of the members, as whole words."""
+    """Return the hand-written files that mention most of `members` as whole words."""
     texts = read_files().items()
     naming = {name for name, text in texts if sum(names(text, one) for one in members) >= SHARE * len(members)}
     return {name for name in naming if is_written(name)}

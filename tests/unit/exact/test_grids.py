@@ -7,7 +7,7 @@ from zarathustra.exact.grids import FLOOR, add_up, count_bits, drop_tiny, round_
 
 
 def draw(*shape: int) -> np.ndarray:
-    """Draw numbers of many sizes, so that plain sums of them are rounded."""
+    """Sample numbers of widely varying magnitudes, so that naive sums have rounding errors."""
     random = np.random.default_rng(1)
     return np.ldexp(random.uniform(-1, 1, shape), random.integers(-20, 20, shape))
 

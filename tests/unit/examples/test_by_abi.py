@@ -1,4 +1,4 @@
-"""The page that shows how to use the contracts by their ABI, against the files that a test of the tier `chain` runs."""
+"""Tests that the guide to calling the contracts directly, and its example scripts, match the ABI."""
 
 import json
 import re

@@ -1,4 +1,4 @@
-"""The example with a data set: its scripts run as their README says, and training makes a better model."""
+"""Tests that the `digits` example's scripts run as its README says, and that training improves the model."""
 
 import shutil
 from pathlib import Path
@@ -21,7 +21,7 @@ FOLDER = ROOT / "examples" / "digits"
 
 @pytest.fixture(scope="module")
 def folder(tmp_path_factory: pytest.TempPathFactory) -> Path:
-    """The owner's folder with its data set, which the repository does not hold."""
+    """A copy of the example's folder plus its data set, which is not stored in the repository."""
     copy = tmp_path_factory.mktemp("project") / "digits"
     shutil.copytree(FOLDER, copy)
     (copy / DATA).write_bytes(build_data())

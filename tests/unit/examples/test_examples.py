@@ -1,4 +1,4 @@
-"""The folders of the examples: what their owners publish is accepted, and their training scripts learn."""
+"""Tests that each example project is valid to publish, and that its training script learns."""
 
 import runpy
 import shutil
@@ -35,7 +35,7 @@ def test_example__folder__can_be_published_and_is_untrained(folder: Path) -> Non
 
 @pytest.fixture
 def one_thread() -> Iterator[None]:
-    """Threads of so small a model only wait for each other."""
+    """Limit torch to one thread, because more threads only add overhead on such small models."""
     before = torch.get_num_threads()
     torch.set_num_threads(1)
     yield

@@ -1,4 +1,4 @@
-"""The folder of the example: its files fit each other."""
+"""Tests that the files of the `square` example are consistent with each other."""
 
 from devnet.example import FOLDER, INITIAL_SEED, load_artefacts
 from zarathustra.formats.architecture import parse_architecture

@@ -1,4 +1,4 @@
-"""All reasons to refuse an architecture, and the cost of an accepted one."""
+"""Tests for every reason to reject an architecture, and for the cost estimate of a valid one."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -19,7 +19,7 @@ from zarathustra.formats.ops import prices
 from zarathustra.formats.ops.costs import CALL_WORK, ELEMENT_WORK, STORED_WORK
 from zarathustra.formats.ops.prices import MOVE, POOL, RECURRENCE, SUM
 
-architecture = partial(artefacts.architecture, engine="cpu")  # whose closed forms stand in the cases
+architecture = partial(artefacts.architecture, engine="cpu")  # the cases use this engine's cost formulas
 
 X = ({"id": "x", "shape": [4]},)
 IMAGE = ({"id": "x", "shape": [3, 8, 8]},)
@@ -152,7 +152,7 @@ def test_parse__not_strict_json__is_refused(raw: bytes, reason: Reason) -> None:
             [{"id": "x", "shape": [2, 3], "dtype": "int64"}],
             Reason.BAD_SHAPE,
         ),
-        ([node("y", "Softmax", "x", dim=0)], X, Reason.BAD_SHAPE),  # the batch
+        ([node("y", "Softmax", "x", dim=0)], X, Reason.BAD_SHAPE),  # the batch axis
         ([node("y", "Softmax", "x", dim=2)], X, Reason.BAD_SHAPE),
         ([node("y", "Reshape", "x", shape=[3])], X, Reason.BAD_SHAPE),
         ([node("y", "Transpose", "x")], X, Reason.BAD_SHAPE),
@@ -323,7 +323,7 @@ def test_parse__base__holds_the_tensors_of_its_nodes() -> None:
     parsed = parse_architecture(freeze(SQUARE, b"", "h"))
     assert list(parsed.base_tensors) == ["h.weight", "h.bias"]
     assert list(parsed.tensors) == ["y.weight", "y.bias"]
-    assert parsed.parameters == parse_architecture(SQUARE).parameters  # the frozen ones cost as much
+    assert parsed.parameters == parse_architecture(SQUARE).parameters  # frozen weights count too
 
 
 @pytest.mark.parametrize(
@@ -359,7 +359,8 @@ def test_parse__refusal__message_is_short() -> None:
 
 
 def test_parse__brackets_in_strings__are_not_nesting() -> None:
-    assert refused(b'{"' + b"[" * 1000 + b'": 1, "format": "architecture/1"}') is Reason.BAD_JSON  # unknown key only
+    # Rejected only for its unknown key.
+    assert refused(b'{"' + b"[" * 1000 + b'": 1, "format": "architecture/1"}') is Reason.BAD_JSON
     assert "too deep" not in message_of(b'{"' + b"[" * 1000 + b'": 1, "format": "architecture/1"}')
     assert "too deep" in message_of(b'{"a": ' + b"[" * 32 + b"]" * 32 + b"}")
     assert "too deep" not in message_of(b'{"a": ' + b"[" * 31 + b"]" * 31 + b"}")

@@ -1,4 +1,4 @@
-"""Models that the engine `exact` scores wrongly are detected, and others are left alone."""
+"""Tests for the warnings about models that the legacy `exact` engine scores incorrectly."""
 
 import json
 from typing import Any

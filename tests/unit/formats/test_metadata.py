@@ -1,4 +1,4 @@
-"""What a project says about itself: each field's limits, and every reason to refuse a file."""
+"""Tests for parsing project metadata: the limits of each field, and every reason to reject a file."""
 
 import json
 from typing import Any
@@ -40,7 +40,7 @@ def read_refusal(raw: bytes) -> Reason:
     return caught.value.reason
 
 
-# ---- what is accepted
+# ---- accepted files
 
 
 def test_parse_metadata__every_field__is_read() -> None:
@@ -66,7 +66,7 @@ def test_parse_metadata__the_examples_file__is_accepted() -> None:
     "changes",
     [
         {"title": "t" * MAX_TITLE},
-        {"title": "سلام‌ها"},  # with a joiner, which is no control character
+        {"title": "سلام‌ها"},  # contains a zero-width non-joiner, which is not a control character
         {"description": "d" * MAX_TEXT},
         {"licence": "l" * MAX_TITLE},
         {"tags": ["t" * MAX_TITLE] * MAX_ITEMS},
@@ -87,7 +87,7 @@ def test_parse_metadata__longest_file__is_accepted_and_one_byte_more_is_not() ->
     assert read_refusal(raw + b" " * (MAX_BYTES - len(raw) + 1)) is Reason.OVERSIZE
 
 
-# ---- what is refused
+# ---- rejected files
 
 
 @pytest.mark.parametrize(
@@ -125,13 +125,13 @@ def test_parse_metadata__field_of_another_type__refused(name: str, value: Any) -
         {"links": {"l" * (MAX_TITLE + 1): "https://a"}},
         {"links": {"l": "http://a/" + "b" * (MAX_ADDRESS - 8)}},
         {"dropBox": "http://a/" + "b" * (MAX_ADDRESS - 8)},
-        # nothing to show
+        # blank values
         {"title": ""},
         {"title": " \t "},
         {"tags": [""]},
         {"tags": ["  "]},
         {"links": {"": "https://a"}},
-        # two lines where one belongs
+        # line breaks in single-line fields
         {"title": "a\nb"},
         {"licence": "a\nb"},
         *({name: "x"} for name in ("license", "Title", "drop_box", "formats")),  # misspelt

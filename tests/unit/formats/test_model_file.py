@@ -1,4 +1,4 @@
-"""Open architectures, and which model files they accept."""
+"""Tests for open architectures and for validating model files against them."""
 
 import json
 from dataclasses import replace

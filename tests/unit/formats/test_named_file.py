@@ -1,4 +1,4 @@
-"""An architecture's base and an evaluator's data set are found without parsing either."""
+"""Tests for finding the CID of an architecture's base model or an evaluator's data set without a full parse."""
 
 import json
 

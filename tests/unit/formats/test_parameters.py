@@ -1,4 +1,4 @@
-"""The safetensors reader: it reads what the library writes and refuses everything else with a reason."""
+"""Tests that the safetensors reader accepts the official library's output and rejects bad files with a reason."""
 
 import json
 import struct
@@ -50,7 +50,7 @@ def test_parse__valid_file__gives_the_tensors(raw: bytes) -> None:
     assert tensors.keys() == square_tensors().keys()
     for name, values in square_tensors().items():
         np.testing.assert_array_equal(tensors[name], values)
-        assert not tensors[name].flags.writeable  # a view: large files have no room for two copies
+        assert not tensors[name].flags.writeable  # a view, since a copy would double memory use
 
 
 def test_parse__greatest_values__are_accepted() -> None:
@@ -72,7 +72,7 @@ def test_parse__model_without_parameters__has_a_file_without_tensors() -> None:
         (struct.pack("<Q", 90 * 2**20) + b"{}", Reason.BAD_HEADER),
         (encode_file(b" " * (parameters.MAX_HEADER_BYTES + 1)), Reason.BAD_HEADER),
         (encode_file(b"{}}"), Reason.BAD_HEADER),
-        (encode_file(b" {}"), Reason.BAD_HEADER),  # the format's specification: the header must begin with {
+        (encode_file(b" {}"), Reason.BAD_HEADER),  # the spec requires the header to start with {
         (encode_file(b'{"a": NaN}'), Reason.BAD_HEADER),
         (encode_file(b'{"a": 1, "a": 1}'), Reason.BAD_HEADER),
         (encode_file(b"[" * 100_000), Reason.BAD_HEADER),
@@ -99,7 +99,7 @@ def test_parse__wrong_file__is_refused(raw: bytes, reason: Reason) -> None:
 
 
 def test_parse__shared_bytes__are_refused() -> None:
-    """Two tensors on the same bytes would pass a check of each tensor by itself."""
+    """Overlapping tensors would pass a check that looks at each tensor separately."""
     specs = {"a": TensorSpec("a", (1,)), "b": TensorSpec("b", (1,))}
     entry = {"dtype": "F32", "shape": [1], "data_offsets": [0, 4]}
     raw = encode_file(json.dumps({"a": entry, "b": entry}).encode(), bytes(4))
@@ -113,7 +113,7 @@ def test_parse__over_256_mib__is_oversize() -> None:
 
 
 def test_compute_max_bytes__any_tensors__the_largest_file_that_can_hold_them() -> None:
-    """More is not fetched; less would refuse honest models."""
+    """This size limits the download, so a smaller value would reject valid models."""
     spec = next(iter(EXPECTED.values()))
     sizes = [compute_max_bytes({"a": replace(spec, shape=(elements,))}) for elements in (0, 1_000, 10**9)]
     overhead = LENGTH_BYTES + MAX_HEADER_BYTES
@@ -127,7 +127,7 @@ def test_compute_max_bytes__any_tensors__the_largest_file_that_can_hold_them() -
         ("exact-large", 4, 5, (65, 256)),
         ("float32-large", 0, 8, (288, 64)),
         ("float32-large", 7, 8, (65, 288)),
-        ("float32-large", 4, 8, (159, 257)),  # two such files and the base are all that an operator holds
+        ("float32-large", 4, 8, (159, 257)),  # an operator holds at most two such files and the base
     ],
 )
 def test_file_limits__large_models__only_the_new_engine_exceeds_256_mib(
@@ -150,7 +150,7 @@ def test_parse__negative_variance__is_refused() -> None:
 
 
 def header_with(**entry: object) -> bytes:
-    """A valid file but for one tensor's entry, or for `__metadata__`."""
+    """Return a valid weights file with one tensor's header entry, or `__metadata__`, overridden."""
     raw = square_parameters()
     (length,) = struct.unpack_from("<Q", raw)
     header = json.loads(raw[8 : 8 + length])
@@ -179,7 +179,7 @@ def header_with(**entry: object) -> bytes:
         (header_with(data_offsets=[0.0, 32.0]), Reason.BAD_HEADER),
         (header_with(data_offsets=[False, 32]), Reason.BAD_HEADER),
         (square_parameters().replace(b"[0, 32]", b"[-0,32]"), Reason.BAD_HEADER),
-        (header_with(metadata={"a": "\ud83dA"}), Reason.BAD_HEADER),  # half a character
+        (header_with(metadata={"a": "\ud83dA"}), Reason.BAD_HEADER),  # an unpaired surrogate
         (encode_file(b"\xef\xbb\xbf{}"), Reason.BAD_HEADER),
     ],
 )

@@ -1,4 +1,4 @@
-"""The preprocessing file reproduces the training inputs from raw rows, and turns outputs back into predictions."""
+"""Tests that the preprocessing file maps raw rows to the training inputs, and model outputs to predictions."""
 
 import json
 from pathlib import Path
@@ -37,7 +37,7 @@ COLUMNS = {
 
 
 def fit(columns, target="price", *, has_classes=False):
-    """Return the features of all rows in their order, and the preprocessing as read back from its file."""
+    """Fit features on all rows in order. Return them with the preprocessing after a round trip through its file."""
     features = fit_features(Table(columns, target), np.arange(ROWS), has_classes=has_classes)
     return features, parse_preprocessing(encode_preprocessing(features.preprocessing))
 

@@ -1,4 +1,4 @@
-"""A Python evaluator's file: what it declares, and what is refused before anyone runs it."""
+"""Tests for the static checks on a Python evaluator's source, which run before it is executed."""
 
 import numpy as np
 import pytest
@@ -83,13 +83,13 @@ def test_parse__exact_engine__has_functions_and_small_rounds_of_its_own() -> Non
         b"LOSS_RANGE = 1001\n" + FUNCTION,
         b"LOSS_RANGE = True\n" + FUNCTION,
         b"LOSS_RANGE = '4'\n" + FUNCTION,
-        b"def f[T](x: T): pass\n" + FUNCTION,  # the syntax of Python 3.12
+        b"def f[T](x: T): pass\n" + FUNCTION,  # Python 3.12 syntax
         b"DATA = 'bafk'\n" + FUNCTION,
         DATA_FUNCTION,
         b"DATA = 'ba' + 'fk'\n" + DATA_FUNCTION,
         b"DATA = 5\n" + DATA_FUNCTION,
         b"x = 1; DATA = 'bafk'\n" + DATA_FUNCTION,  # operators would not fetch it
-        b'"""\nDATA = "bafk"\n"""\n' + FUNCTION,  # and this one in vain
+        b'"""\nDATA = "bafk"\n"""\n' + FUNCTION,  # operators would fetch this one needlessly
         b"DATA = 'bafk'\nDATA = 'bafy'\n" + DATA_FUNCTION,
         b"x = (\n",
         b"\xff",
@@ -118,7 +118,7 @@ def test_prepare__largest_number_of_rounds__fits() -> None:
     prepare_python(parse_architecture(SQUARE), FUNCTION, b"", 128)
     with pytest.raises(
         Invalid, match=r"^bad_data:"
-    ):  # the largest file is within the budget: it is read, and is no data set
+    ):  # the size is within the budget, so the file is read and rejected for its content
         prepare_python(parse_architecture(SQUARE), b"DATA = 'bafk'\n" + DATA_FUNCTION, bytes(MAX_DATA_BYTES), 128)
 
 

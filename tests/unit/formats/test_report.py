@@ -1,4 +1,4 @@
-"""From integers to scores and a report, and every difference between a report and its evaluation."""
+"""Tests for building a report from round scores, and for detecting any mismatch with its evaluation."""
 
 import json
 from collections.abc import Callable
@@ -63,7 +63,7 @@ def test_conclude__fifteen_rounds__are_refused() -> None:
 
 
 def test_conclude__any_result__gives_canonical_bytes() -> None:
-    """Operators of all releases publish the same file for equal evaluations."""
+    """Operators on every release must publish identical bytes for identical evaluations."""
     for result in (VALID, replace(INVALID, engine="é", detail="line 3: ValueError")):
         assert concluded(result).report == edit(concluded(result).report)
 
@@ -97,7 +97,7 @@ def test_conclude__identifier_of_another_length__is_refused(lengths: tuple[int, 
 
 
 def test_conclude__largest_task__fits_the_report() -> None:
-    """Otherwise no attester could read the report of an honest performer."""
+    """Otherwise attesters would reject an honest performer's report as too large."""
     rounds = tuple(Micro(-(10**9)) for _ in range(MAX_ROUNDS))
     longest = EvaluateResult(Code.VALID, None, rounds, rounds, GAIN, "e" * MAX_ENGINE_LENGTH)
     assert len(concluded(longest).report) <= MAX_REPORT_BYTES
@@ -158,7 +158,7 @@ def test_check_report__any_difference__is_a_mismatch(spoil: Callable[[bytes], by
 
 
 def test_check_report__flipped_bit_outside_of_rounds_and_versions__is_found() -> None:
-    """Rounds may change if their mean stays, and versions freely: only the report's hash protects those bytes."""
+    """Round scores (if their mean holds) and version strings can change. Only the report's hash protects them."""
     conclusion = concluded(VALID)
     for position in set(range(len(conclusion.report))) - find_free_positions(conclusion.report):
         flipped = bytearray(conclusion.report)

@@ -1,4 +1,4 @@
-"""The reader of all JSON that strangers publish, at its limits."""
+"""Boundary tests for the strict JSON parser that reads all untrusted files."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""How JSON and Python evaluators declare `evaluator/3` and its level."""
+"""Tests for how JSON and Python evaluators declare the `evaluator/3` format and its level."""
 
 from decimal import Decimal
 

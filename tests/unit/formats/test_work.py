@@ -1,4 +1,4 @@
-"""The work budget: what an operator accepts to score."""
+"""Tests for the work budget, which limits the compute cost of the tasks that an operator accepts."""
 
 import json
 from functools import partial
@@ -13,7 +13,7 @@ from zarathustra.formats.architecture import parse_architecture
 from zarathustra.formats.evaluators.evaluator import parse_evaluator
 from zarathustra.formats.work import MAX_ROUNDS, Effort, compute_work, validate_work
 
-architecture = partial(artefacts.architecture, engine="cpu")  # whose closed forms stand in the cases
+architecture = partial(artefacts.architecture, engine="cpu")  # the cases use this engine's cost formulas
 
 
 def with_input(**generator: object) -> bytes:
@@ -84,17 +84,17 @@ def test_validate_work__task__fits_or_is_refused(
 
 
 def test_compute_work__any_effort__has_a_closed_form() -> None:
-    """Operators refuse the same jobs, whatever their release."""
+    """The formula is fixed, so that operators on every release reject the same jobs."""
     square = parse_architecture(SQUARE)
     effort = Effort(samples=5_000, rounds=16, steps=3, calls=5, beside=7, loaded=11, sent=13)
-    batches = 2 + 4  # of 4,096 samples at most, and one more for each further call
+    batches = 2 + 4  # two batches of up to 4,096 samples, plus one per additional call
     model = 5_000 * square.work + batches * square.batch_work + 5_000 * 2_048
     drawn = 5_000 * (1 + 7) * 3 * 512
     assert compute_work(square, effort) == 16 * (2 * model + drawn + 13 * 64) + 11 * 256
 
 
 def image_classifier() -> bytes:
-    """The usual first network for MNIST, with 1.2 million parameters."""
+    """Return the classic MNIST convolutional network, with 1.2 million weights."""
     return architecture(
         [
             node("c1", "Conv2d", "x", in_channels=1, out_channels=32, kernel_size=3),
@@ -112,7 +112,7 @@ def image_classifier() -> bytes:
 
 
 def language_model(width: int = 64, blocks: int = 2, start: int = 31) -> bytes:
-    """A transformer that predicts the token after each of 32 from `start` on, out of 1,000."""
+    """Return a transformer with 32 positions and a 1,000-token vocabulary that predicts from position `start` on."""
     nodes = [
         node("e", "Embedding", "x", num_embeddings=1000, embedding_dim=width),
         node("h0", "PosEmbedding", "e", length=32, dim=width),
@@ -136,7 +136,7 @@ def language_model(width: int = 64, blocks: int = 2, start: int = 31) -> bytes:
 
 
 def tabular_model() -> bytes:
-    """Three columns of categories and five of numbers."""
+    """Return a tabular model with three categorical and five numeric columns."""
     columns = [f"c{i}" for i in range(3)]
     nodes = [node(f"e{name}", "Embedding", name, num_embeddings=1000, embedding_dim=16) for name in columns]
     nodes += [node(f"f{name}", "Flatten", f"e{name}") for name in columns]

@@ -1,4 +1,4 @@
-"""The fake clock: a sleep ends when its time has come, whenever its coroutine first runs."""
+"""Tests that a sleep on the fake clock ends on time, no matter when its coroutine first runs."""
 
 import asyncio
 
@@ -17,7 +17,7 @@ async def test_now_ms__clock_is_advanced__moves_by_as_much() -> None:
 
 @pytest.mark.parametrize("has_run", [False, True])
 async def test_sleep__clock_advanced_before_or_after_the_task_first_runs__ends(has_run: bool) -> None:
-    """As in the map loop: the sleep is asked for, wrapped in a task, and time passes in the same turn of the loop."""
+    """As in the consumer loop, the sleep is created and the clock advances in the same event loop iteration."""
     clock = FakeClock()
     sleeping = asyncio.create_task(clock.sleep(1.0))
     if has_run:

@@ -1,4 +1,4 @@
-"""With a hidden test set, the training script validates on the last training rows, by the project's own metric."""
+"""Tests that a competition's training script validates on the last training rows, with the project's metric."""
 
 import json
 import re

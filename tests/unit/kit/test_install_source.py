@@ -1,4 +1,4 @@
-"""The install command in `brief.md` names where this package came from only if everyone may know."""
+"""Tests that the install command in `brief.md` reveals the package's source only if that source is public."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""The words for what an evaluator measures: there are some for whatever a stranger's project may name."""
+"""Tests that every metric a project can use has a readable description and is shown in its usual unit."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""`train.csv` and `train.parquet` give back the rows that the preprocessing was applied to."""
+"""Tests that `train.csv` and `train.parquet` reproduce the raw rows from before preprocessing."""
 
 import csv
 import io

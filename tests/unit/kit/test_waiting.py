@@ -1,4 +1,4 @@
-"""Waiting for a condition: no step of the event loop is missed, and a condition that never holds fails the test."""
+"""Tests that the `until` helper checks its condition on every event loop iteration and fails on timeout."""
 
 import asyncio
 

@@ -1,4 +1,4 @@
-"""Who caused a failure, and that performer and attester write the same bytes."""
+"""Tests that the assessor blames failures on the right party and gives performers and attesters the same bytes."""
 
 import asyncio
 import json
@@ -37,7 +37,7 @@ WITH_FILES = Artefacts(architecture=freeze(SQUARE, b"base", "h"), evaluator=data
 
 
 class LateStore(ArtefactStore):
-    """Serves a lost file from the second question on, as a contributor's own node can."""
+    """Store that serves a missing file from the second request on, as a contributor's own node might."""
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
         try:
@@ -47,7 +47,7 @@ class LateStore(ArtefactStore):
 
 
 class SlowStore(ArtefactStore):
-    """Serves the slow files only when it is told to go on."""
+    """Store that holds back the files in `slow` until `goes_on` is set."""
 
     def __init__(self, store: MemoryStore) -> None:
         super().__init__(store)
@@ -61,7 +61,7 @@ class SlowStore(ArtefactStore):
 
 
 class Scene:
-    """A store with the artefacts of one task, and an assessor."""
+    """A store with one task's artefacts, a fake evaluator and an assessor."""
 
     def __init__(self, store: type[ArtefactStore] = ArtefactStore) -> None:
         self.files = MemoryStore()
@@ -86,7 +86,7 @@ def lose(scene: Scene, task: Task, name: str) -> None:
 
 
 def spoil(task: Task, name: str) -> Task:
-    """Return the task with a CID that can never be accepted for the artefact."""
+    """Return a copy of the task with a permanently invalid CID for the named artefact."""
     changes: dict[str, Any] = {name: Cid("bafkno-such-thing")}
     return replace(task, input=replace(task.input, **changes))
 
@@ -97,7 +97,7 @@ async def test_assess__better_challenger__is_valid_with_its_gain(scene: Scene) -
     scores = assessment.scores
     assert (scores.code, assessment.reason) == (Code.VALID, None)
     assert scores.challenger_score - scores.champion_score == 400_000
-    assert scores.gain_lower_bound == 400_000  # both models see the same samples: no spread
+    assert scores.gain_lower_bound == 400_000  # the gain is the same in every round
 
 
 async def test_assess__task__evaluator_gets_its_bytes_and_seed(scene: Scene) -> None:
@@ -122,7 +122,7 @@ async def test_assess__machine_does_not_finish__costs_the_task_once(scene: Scene
         with pytest.raises(Retry, match=r"^timeout:"):
             await scene.assess(task)
     assert len(scene.evaluator.requests) == 1
-    assert len(scene.artefacts.fetched) == 6  # the two small ones also to see how large the others may be
+    assert len(scene.artefacts.fetched) == 6  # the two small files are also read for size limits
 
 
 # ---- the owner's artefacts
@@ -141,7 +141,7 @@ async def test_assess__owners_artefact_is_permanently_wrong__evaluator_failed(na
 @pytest.mark.parametrize("name", OWNERS)
 @pytest.mark.parametrize("gives_up", [False, True])
 async def test_assess__owners_artefact_is_unavailable__is_always_tried_again(name: str, gives_up: bool) -> None:
-    """This is never a conclusion: otherwise an owner could suspend its project by hiding the champion."""
+    """This must never become a verdict, or an owner could suspend the project by hiding the champion."""
     scene = Scene()
     task = await scene.open()
     lose(scene, task, name)
@@ -227,7 +227,7 @@ async def test_assess__model_does_not_load__who_published_it_is_at_fault(
 
 
 async def test_assess__challenger_is_larger_than_its_architecture_allows__is_invalid_and_not_fetched() -> None:
-    """Else a few large files of nothing keep an operator busy."""
+    """Otherwise a few large junk files could keep an operator busy."""
     scene = Scene()
     limit = compute_max_bytes(parse_architecture(SQUARE).tensors)
     for size, code in ((limit, Code.VALID), (limit + 1, Code.INVALID)):
@@ -272,7 +272,7 @@ async def test_assess__much_background_work__holds_few_slots_and_none_of_a_propo
 
 
 async def test_assess__champion_and_challenger_are_one_file__room_is_taken_for_both(scene: Scene) -> None:
-    """Else baselines, which anybody can open, hold twice the memory that there is for models."""
+    """Otherwise baseline tasks, which anyone can open, could use twice the memory reserved for models."""
     rooms = []
 
     async def evaluate(request: EvaluateRequest) -> EvaluateResult:
@@ -308,16 +308,16 @@ async def test_assess__challenger_is_unavailable_and_late__unavailable(scene: Sc
 
 
 async def test_assess__our_endpoints_are_unreachable_and_late__is_tried_again_not_unavailable(scene: Scene) -> None:
-    """Our outage is not the contributor's fault: UNAVAILABLE needs the answer "not here" from every endpoint."""
+    """Our outage is not the contributor's fault. UNAVAILABLE requires a "not found" from every endpoint."""
     task = await scene.open()
     scene.artefacts.unanswered.add(task.input.challenger_cid)
     with pytest.raises(Retry, match=r"^unavailable:"):
         await scene.assess(task, gives_up=True)
-    assert scene.artefacts.fetched == [task.input.architecture_cid, task.input.evaluator_cid]  # no model, in vain
+    assert scene.artefacts.fetched == [task.input.architecture_cid, task.input.evaluator_cid]  # no model was downloaded
 
 
 class Fading(ArtefactStore):
-    """Its endpoints stop answering for whole files, right after they served the first blocks."""
+    """Store that serves single blocks, but becomes unreachable when a whole file is fetched."""
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
         self.is_reachable = cid not in self.unanswered
@@ -338,7 +338,7 @@ async def test_assess__our_endpoints_fail_between_two_reads_and_late__is_tried_a
 
 @pytest.mark.parametrize("name", ["challenger", "base", "data"])
 async def test_assess__file_appears_after_it_was_measured__waits_for_the_next_time(name: str) -> None:
-    """There is no room for it: the bound on memory follows from what was measured."""
+    """Memory is reserved from the measured sizes, so none is reserved for a file that appears later."""
     scene = Scene(LateStore)
     task = await scene.open(WITH_FILES)
     files = {"base": await scene.files.add(b"base"), "data": await scene.files.add(b"rows")}
@@ -359,7 +359,7 @@ async def test_assess__evaluator_busy_and_late__is_tried_again_not_unavailable(s
 
 @pytest.mark.parametrize(("drawn", "seconds"), [(0.0, 1.0), (1.0, 3.0)])
 def test_assess__evaluator_busy__tasks_come_back_at_different_times(drawn: float, seconds: float) -> None:
-    """If all asked in the same moment again, a few of them would find a place."""
+    """Without jitter, all tasks would retry at the same moment and only a few would get a slot."""
 
     async def play() -> float:
         scene = Scene()

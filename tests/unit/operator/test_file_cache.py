@@ -1,4 +1,4 @@
-"""Bases and data sets are fetched once while their project is evaluated, and hold no more than one large file."""
+"""Tests for the size-limited LRU cache of base models and data sets."""
 
 from tests.kit.scoring.fake_models import ArtefactStore
 from zarathustra.core.limits import MAX_DATA_BYTES

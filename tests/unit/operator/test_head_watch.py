@@ -1,4 +1,4 @@
-"""The service is ready while its nodes answer and the chain's head moves."""
+"""Tests that a service reports ready only while its RPC nodes respond and the chain head advances."""
 
 import asyncio
 
@@ -20,7 +20,7 @@ MAX_SECONDS = 60
 
 
 class Node:
-    """A node whose answer the test sets."""
+    """Fake node whose head and reachability the test controls."""
 
     def __init__(self) -> None:
         self.head = BlockNumber(1)

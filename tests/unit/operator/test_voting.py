@@ -1,4 +1,4 @@
-"""Replicas with one voting key and a vote log each: no two votes contradict each other."""
+"""Tests that replicas with one voting key and separate slashing-protection databases never equivocate."""
 
 import asyncio
 from dataclasses import replace
@@ -43,7 +43,7 @@ async def test_sign_vote__another_replica_voted_before__signs_the_same_vote_only
 async def test_sign_vote__contradicts_an_earlier_vote__is_told_to_no_later_holder(
     broker: MemoryBroker, tmp_path: Path
 ) -> None:
-    broker.append(Record(LEASE_TOPIC, b"another state", b"1"))  # is no vote
+    broker.append(Record(LEASE_TOPIC, b"another state", b"1"))  # a record that is not a vote
     async with open_holder(broker, tmp_path / "first.db") as first:
         await first.sign_vote(VOTE, INPUT_HASH)
         with pytest.raises(Invalid):
@@ -53,7 +53,7 @@ async def test_sign_vote__contradicts_an_earlier_vote__is_told_to_no_later_holde
 
 
 async def test_sign_vote__input_hash_of_another_length__is_refused(broker: MemoryBroker, tmp_path: Path) -> None:
-    """It would be read as another vote."""
+    """The stored record would be decoded as a different vote."""
     async with open_holder(broker, tmp_path / "votes.db") as signer:
         before = broker.get_deliveries(LEASE_TOPIC)
         with pytest.raises(Invalid, match="input_hash"):
@@ -97,7 +97,7 @@ async def test_sign_vote__vote_log_was_lost__earlier_votes_still_bind(broker: Me
 async def test_take_over__own_log_has_the_votes__nothing_of_them_is_verified_or_copied(
     broker: MemoryBroker, tmp_path: Path
 ) -> None:
-    """Else an operator votes the later after a restart, the more it ever voted."""
+    """Otherwise the delay before the first vote after a restart would grow with the operator's voting history."""
     async with open_holder(broker, tmp_path / "votes.db") as signer:
         await signer.sign_vote(VOTE, INPUT_HASH)
     for log, news in (("votes.db", 0), ("new.db", 1)):

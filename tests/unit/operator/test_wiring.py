@@ -1,4 +1,4 @@
-"""A key that replicas share: only the replica that holds its lease sends transactions."""
+"""Tests that when replicas share a key, only the lease holder sends transactions."""
 
 import pytest
 

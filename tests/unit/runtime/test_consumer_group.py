@@ -1,4 +1,4 @@
-"""A running service waits for the brokers when it joins a group."""
+"""Tests that a service waits for the brokers to become reachable when it joins a consumer group."""
 
 import asyncio
 from contextlib import AsyncExitStack

@@ -1,4 +1,4 @@
-"""The map loop on the memory bus, with a clock that only the test moves."""
+"""Tests for the consumer loop, on the in-memory bus with a fake clock."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
@@ -80,7 +80,7 @@ class Notes:
 
 @dataclass
 class World:
-    """A broker with one input partition, and everything around a loop."""
+    """Test harness for a consumer loop: a broker with one input partition, a fake clock and an observer."""
 
     broker: MemoryBroker
     clock: FakeClock
@@ -100,7 +100,7 @@ class World:
         return [int(record.value) for record in self.get_records(topic)]
 
     async def poll_some_more(self) -> None:
-        """Wait for a few polls: if the loop does something wrong, it has done it by then."""
+        """Wait for a few more polls, to give any wrong behaviour time to show."""
         polls = self.notes.polls
         await until(lambda: self.notes.polls > polls + 3)
 
@@ -132,7 +132,7 @@ class World:
         *,
         kind: type[MemoryConsumer] = MemoryConsumer,
     ) -> AsyncIterator[MemoryConsumer]:
-        """Run a loop inside the block; drain it at the end. `kind`: of its consumer."""
+        """Run a consumer loop for the duration of the block, then drain it. `kind` is the consumer class to use."""
         stop = asyncio.Event()
         topics = frozenset(list_topics([IN], GROUP))
         async with kind(self.broker, group=GROUP, topics=topics) as consumer, asyncio.TaskGroup() as tasks:
@@ -175,7 +175,7 @@ async def handle_echo(delivery: Delivery) -> Sequence[Record]:
 
 
 class Gates:
-    """A handler that finishes each record when the test opens its gate."""
+    """A handler that blocks on each record until the test releases it with `open`."""
 
     def __init__(self) -> None:
         self.begun: list[int] = []
@@ -200,7 +200,7 @@ class Gates:
 
 
 def failing(error: Callable[[int], Exception | None]) -> Handler:
-    """Return a handler that echoes, or raises what `error` returns for the record's number."""
+    """Return a handler that raises the exception that `error` gives for a record's number, or else echoes it."""
 
     async def handle(delivery: Delivery) -> Sequence[Record]:
         raised = error(number(delivery))
@@ -230,7 +230,7 @@ async def test_loop__records__are_handled_produced_and_committed(world: World) -
 
     assert world.get_numbers(OUT) == [1, 2, 3]
     assert world.notes.handled == [1, 2, 3]
-    assert world.notes.lags == {}  # it reads no partition now
+    assert world.notes.lags == {}  # no partition is assigned any more
 
 
 @pytest.mark.parametrize("lane", [lane_by_key, no_lane])
@@ -278,7 +278,7 @@ async def test_loop__commit_fails__is_tried_again(world: World) -> None:
         await until(lambda: world.get_committed() == 1)
 
     assert len(world.notes.bus_errors) == 2
-    assert len(set(turns)) == len(turns) == 3  # a broker that does not answer takes ten seconds of a turn
+    assert len(set(turns)) == len(turns) == 3  # one try per iteration, since each can block for ten seconds
     assert world.get_numbers(OUT) == [1]
 
 
@@ -409,7 +409,7 @@ async def test_loop__put_back_records_fill_their_bound__new_records_are_still_ha
 
 
 async def test_loop__put_back_records_fill_their_bound__the_others_wait_on_the_bus(world: World) -> None:
-    """Broken infrastructure can put back thousands: memory must not grow with them."""
+    """An outage can requeue thousands of records, and memory use must not grow with them."""
     gates, refused_once = Gates(), set[int]()
 
     async def handle(delivery: Delivery) -> Sequence[Record]:
@@ -502,7 +502,7 @@ async def test_loop__not_before_is_far_in_the_future__waits_no_longer_than_the_l
         await until(lambda: world.get_numbers(OUT) == [1])
 
 
-# Stopping because of a bug of our own
+# Stopping on a bug in a handler
 
 
 async def test_loop__handler_has_a_bug__raises_and_commits_only_what_is_before(world: World) -> None:
@@ -563,7 +563,7 @@ async def test_loop__half_or_few_records_invalid__continues(world: World, count:
     async with world.running(failing(lambda n: refused() if n in invalid else None)):
         await until(lambda: world.get_committed() == count)
 
-    assert world.get_numbers(DEAD) == list(invalid)  # all of them: only foreign writers have a share
+    assert world.get_numbers(DEAD) == list(invalid)  # all are kept, since only untrusted writers have a limit
 
 
 async def test_loop__strangers_send_invalid_records__continues(world: World) -> None:
@@ -572,12 +572,12 @@ async def test_loop__strangers_send_invalid_records__continues(world: World) -> 
     async with world.running(Route(failing(lambda _: refused()), has_foreign_writers=True)):
         await until(lambda: world.get_committed() == 60)
 
-    # All name the same sender, which is none: its dead letters are bounded, and the rest is only counted.
+    # No record names a sender, so all share one dead-letter limit. Records beyond the limit are only counted.
     assert world.get_numbers(DEAD) == list(range(MAX_PER_SENDER))
     assert world.notes.dropped == list(range(MAX_PER_SENDER, 60))
 
 
-# Flow and order
+# Backpressure and ordering
 
 
 async def test_loop__is_full__takes_no_more_but_keeps_fetching(world: World) -> None:
@@ -596,7 +596,7 @@ async def test_loop__is_full__takes_no_more_but_keeps_fetching(world: World) -> 
 
 
 class Watched(MemoryConsumer):
-    """Notes for how long it was to wait for records, which partitions it was to pause, and what it committed."""
+    """Consumer that records its fetch timeouts, paused partitions and commits."""
 
     def __init__(self, broker: MemoryBroker, *, group: str, topics: frozenset[str]) -> None:
         super().__init__(broker, group=group, topics=topics)
@@ -618,7 +618,7 @@ class Watched(MemoryConsumer):
 
 
 async def test_loop__is_full_for_a_moment__does_not_pause(world: World) -> None:
-    """To pause a partition is to fetch again what the client has fetched ahead."""
+    """Pausing a partition discards the client's prefetched records, which must then be fetched again."""
     world.send(*range(5))
 
     async with world.running(handle_echo, replace(SETTINGS, max_in_flight=1, fetch_timeout_s=5), kind=Watched) as one:
@@ -721,7 +721,7 @@ async def test_loop__stop__finishes_what_is_begun_and_begins_nothing(world: Worl
 
 @pytest.mark.parametrize("fails", [False, True])
 def test_loop__ends_during_long_work__lets_it_finish_unless_a_handler_failed(world: World, fails: bool) -> None:
-    """After a failure the service starts anew: the others wait for that, and the work is done again."""
+    """After a failure the service restarts and redoes the work, so waiting for it would only delay the restart."""
 
     async def handle(delivery: Delivery) -> Sequence[Record]:
         if number(delivery) == 2:
@@ -803,7 +803,7 @@ async def test_loop__another_member_finished_what_was_put_back__the_lane_goes_on
 async def test_loop__partitions_come_back_with_put_back_records__these_are_first(world: World, turn: int) -> None:
     class Asking(MemoryConsumer):
         async def fetch_lag(self, partition: Partition) -> int | None:
-            await let_others_run()  # as on Kafka
+            await let_others_run()  # yields to the event loop, as on Kafka
             return await super().fetch_lag(partition)
 
     put_back = [
@@ -832,7 +832,7 @@ async def test_loop__partitions_come_back_with_put_back_records__these_are_first
 async def test_loop__work_outlasts_the_grace__is_cancelled_and_the_rest_committed_before_the_partition_leaves(
     world: World,
 ) -> None:
-    """The next owner does it again: both at once would waste an evaluation, or send twice."""
+    """The next owner redoes the work. Running both at once would waste an evaluation or send a record twice."""
     gates = Gates()
     world.send(0, 1)
     async with world.running(gates.handle):
@@ -863,7 +863,7 @@ async def test_loop__work_ends_within_the_grace__is_committed_before_the_partiti
 
 
 class RacingConsumer(MemoryConsumer):
-    """Loses its partitions between the moment at which a fetch takes records and the loop's next step, as on Kafka."""
+    """Consumer that loses its partitions right after a fetch, before the loop sees the records, as Kafka can."""
 
     def __init__(self, broker: MemoryBroker, race: Callable[[], Awaitable[None]]) -> None:
         super().__init__(broker, group=GROUP, topics=list_topics([IN], GROUP))
@@ -943,7 +943,7 @@ async def test_loop__earlier_record_of_the_lane_was_put_back__later_ones_follow_
 
 
 async def test_loop__restart_while_a_record_of_the_lane_waits__later_ones_stay_behind_it(world: World) -> None:
-    """Also when the later one is fetched first."""
+    """The order also holds when the later record is fetched first."""
     world.send(7)
     world.send(1, key=b"lane")
     async with world.running(failing(lambda _: busy())):
@@ -998,11 +998,11 @@ def pass_time(world: World) -> bool:
 
 
 class CrashError(Exception):
-    """Stands for the end of the process."""
+    """Simulates a crash of the process."""
 
 
 class Fuse:
-    """Crash before or after effect number n, and at every later effect."""
+    """Fault injector that crashes before or after the nth side effect, and on every later one."""
 
     def __init__(self, effects: int, *, is_after: bool) -> None:
         self.left = effects
@@ -1037,7 +1037,7 @@ class FusedConsumer(MemoryConsumer):
 @pytest.mark.parametrize("is_after", [False, True])
 @pytest.mark.parametrize("effects", range(12))
 async def test_loop__crash_at_any_effect__restart_loses_nothing(world: World, effects: int, is_after: bool) -> None:
-    """Twelve records, some retried, some refused: the set of outputs is the same wherever the crash happens."""
+    """With twelve records, some retried and some rejected, the outputs are the same for every crash point."""
     fuse = Fuse(effects, is_after=is_after)
     tried: set[int] = set()
 
@@ -1080,7 +1080,7 @@ def test_settings__records_larger_than_what_is_kept__are_refused() -> None:
 
 
 async def test_loop__client_begins_the_partition_again__handles_and_commits_it_again(world: World) -> None:
-    """Kafka's client does so when a broker has lost the end of its log."""
+    """The Kafka client rewinds like this when a broker has lost the end of its log."""
     gates = Gates()
     gates.open(0, 1)
     world.send(0, 1)

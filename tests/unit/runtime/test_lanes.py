@@ -1,4 +1,4 @@
-"""Which records of a lane wait for which, and how many dead letters of others are kept."""
+"""Tests for keeping records of one lane (ordering key) in order across retries, and for dead-letter limits."""
 
 from time import process_time
 
@@ -51,7 +51,7 @@ def test_find_earlier__several_wait__is_the_time_of_the_last() -> None:
 
 
 def test_find_earlier__ten_times_as_many_wait__each_costs_the_same() -> None:
-    """Else this takes minutes: a webhook may be away while a project has many facts."""
+    """A quadratic cost would take minutes here. A webhook can be down while a project emits many events."""
     lanes, began = build(), process_time()
     for offset in range(30_000):
         lanes.find_earlier(LANE, at(offset))
@@ -104,7 +104,7 @@ def test_forget_announced__opened_ones__still_count() -> None:
 
 
 def test_lanes__nothing_waits_any_more__nothing_is_kept() -> None:
-    """Strangers choose the keys, and so the lanes."""
+    """Untrusted senders choose the keys, and therefore the lanes, so empty lanes must not leak memory."""
     lanes = build()
     lanes.open(LANE, at(1), 11_000)
     lanes.close(LANE, at(1))

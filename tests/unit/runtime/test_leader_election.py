@@ -1,4 +1,4 @@
-"""Of several replicas one works, and the others take over."""
+"""Tests for leader election: one replica is active, and a standby takes over when it stops."""
 
 import asyncio
 from collections.abc import AsyncIterator, Sequence
@@ -22,7 +22,7 @@ ONE_WORKS = [("active", True), ("standby", False)]
 
 
 class Replica:
-    """One replica on the broker of all, and how often its work began and ended."""
+    """A replica on the shared broker that counts how often its work started and ended."""
 
     def __init__(self, broker: MemoryBroker) -> None:
         self.runtime = Runtime("aggregator")
@@ -86,7 +86,7 @@ async def test_run__term_ends__the_work_begins_again_in_the_next_one(replicas: l
     replica = replicas[0]
     replica.start()
     await until(lambda: replica.begun == 1)
-    await replica.candidate.lease._resign()  # as after any record that the broker refused
+    await replica.candidate.lease._resign()  # as happens when the broker rejects a record
     await until(lambda: (replica.begun, replica.ended) == (2, 1))
 
 

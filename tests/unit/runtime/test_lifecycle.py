@@ -1,4 +1,4 @@
-"""Jobs of a service: which job stops the others, which error is raised, how long the jobs may drain."""
+"""Tests for a service's life cycle: stopping and draining jobs, error propagation, health and exit codes."""
 
 import asyncio
 import io
@@ -66,7 +66,7 @@ async def test_run_jobs__one_ends_early__stops_the_service() -> None:
 
 @pytest.mark.parametrize("others", [1, 7])
 async def test_run_jobs__others_fail_while_draining__first_error_is_raised(others: int) -> None:
-    """The order of the jobs does not matter: the first error is the cause, the others may be its effects."""
+    """The earliest error is raised regardless of job order, because later errors may be its consequences."""
     runtime = Runtime("test")
 
     def fail_when_stopped(number: int) -> Job:
@@ -110,7 +110,7 @@ def test_run_jobs__drain_takes_long__finishes_or_is_cancelled_at_the_deadline(
 
     async def drain() -> None:
         try:
-            await asyncio.sleep(needed_s)  # the loop's clock skips this
+            await asyncio.sleep(needed_s)  # simulated time
             ended.append("finished")
         except asyncio.CancelledError:
             ended.append("cancelled")
@@ -198,7 +198,7 @@ def test_note_turn__loop_stands_then_ends__is_live_again_and_its_metric_is_gone(
 
 @dataclass(frozen=True)
 class NoSettings:
-    """A service that needs none."""
+    """Settings class for a service that has no settings."""
 
 
 @pytest.mark.parametrize(
@@ -207,7 +207,7 @@ class NoSettings:
         (Invalid(Reason.BAD_SETTING, "wrong password"), EXIT_BAD_SETTING),
         (Invalid(Reason.UNPARSABLE, "read file"), EXIT_FAILED),
         (ZeroDivisionError(), EXIT_FAILED),
-        # A dependency fails after the start: what the jobs held in memory may be wrong by now.
+        # A dependency fails after startup, so the jobs' in-memory state may be stale.
         (Retry(Reason.BUS_UNREACHABLE, "fetch"), EXIT_FAILED),
     ],
 )

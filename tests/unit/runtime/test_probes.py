@@ -1,4 +1,4 @@
-"""A dependency that goes away makes the service unready, with one warning, and its return makes it ready again."""
+"""Tests that a service turns unready and warns once when a dependency is down, and recovers with it."""
 
 import asyncio
 import io

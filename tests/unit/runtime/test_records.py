@@ -1,4 +1,4 @@
-"""Records: all services seal and open them in the same way; each fault of a record has its reason."""
+"""Tests for signing and verifying bus records, and for the reason code of each kind of invalid record."""
 
 from dataclasses import replace
 
@@ -42,7 +42,7 @@ def seal(message: Message = MESSAGE, *, topic: Topic = Topic.ATTESTATIONS, time_
 
 
 def sealed_bytes(record_type: str, value: bytes, *, key: bytes = TASK) -> Record:
-    """Return any bytes in a valid envelope."""
+    """Return a record with an arbitrary payload in a validly signed envelope."""
     headers = build_headers(SIGNER.operator_id, sign_record(KEYS.ecdsa, DOMAIN, Topic.ATTESTATIONS, value))
     return Record(Topic.ATTESTATIONS, key, value, {**headers, Header.TYPE: record_type.encode()})
 
@@ -90,7 +90,7 @@ def test_build__another_message__has_another_id() -> None:
     assert seal().headers[Header.ID] != seal(replace(MESSAGE, attempt=Attempt(2))).headers[Header.ID]
 
 
-# ---- envelope: `tests/unit/signing/test_envelope.py` has what makes one wrong
+# ---- envelope (see `tests/unit/signing/test_envelope.py` for all invalid cases)
 
 
 @pytest.mark.parametrize(
@@ -108,7 +108,7 @@ def test_open__record_of_another_topic_or_network__is_refused(topic: Topic, doma
 
 @pytest.mark.parametrize("record_type", ["Nonsense", "Abstained"])
 def test_open__envelope_and_value_both_wrong__nothing_is_decoded(record_type: str) -> None:
-    """The reason is the envelope's, so it was checked first: a stranger's bytes never reach the decoder."""
+    """The envelope's error shows that it is checked first, so unauthenticated bytes never reach the decoder."""
     record = sealed_bytes(record_type, b"\xff\xff\xff")
     assert refuse(without(record, Header.SIGNATURE)) is Reason.BAD_ENVELOPE
 
@@ -147,7 +147,7 @@ def test_open__operator_claims_a_chain_event__is_refused(event: ChainEvent | Ret
 
 @pytest.mark.parametrize("key", [b"", b"\x12" * 32])
 def test_open__key_is_another_task__is_refused(key: bytes) -> None:
-    """The key selects the partition and the aggregator's table row: the key of another task would hide the record."""
+    """The key selects the partition and the aggregator's table row, so another task's key would hide the record."""
     assert refuse(replace(seal(), key=key)) is Reason.UNPARSABLE
 
 

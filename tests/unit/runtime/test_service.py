@@ -1,4 +1,4 @@
-"""The map loop as services run it: with their metrics, and in the group only while it runs."""
+"""Tests that a service's consumer loop reports metrics and stays in its consumer group only while it runs."""
 
 import asyncio
 from collections.abc import Sequence

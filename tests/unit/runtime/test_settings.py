@@ -1,4 +1,4 @@
-"""Settings from an environment: every kind, every problem at once, no secret shown."""
+"""Tests for loading settings from the environment: all types, all errors at once, and no leaked secrets."""
 
 import dataclasses
 from contextlib import suppress
@@ -44,7 +44,7 @@ SERVICES = (
 
 @dataclass(frozen=True)
 class Everything:
-    """One field for every kind of setting."""
+    """Settings class with one field of every supported type."""
 
     a_text: str
     a_number: int
@@ -90,7 +90,7 @@ COMPLETE = {
 
 
 def refuse(settings_class: type, environ: dict[str, str]) -> str:
-    """Return the message of the error that refuses the environment."""
+    """Load settings from an invalid environment and return the error message."""
     with pytest.raises(Invalid) as caught:
         load_settings(settings_class, environ)
     assert caught.value.reason is Reason.BAD_SETTING
@@ -162,7 +162,7 @@ def test_load__empty_variable__counts_as_missing() -> None:
 
 @pytest.mark.parametrize("end", ["\r", "\r\n", " ", "\t"])
 def test_load__value_ends_invisibly__means_what_people_see(end: str) -> None:
-    """A file with Windows line ends must not name a second, empty vote log."""
+    """A trailing carriage return in a path must not select a new, empty slashing-protection database."""
     assert load_settings(
         Everything,
         {name: text + end for name, text in COMPLETE.items() if name != "A_SECRET"} | {"A_SECRET": PASSWORD + "\r"},
@@ -217,7 +217,7 @@ def test_load__number_is_not_finite__is_refused(text: str) -> None:
     ("name", "end"), [("API_KEY_FILE", ""), ("API_KEY_FILE", "\r"), ("ZARATHUSTRA_API_KEY_FILE", "")]
 )
 def test_load__secret_file__is_read_instead_of_the_variable(tmp_path: Path, name: str, end: str) -> None:
-    """Its name may end as Windows ends lines."""
+    """The file name may end in a Windows line ending."""
     file = tmp_path / "key"
     file.write_text(f"{PASSWORD}\n", encoding="utf-8")
     given = {name: f"{file}{end}", "API_KEY": "other", "SPARE_KEY_FILE": str(file)}
@@ -301,7 +301,7 @@ def test_load__given_twice_with_and_without_prefix__is_refused_unless_equal() ->
 
 
 def test_services__settings_of_one__are_never_taken_for_a_misspelling_in_another() -> None:
-    """Services may share one environment, and that of a shell which uses the command line."""
+    """Several services may share one environment, which may also hold the CLI's variables."""
     for settings_class in SERVICES:
         known = list_variables(settings_class)
         others = CLIENT.union(*map(list_variables, SERVICES)) - known
@@ -322,19 +322,19 @@ def test_bus_access__password_or_none__is_what_the_settings_say() -> None:
 
 @pytest.mark.parametrize("settings_class", SERVICES, ids=lambda settings_class: settings_class.__module__)
 def test_services__empty_environment__every_required_name_is_reported(settings_class: type) -> None:
-    """Also checks that every kind of field has a parser: an unknown kind raises KeyError here."""
+    """Also checks that every field type has a parser, because an unknown type raises KeyError here."""
     fields = dataclasses.fields(settings_class)
     required = {field.name.upper() for field in fields if field.default is dataclasses.MISSING}
     if required:
         message = refuse(settings_class, {})
         missing = {part.removesuffix(" is missing") for part in message.split("; ") if part.endswith(" is missing")}
         assert missing == required
-    with suppress(Invalid):  # some settings exclude others
+    with suppress(Invalid):  # some settings are mutually exclusive
         load_settings(settings_class, {field.name.upper(): find_text(str(field.type)) for field in fields})
 
 
 def find_text(kind: str) -> str:
-    """Return a text that the kind's parser takes."""
+    """Return a valid value for a setting of the given type."""
     texts = {"Address": "11" * 20, "bool": "true", "Protocol": "SSL", "Mechanism": "PLAIN"}
     return next((text for name, text in texts.items() if name in kind), "1")
 

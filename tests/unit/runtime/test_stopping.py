@@ -1,4 +1,4 @@
-"""Waiting and working that end with the service, and work that is done for several things at a time."""
+"""Tests for the helpers that stop waits and work on shutdown, and that run work with bounded concurrency."""
 
 import asyncio
 
@@ -30,7 +30,7 @@ def test_finishes_before__service_stops__work_has_ended_as_cancelled() -> None:
             try:
                 await asyncio.sleep(seconds)
             finally:
-                await asyncio.sleep(1)  # it tidies up
+                await asyncio.sleep(1)  # simulates cleanup
                 ended.append(name)
 
         async with watch(stop) as stopping:

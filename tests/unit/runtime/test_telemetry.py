@@ -1,4 +1,4 @@
-"""What the map loop's metrics and log say."""
+"""Tests for the consumer loop's metrics and log messages."""
 
 import io
 import json

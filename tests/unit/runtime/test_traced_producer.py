@@ -1,4 +1,4 @@
-"""Whose spans come below whose, and what a stranger's header can do about it."""
+"""Tests for propagating trace context through bus records, including untrusted trace headers."""
 
 from typing import Self
 
@@ -21,7 +21,7 @@ TRACE = TASK[:16].hex()
 
 
 class Scene:
-    """A performer that sends one record, and a validator that handles what it gets."""
+    """A traced performer that sends one record, and a traced validator that handles it."""
 
     def __init__(self) -> None:
         self.spans = InMemorySpanExporter()
@@ -30,7 +30,7 @@ class Scene:
         self.loop = LoopTelemetry(Metrics("validator"), lambda: None, validator)
 
     async def send(self, record: Record) -> Record:
-        """Send it within a span of the performer; return what the bus gets."""
+        """Send a record inside a performer span, and return the record as the bus receives it."""
         producer = RecordingProducer()
         with self.performer.open_span("propose", TASK):
             await trace_records(producer, self.performer).send([record])
@@ -47,7 +47,7 @@ class Scene:
 
 
 def describe(span: ReadableSpan) -> tuple[str, str]:
-    """Return a span's trace, and its parent's id; empty if it has none."""
+    """Return a span's trace ID and its parent's span ID, which is empty for a root span."""
     parent = f"{span.parent.span_id:016x}" if span.parent else ""
     return f"{span.get_span_context().trace_id:032x}", parent
 

@@ -1,4 +1,4 @@
-"""The version that services tell."""
+"""Tests that services report the project's version."""
 
 import tomllib
 

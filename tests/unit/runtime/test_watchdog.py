@@ -1,4 +1,4 @@
-"""When the watchdog's timer is restarted. `tests/conformance/runtime` lets it end real processes."""
+"""Tests for when the watchdog timer is reset. `tests/conformance/runtime` covers killing real processes."""
 
 import asyncio
 

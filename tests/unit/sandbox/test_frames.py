@@ -1,4 +1,4 @@
-"""Answers over a pipe, of every length at which they are cut into pieces."""
+"""Tests for length-prefixed messages over a pipe, at the lengths where they are split into chunks."""
 
 import os
 import threading
@@ -18,7 +18,7 @@ def test_answer__any_length__comes_back(length: int) -> None:
     assert read_answer(reader) == body
     writing.join()
     os.write(writer, b"ab")
-    assert read_exactly(reader, 1) + read_exactly(reader, 1) == b"ab"  # nothing more was taken
+    assert read_exactly(reader, 1) + read_exactly(reader, 1) == b"ab"  # no extra bytes were consumed
     os.close(writer)
     with pytest.raises(SystemExit) as ended:
         read_exactly(reader, 1)

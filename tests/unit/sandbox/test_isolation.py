@@ -1,4 +1,4 @@
-"""What Landlock is asked to restrict, on this kernel and on all others. `tests/sandbox` tries the jail itself."""
+"""Tests for the Landlock ruleset of every kernel ABI version. `tests/sandbox` tests the real sandbox."""
 
 import struct
 
@@ -12,16 +12,16 @@ from zarathustra.sandbox.isolation import build_ruleset
     ("abi", "rights"),
     [
         (1, [0x1FFF]),
-        (2, [0x3FFF]),  # to move files between folders
-        (3, [0x7FFF]),  # to truncate
-        (4, [0x7FFF, 0b11]),  # TCP
-        (5, [0xFFFF, 0b11]),  # to control devices
-        (6, [0xFFFF, 0b11, 0b11]),  # abstract sockets and signals
+        (2, [0x3FFF]),  # adds moving files between folders
+        (3, [0x7FFF]),  # adds truncation
+        (4, [0x7FFF, 0b11]),  # adds TCP
+        (5, [0xFFFF, 0b11]),  # adds ioctl on devices
+        (6, [0xFFFF, 0b11, 0b11]),  # adds abstract sockets and signals
         (9, [0xFFFF, 0b11, 0b11]),
     ],
 )
 def test_build_ruleset__abi__has_every_right_that_it_knows_and_no_other(abi: int, rights: list[int]) -> None:
-    """A right too many, and the kernel refuses the whole ruleset."""
+    """The kernel rejects the whole ruleset if it contains a single unknown right."""
     assert build_ruleset(abi) == struct.pack(f"={len(rights)}Q", *rights)
 
 

@@ -1,4 +1,4 @@
-"""The parent's end of a socket to a jailed process. The other end is here too."""
+"""Tests for the parent's end of the socket to a sandboxed process. The test itself holds the other end."""
 
 import asyncio
 import socket

@@ -1,4 +1,4 @@
-"""The seccomp program in an interpreter, so that the architectures of other machines are tested too."""
+"""Tests that run the seccomp filter in a BPF interpreter, so that all CPU architectures are covered."""
 
 import errno
 import struct
@@ -25,7 +25,7 @@ MACHINES = sorted(AUDIT_ARCH)
 def run_filter(
     machine: str, number: int, *, arch: int | None = None, descriptor: int = 0, prot: int = 0, **options: Any
 ) -> int:
-    """Return the kernel's verdict on a call: a small interpreter of the five instructions that the filter uses."""
+    """Return the filter's verdict on a system call, by interpreting the five BPF instructions that it uses."""
     arch = AUDIT_ARCH[machine] if arch is None else arch
     data = struct.pack("<IIQ6Q", number, arch, 0, descriptor, 0, prot, 0, 0, 0)
     program = list(struct.iter_unpack("=HBBI", build_filter(machine, **options)))
@@ -70,7 +70,7 @@ def test_filter__memory_mapping__is_never_executable(machine: str, name: str, pr
 
 @pytest.mark.parametrize("machine", MACHINES)
 def test_filter__other_calls__may_have_any_third_argument(machine: str) -> None:
-    """It is the length of what `write` sends."""
+    """For `write`, for example, the third argument is a length and not a set of protection flags."""
     others = SYSTEM_CALLS[machine].keys() - EXECUTABLE_MAPPERS
     assert {run_filter(machine, SYSTEM_CALLS[machine][name], prot=4) for name in others} == {ALLOW}
 
@@ -91,7 +91,7 @@ def test_filter__another_architecture__kills(machine: str) -> None:
 
 def test_filter__x32_number__kills() -> None:
     assert run_filter("x86_64", X32_BIT + 1) == KILL
-    assert run_filter("aarch64", X32_BIT + 1) == REFUSED  # it has no such ABI
+    assert run_filter("aarch64", X32_BIT + 1) == REFUSED  # aarch64 has no x32 ABI
 
 
 @pytest.mark.parametrize("machine", MACHINES)

@@ -1,4 +1,7 @@
-"""Which libraries follow their pins. Each case needs a process of its own: they read the environment once."""
+"""Tests that numeric libraries obey the variables that pin their CPU kernels.
+
+Each case runs in its own process, because the libraries read the environment only once.
+"""
 
 import platform
 import subprocess
@@ -24,7 +27,7 @@ def find_loose(environment: dict[str, str]) -> set[str]:
 
 
 def test_configure_torch__process__computes_in_one_way() -> None:
-    """In a fork, because the settings are the whole process's."""
+    """Runs in a forked process, because torch's settings are process-wide."""
 
     def configure() -> list[object]:
         torch.set_num_threads(2)
@@ -66,5 +69,5 @@ def test_find_loose_libraries__pinned_process__has_none() -> None:
 
 
 def test_find_loose_libraries__process_without_pins__names_them() -> None:
-    """On a processor without AVX2 numpy and torch have nothing to choose, but MKL must still be told."""
+    """On a CPU without AVX2, NumPy and torch have no kernels to choose from, but MKL still needs its pin."""
     assert "MKL" in find_loose({})

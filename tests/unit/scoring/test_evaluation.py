@@ -1,4 +1,4 @@
-"""Who caused a failure."""
+"""Tests that an evaluation attributes each failure to the right party."""
 
 from dataclasses import replace
 from typing import Any
@@ -19,7 +19,7 @@ REQUEST = square_request()
 
 
 class FakeSandbox:
-    """A sandbox that scores parameters from a table; an error in the table is raised."""
+    """Fake sandbox that looks up each model's result in a table, and raises it if it is an exception."""
 
     def __init__(self, **answers: ModelRun | Exception) -> None:
         self._answers = {getattr(REQUEST, name): answer for name, answer in answers.items()}

@@ -1,4 +1,4 @@
-"""Scores on a hidden test set, compared with scikit-learn's metrics and a textbook jackknife in floats."""
+"""Tests for scores on a hidden test set, against scikit-learn's metrics and a textbook jackknife."""
 
 import json
 from collections.abc import Callable
@@ -53,7 +53,7 @@ ORACLES: dict[str, Callable[[Any, Any], float]] = {
 
 
 def draw(metric: str) -> tuple[Any, Any, Any]:
-    """Return targets, and the outputs of a worse and a better model."""
+    """Sample targets, and the outputs of a worse and a better model."""
     random = np.random.default_rng(5)
     if metric == "auroc":
         truth = targets = (random.random((ROWS, 1)) < 0.2).astype(float)

@@ -1,4 +1,4 @@
-"""The parent accepts only well-formed answers from its worker."""
+"""Tests for the messages between the scorer and its worker. Malformed responses must be rejected."""
 
 import json
 import struct

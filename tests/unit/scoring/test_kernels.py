@@ -1,4 +1,4 @@
-"""A search for models that the guard passes although their score depends on the processor's kernels."""
+"""Search for models that pass the stability guard even though their score depends on the CPU's kernels."""
 
 import json
 import os
@@ -17,11 +17,11 @@ from zarathustra.scoring.legacy_torch.engine import configure_torch
 from zarathustra.scoring.worker_environment import PINS
 
 CANDIDATES = 30
-TOLERANCE = 2  # micro, as the SDK proposes it
+TOLERANCE = 2  # in millionths, the SDK's default
 
 
 def score_candidates() -> list[float | None]:
-    """Return each candidate's mean score on this process's kernels, or None if it is refused."""
+    """Return each candidate model's mean score with this process's kernels, or None if it is rejected."""
     configure_torch()
     random = np.random.default_rng(5)
     return [
@@ -50,7 +50,7 @@ def run_with(environment: dict[str, str]) -> list[float | None]:
 def test_score_job__kernels_of_two_processors__never_part_what_the_guard_passes() -> None:
     pinned, free = run_with(dict(PINS)), run_with({"OMP_NUM_THREADS": "1"})
     pairs = [(one, other) for one, other in zip(pinned, free, strict=True) if one is not None and other is not None]
-    assert 3 <= len(pairs) <= CANDIDATES - 10  # some effects are too small to matter, many are refused
+    assert 3 <= len(pairs) <= CANDIDATES - 10  # some effects are negligible, and many are rejected
     assert max(abs(one - other) for one, other in pairs) <= TOLERANCE
 
 

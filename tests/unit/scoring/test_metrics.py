@@ -1,4 +1,4 @@
-"""Metrics against scikit-learn, and where they are undefined."""
+"""Tests that compare the metrics with scikit-learn's, and for the inputs on which they are undefined."""
 
 from fractions import Fraction
 

@@ -1,4 +1,4 @@
-"""torch modules: each op's closed form equals what torch computes; a score does not depend on batch or threads."""
+"""Tests for the torch engine: op shapes and costs match torch, and scores ignore batch size and threads."""
 
 import json
 import math
@@ -150,7 +150,7 @@ def test_flops__matrix_op__equals_the_count_of_torch(
     with FlopCounterMode(display=False) as counter:
         layer(torch.zeros(1, *shape))
     parsed = parse_architecture(build_case(op, arguments, [shape]))
-    # A convolution reads its weights for each sample again, which the closed form counts as 12 more positions.
+    # A convolution rereads its weights for each sample, which the cost formula counts as 12 extra positions.
     reading = 0 if op == "Linear" else 2 * 12 * prod(parsed.tensors["y.weight"].shape)
     assert parsed.flops == counter.get_total_flops() + reading
 
@@ -166,7 +166,7 @@ def test_self_attention__weights__equals_multi_head_attention_of_torch(causal: b
         oracle.in_proj_bias.copy_(tensors["y.qkv.bias"])
         oracle.out_proj.weight.copy_(tensors["y.projection.weight"])
         oracle.out_proj.bias.copy_(tensors["y.projection.bias"])
-    x = 2 * torch.randn(3, 5, 8)  # weights differ much, and none is nearly 1
+    x = 2 * torch.randn(3, 5, 8)  # attention weights vary widely, but none is near 1
     hidden = torch.ones(5, 5, dtype=torch.bool).triu(1) if causal else None
     expected, _ = oracle(x, x, x, attn_mask=hidden, need_weights=False)
     torch.testing.assert_close(module(x), expected)
@@ -180,7 +180,7 @@ def test_build_module__node_named_like_an_attribute__works() -> None:
 
 
 def test_forward__value_after_its_last_use__is_dropped() -> None:
-    """Limits count live values only."""
+    """Memory limits count only live values, so a value must be freed after its last use."""
     module = build_module(architecture([node("a", "Tanh", "x"), node("b", "Tanh", "a"), node("y", "Tanh", "b")]))
     first: list[weakref.ref[torch.Tensor]] = []
     is_dropped: list[bool] = []
@@ -215,7 +215,7 @@ def test_build_module__trained_on_the_square__learns_it() -> None:
     for _ in range(400):
         optimizer.zero_grad()
         loss = nn.functional.mse_loss(module(x), x * x)
-        loss.backward()  # type: ignore[no-untyped-call]  # torch's
+        loss.backward()  # type: ignore[no-untyped-call]  # untyped in torch
         optimizer.step()
     parsed = parse_pinned(SQUARE)
     tensors = parse_parameters(save_parameters(module), parsed.tensors)
@@ -233,7 +233,7 @@ def test_build_module__with_a_base__trains_and_saves_the_adapter_only() -> None:
     x = torch.linspace(-2, 2, 256).reshape(-1, 1)
     for _ in range(50):
         optimizer.zero_grad()
-        nn.functional.mse_loss(module(x), x * x).backward()  # type: ignore[no-untyped-call]  # torch's
+        nn.functional.mse_loss(module(x), x * x).backward()  # type: ignore[no-untyped-call]  # untyped in torch
         optimizer.step()
     assert load(save_parameters(module)).keys() == {"down.weight", "up.weight"}
     named = name_tensors(module)
@@ -245,7 +245,7 @@ def test_build_module__frozen_norm__learns_nothing_in_training() -> None:
     raw = architecture([norm, node("y", "Linear", "n", in_features=1, out_features=1)])
     base = constant_parameters(architecture([norm], outputs=["n"]), 1.0)
     module = build_module(freeze(raw, base, "n"), base)
-    module(torch.tensor([[5.0], [7.0]]))  # trains from the start
+    module(torch.tensor([[5.0], [7.0]]))  # a new module is in training mode
     module.train()(torch.tensor([[5.0], [7.0]]))
     assert name_tensors(module)["n.running_mean"].tolist() == [1.0]
 
@@ -262,7 +262,7 @@ def test_validate_count__closed_form_differs__is_refused() -> None:
 
 
 def parse_pinned(raw: bytes) -> Architecture:
-    """Parse it as a project of the engine `cpu` has it."""
+    """Parse an architecture with its engine changed to `cpu`."""
     return parse_architecture(raw.replace(b'"exact"', b'"cpu"'))
 
 
@@ -339,7 +339,7 @@ def test_score_model__large_rounds__are_held_one_after_the_other() -> None:
 
 
 def test_guard__model__shares_its_memory_with_the_original_tensors() -> None:
-    """Large models have no room for two copies beside the noisy one."""
+    """A large model has no memory for two copies in addition to the perturbed one."""
     parsed = parse_pinned(SQUARE)
     official = build_official(parsed, parse_parameters(square_parameters(), parsed.tensors))
     Guard(official, SEED)
@@ -347,7 +347,7 @@ def test_guard__model__shares_its_memory_with_the_original_tensors() -> None:
 
 
 def test_guard__any_weight__is_changed_up_or_down() -> None:
-    """There are more of them than get their noise at one time."""
+    """The layer has more weights than the guard perturbs in one chunk."""
     parsed = parse_pinned(
         architecture(
             [node("y", "Linear", "x", in_features=1100, out_features=1000)], inputs=[{"id": "x", "shape": [1100]}]
@@ -369,7 +369,7 @@ def test_score_model__saturated_outputs__are_ties_and_no_noise(scale: float) -> 
 
 
 def test_score_model__ties_in_several_batches__stay_ties() -> None:
-    """Integers saturate every sigmoid, and the mean over them has five values."""
+    """Integer inputs saturate all four sigmoids, so their mean takes only five values."""
     voters = [
         node("l", "Linear", "x", in_features=1, out_features=4),
         node("s", "Sigmoid", "l"),
@@ -398,7 +398,7 @@ def test_score_model__saturated_voters_disagree__is_a_tie_and_no_noise() -> None
 
 
 def test_score_model__output_that_subtracts_saturated_values__stays_a_tie() -> None:
-    """GELU gives 0 for each sample here. Noise on it would toss a coin between two classes."""
+    """GELU outputs 0 for every sample here. Adding noise to that would make the predicted class random."""
     nodes = [node("l", "Linear", "x", in_features=1, out_features=1), node("g", "GELU", "l")]
     parameters = encode_tensors({"l.weight": np.zeros((1, 1)), "l.bias": np.array([-100])})
     confident = evaluator(target="0", metric="accuracy")
@@ -448,7 +448,7 @@ def test_score_model__model_without_parameters__has_a_score() -> None:
 
 
 def test_score_model__terrible_model__has_the_worst_score() -> None:
-    """Whether a loss is just below a limit may depend on the machine, so none is refused for its size."""
+    """Huge losses are capped and not rejected, because crossing a limit could depend on the machine."""
     assert score(SQUARE, constant_parameters(SQUARE, 1000.0), evaluator(metric="mse")) == [-(10**9)] * 2
 
 

@@ -1,4 +1,4 @@
-"""A language model's loss: the mean cross entropy of the positions that count."""
+"""Tests for the next-token loss, which is the mean cross-entropy over the scored positions."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Scores of open-architecture projects: raw targets, and outputs that are not finite."""
+"""Tests for scoring open-architecture projects with unscaled targets and non-finite outputs."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""The digest behind evaluation proofs: every metric has one, and it is the same however the work is split."""
+"""Tests that the loss digest in evaluation proofs exists for every metric and ignores how work is split."""
 
 import platform
 from dataclasses import replace

@@ -1,4 +1,4 @@
-"""The scheduling policy, on simulated workers and time."""
+"""Tests for the policy that schedules evaluations on workers, in a discrete-event simulation."""
 
 import heapq
 import random
@@ -15,7 +15,7 @@ ROUNDS = 32
 
 @dataclass
 class Task:
-    """An evaluation of two models, and what the simulation saw of it."""
+    """A simulated evaluation of two models, with the statistics that the simulation collects."""
 
     arrives: float
     round_seconds: float
@@ -31,7 +31,7 @@ class Task:
 
 
 def simulate(tasks: Sequence[Task], *, workers: int, loss_rate: float = 0.0, seed: int = 0) -> None:
-    """Run the tasks as the pool does. A slice is lost, as with a replica, with probability `loss_rate`."""
+    """Schedule the tasks as the pool does. Each slice is lost with probability `loss_rate`, as on a failed replica."""
     by_evaluation = {Evaluation([Model(ROUNDS), Model(ROUNDS)], one.arrives, one.priority): one for one in tasks}
     events: list[tuple[float, int, tuple[Evaluation, Model, range] | None]]
     events = [(task.arrives, -1 - number, None) for number, task in enumerate(tasks)]

@@ -1,4 +1,4 @@
-"""What a worker answers, here outside its jail; and models with a base, of which contributors submit the rest."""
+"""Tests for the worker's responses, run outside the sandbox, and for scoring adapters on a base model."""
 
 import json
 from collections.abc import Mapping

@@ -1,4 +1,4 @@
-"""Data sets from arrays: values count, and not how they lie in memory."""
+"""Tests that encoding arrays as a data set preserves their values, whatever their memory layout or dtype."""
 
 import numpy as np
 import pytest

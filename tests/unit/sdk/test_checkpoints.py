@@ -1,4 +1,4 @@
-"""A checkpoint of the module that a project was converted from becomes that model, or is refused with the cause."""
+"""Tests for loading a checkpoint of a project's original torch module as a submission, and for its errors."""
 
 import argparse
 import copy
@@ -37,7 +37,7 @@ class Net(nn.Module):
 
 
 class Conv1D(nn.Module):
-    """GPT-2's linear layer: its weight is inputs × outputs. Zeros do not show that."""
+    """GPT-2's linear layer, whose weight is transposed (inputs × outputs). All-zero weights hide that."""
 
     def __init__(self, outputs: int = WIDTH) -> None:
         super().__init__()
@@ -72,7 +72,7 @@ def build_separate(**names: str) -> nn.Module:
 
 
 def build_wide_norm() -> nn.Module:
-    """Pretrained ResNets have such variances, beyond what a parameters file may hold."""
+    """Build a BatchNorm with variances beyond the weights file's value limit, as pretrained ResNets have."""
     norm = nn.BatchNorm1d(5)
     norm.get_buffer("running_var").copy_(torch.tensor([1, 0, 999.9, 5e3, 1e5]))
     return nn.Sequential(norm)
@@ -93,7 +93,7 @@ def build_lora(adapter: str = "default") -> nn.Module:
 
 
 def train(module: nn.Module) -> nn.Module:
-    """Return a copy with other weights and statistics."""
+    """Simulate training: return a copy of the module with perturbed weights and running statistics."""
     trained, generator = copy.deepcopy(module).eval(), torch.Generator().manual_seed(1)
     statistics = [one for name, one in trained.named_buffers() if "running" in name]
     for tensor in [one for one in trained.parameters() if one.requires_grad] + statistics:
@@ -225,7 +225,7 @@ def test_fit__tied_weights__are_read_under_either_name_and_must_agree() -> None:
 
 
 class Touch:
-    """Creates a file when it is unpickled."""
+    """An object that creates a file when unpickled, to detect code execution."""
 
     def __init__(self, path: Path) -> None:
         self.path = path

@@ -1,4 +1,4 @@
-"""`project init --holdout`, mostly with a fixed architecture: the split, the baseline, and what the owner is told."""
+"""Tests for `project init --holdout`, mostly with a fixed architecture: the split, baseline and messages."""
 
 import json
 import tomllib
@@ -46,7 +46,7 @@ def write(folder: Path, draft: Draft) -> None:
 
 
 async def test_competition__noise_and_memorizing__do_not_reverse_the_ranking(draft: Draft) -> None:
-    """With public test rows, the evaluator preferred the model that was fitted to its noise."""
+    """A public test set would reward overfitting to its noise or memorizing it. A hidden test set must not."""
     data, architecture = load(draft.artefacts.data), draft.artefacts.architecture
     x, y = data["x"], data["target"]
     noisy = x + np.random.default_rng(0).normal(size=x.shape).astype(np.float32)
@@ -59,7 +59,7 @@ async def test_competition__noise_and_memorizing__do_not_reverse_the_ranking(dra
     assert honest.gain_lower_bound > draft.prize.min_gain
     assert honest.challenger_score > max(tuned.challenger_score, memorizer.challenger_score)
     assert honest.gain_lower_bound > max(tuned.gain_lower_bound, memorizer.gain_lower_bound)
-    assert honest.champion_score == pytest.approx(draft.estimates[1].score, rel=0.1)  # validation predicted it
+    assert honest.champion_score == pytest.approx(draft.estimates[1].score, rel=0.1)  # close to the validation estimate
 
 
 def test_competition__terms__follow_from_the_baseline(draft: Draft) -> None:

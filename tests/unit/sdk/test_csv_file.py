@@ -1,4 +1,4 @@
-"""CSV files against pandas, and the rules for cells: a file is read as it was meant, or refused with the line."""
+"""Tests for the CSV reader against pandas. Ambiguous cells must be rejected with their line number."""
 
 import csv
 from datetime import UTC, datetime, timedelta, timezone

@@ -1,4 +1,4 @@
-"""The public API without a network: its imports, its logging, and the data and models that it takes."""
+"""Offline tests for the public API: its imports, its logging, and the data and models that it accepts."""
 
 import subprocess
 import sys
@@ -36,7 +36,7 @@ get_logger(component="test").info("Shown", task_id=b"\\1")
 
 
 def list_imported(statement: str) -> set[str]:
-    """Return the packages that are loaded after a statement in a new process."""
+    """Run a statement in a new process and return the packages that it loaded."""
     command = [sys.executable, "-c", COUNT_MODULES.format(statement)]
     ended = subprocess.run(command, cwd=ROOT, capture_output=True, text=True, check=True)  # noqa: S603
     return set(ended.stdout.split())

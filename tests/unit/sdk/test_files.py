@@ -1,4 +1,4 @@
-"""Files as people name them: measured first, and called by what they are."""
+"""Tests for reading user-supplied files: the size is checked first, and errors name the actual file type."""
 
 import os
 from pathlib import Path
@@ -27,7 +27,7 @@ def test_read__safetensors__is_the_content(tmp_path: Path) -> None:
 def test_read__three_gibibytes__is_refused_unread(tmp_path: Path) -> None:
     path = tmp_path / "huge.safetensors"
     with path.open("wb") as file:
-        file.truncate(3 << 30)  # sparse: to read it would take gigabytes of memory
+        file.truncate(3 << 30)  # sparse, but reading it would take gigabytes of memory
     error = refused(path)
     assert error.reason is Reason.OVERSIZE
     assert (error.details["bytes"], error.details["limit"]) == (3 << 30, MAX_PARAMETERS_BYTES)
@@ -60,6 +60,6 @@ def test_read__name_that_windows_has_lengthened__is_asked_about(tmp_path: Path) 
 
 
 def test_read__no_plain_file__is_unreadable(tmp_path: Path) -> None:
-    os.mkfifo(tmp_path / "pipe")  # to read it would wait until somebody writes
+    os.mkfifo(tmp_path / "pipe")  # reading it would block until a writer appears
     for path in (tmp_path, tmp_path / "none", tmp_path / "pipe"):
         assert refused(path).reason is Reason.UNREADABLE

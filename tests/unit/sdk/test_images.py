@@ -1,4 +1,4 @@
-"""Folders of images against what a viewer shows: every mode and orientation gives the same picture."""
+"""Tests that image folders load as a viewer shows them, in every colour mode and orientation."""
 
 from pathlib import Path
 
@@ -11,7 +11,7 @@ from zarathustra.sdk.tables.images import ORIENTATION, load_images
 from zarathustra.sdk.tables.sources import load_table
 
 BLOCKS = np.random.default_rng(0).integers(0, 256, (2, 3, 3), np.uint8)
-COLOUR = Image.fromarray(BLOCKS.repeat(8, 0).repeat(8, 1))  # 24 × 16, in blocks that JPEG keeps
+COLOUR = Image.fromarray(BLOCKS.repeat(8, 0).repeat(8, 1))  # 24 × 16, in flat blocks that survive JPEG
 GREY = COLOUR.convert("L")
 LEVELS = np.asarray(GREY)
 LOSSLESS = {"quality": 100, "subsampling": 0}

@@ -1,4 +1,4 @@
-"""Models as people save them: each way gives the parameters that operators take."""
+"""Tests that each common way of saving a model converts to the weights file that operators accept."""
 
 import copy
 import json
@@ -72,7 +72,7 @@ def save_in_parts(path: Path) -> None:
     ids=["torch", "old torch", "checkpoint", "lightning", "numpy", "packed numpy", "compiled", "save_model", "parts"],
 )
 def test_read__each_way_to_save__is_the_same_model(tmp_path: Path, save: Save) -> None:
-    path = tmp_path / "model.npz"  # numpy would add its own ending to another
+    path = tmp_path / "model.npz"  # NumPy would append .npz to any other name
     save(path)
     require_same(read_parameters(path))
 

@@ -1,4 +1,4 @@
-"""The network file: with an own IPFS node, without one, and what is local."""
+"""Tests for the network file, with and without the user's own IPFS node, and for detecting local networks."""
 
 import json
 from dataclasses import replace

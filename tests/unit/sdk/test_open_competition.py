@@ -1,4 +1,4 @@
-"""Open-architecture projects from `project init` on: raw tables, baselines, the training script and further rounds."""
+"""Tests for open-architecture competitions: raw tables, baselines, the training script and follow-up rounds."""
 
 import json
 import runpy
@@ -35,7 +35,7 @@ NOISE = 100_000
 
 
 def draw_houses(rows: int, *, seed: int = 0) -> pd.DataFrame:
-    """Prices in the millions, which are not linear in the size. There are more streets than scikit-learn takes."""
+    """Generate houses with prices in the millions, non-linear in size, and more streets than scikit-learn allows."""
     random = np.random.default_rng(seed)
     size, area = random.uniform(30, 200, rows).round(1), random.choice(["north", "south", None], rows)
     return pd.DataFrame(

@@ -1,4 +1,4 @@
-"""A payment is made once, whatever becomes of the transactions of its first command."""
+"""Tests that the payment journal makes a payment idempotent, whatever happens to its first transaction."""
 
 import asyncio
 from collections.abc import Sequence
@@ -38,7 +38,7 @@ def make_sender(pool: Rpc, on_intent: RecordIntent = IGNORE) -> PersonSender:
 
 
 async def begin(pool: FakePool, folder: Path) -> None:
-    """Be killed once the transaction is noted and broadcast."""
+    """Start a payment and simulate a crash right after its transaction is journaled and broadcast."""
 
     async def kill(calls: Sequence[Call]) -> None:
         if calls[0].method == "eth_sendRawTransaction":
@@ -66,7 +66,7 @@ async def test_pay__again_after_an_interruption__gets_the_same_transaction(tmp_p
 
 @pytest.mark.parametrize("refusal", [None, "execution reverted", "insufficient funds"])
 async def test_pay__another_process_pays_right_before__is_paid_once(tmp_path: Path, refusal: str | None) -> None:
-    """What is left may not suffice for a second payment."""
+    """The remaining balance may be too low for a second payment, which must not be reported as a failure."""
     pool = FakePool(GETH)
 
     async def pay_first(calls: Sequence[Call]) -> None:

@@ -1,4 +1,4 @@
-"""Profiles: what goes over what, and files that a person has edited."""
+"""Tests for CLI profiles: the precedence of settings, and hand-edited config and password files."""
 
 import tomllib
 from dataclasses import replace
@@ -98,7 +98,7 @@ def test_network__added__is_a_checked_copy(tmp_path: Path) -> None:
 
 def test_find_folder__user_without_home__is_a_reason(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.delenv("XDG_CONFIG_HOME", raising=False)
-    monkeypatch.setenv("HOME", "~")  # as Python answers for a user that the system does not know
+    monkeypatch.setenv("HOME", "~")  # what Python returns for a user unknown to the system
     with pytest.raises(Invalid) as caught:
         find_folder()
     assert "set HOME" in caught.value.message
@@ -111,7 +111,7 @@ def test_password__file_has_none_or_no_end__opens_no_key(file: str, tmp_path: Pa
         load_ecdsa_keystore(tmp_path / "key", read_password_file(Path(file)))
 
 
-@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le"])  # the second is PowerShell's
+@pytest.mark.parametrize("encoding", ["utf-8", "utf-16-le"])  # PowerShell writes UTF-16
 def test_password__written_by_an_editor__has_neither_mark_nor_line_end(encoding: str, tmp_path: Path) -> None:
     (tmp_path / "password").write_bytes("\ufeffcorrect horse\r\n".encode(encoding))
     assert read_password_file(tmp_path / "password") == "correct horse"
@@ -147,7 +147,7 @@ def test_password__variable_names_another_key__is_the_profiles_only_if_that_fits
 
 
 def test_change_config__another_command_added_a_profile_meanwhile__keeps_it(folder: Path) -> None:
-    before = load_config(folder)  # what a slow command saw
+    before = load_config(folder)  # the stale config of a slow command
     change_config(folder, lambda found: replace(found, profiles={**found.profiles, "quick": DEVNET}))
     change_config(folder, lambda found: replace(found, profiles={**found.profiles, "slow": MAINNET}))
     assert set(load_config(folder).profiles) == {*before.profiles, "quick", "slow"}

@@ -1,6 +1,6 @@
-"""Models that others published start a project, by the programs of the owners' guide, and answer as before.
+"""Tests that the owner's guide turns public pretrained models into projects without changing their outputs.
 
-`python -m tools.models` installs their libraries and fetches the models; without them the tests are skipped.
+`python -m tools.models` installs the libraries and downloads the models. Without them, the tests are skipped.
 """
 
 import os
@@ -34,7 +34,7 @@ IMAGES, SENTENCES = re.findall(r"^```py\n(.*?)^```$", GUIDE.read_text(encoding="
 
 
 def cut_photo() -> Tensor:
-    """Return six parts of a photo of a flower, as images of 32 × 32."""
+    """Return six 32 × 32 crops of a flower photo."""
     photo = torch.tensor(load_sample_image("flower.jpg")).permute(2, 0, 1)[None] / 255
     small = functional.interpolate(photo, (64, 96), mode="bilinear", antialias=True)
     return functional.unfold(small, 32, stride=32)[0].T.reshape(6, 3, 32, 32) * 4 - 2
@@ -70,7 +70,7 @@ def test_guide__published_model__starts_a_project_and_answers_the_same(
     validate_budget(parse_architecture(artefacts.architecture), Effort(samples=256, rounds=16))
 
     checkpoint, parsed = encode_model(names["model"]), converted.architecture
-    if program is SENTENCES:  # BERT's norms have another epsilon, which becomes constants
+    if program is SENTENCES:  # BERT's LayerNorm epsilon differs, so it is converted to constants
         with pytest.raises(Invalid, match="convert the trained module"):
             fit_parameters(checkpoint, parsed)
         return

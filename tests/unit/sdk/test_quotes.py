@@ -1,4 +1,4 @@
-"""Quotes promise enough gas for what the contracts' calls are measured to take."""
+"""Tests that cost quotes cover the measured gas use of the contract calls."""
 
 import json
 

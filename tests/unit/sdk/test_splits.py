@@ -1,4 +1,4 @@
-"""Which rows are hidden, and which are used for validation."""
+"""Tests for splitting rows into training, validation and hidden test sets."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""The keystore's password in the system's keyring, with a keyring in memory."""
+"""Tests for storing the keystore password in the system keyring, using an in-memory keyring."""
 
 from collections.abc import Iterator
 from pathlib import Path
@@ -21,7 +21,7 @@ PASSWORD = "correct horse"
 
 
 class MemoryKeyring(KeyringBackend):
-    """A keyring that is open, as after a login."""
+    """An in-memory keyring that is already unlocked."""
 
     priority = 1  # type: ignore[assignment]  # the base class declares a property
 

@@ -1,4 +1,4 @@
-"""Typed and packed tables against pandas and pyarrow: the same values give the same columns in every format."""
+"""Tests that typed and compressed table formats load to the same columns, compared with pandas and pyarrow."""
 
 import gzip
 import io

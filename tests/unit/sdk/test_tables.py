@@ -1,4 +1,4 @@
-"""From a table to a project: what people's files mean, what is said of them, and that the result can be published."""
+"""Tests for turning a table into a publishable project: parsing, feature encoding and user-facing messages."""
 
 import re
 import runpy
@@ -42,7 +42,7 @@ def read(folder: Path, content: str | bytes, target: str = "price", **options: s
 
 def test_read__plain_table__is_numbers_around_zero(tmp_path: Path) -> None:
     found = read(tmp_path, PLAIN)
-    assert found.inputs.shape == (ROWS, 4)  # the size, and three areas
+    assert found.inputs.shape == (ROWS, 4)  # the size and three one-hot areas
     np.testing.assert_allclose([found.targets.mean(), found.targets.std()], [0, 1], atol=1e-5)
     assert found.notes == {"left out": "id (row numbers)"}
     assert found.meanings["area"] == "one-hot for east, north, south"
@@ -136,7 +136,7 @@ def test_init__table__can_be_published_and_its_script_makes_a_better_model(tmp_p
         score_job(ScoringJob(artefacts.architecture, artefacts.evaluator, one, 32, Seed(bytes(32)), artefacts.data))
         for one in (artefacts.parameters, trained)
     )
-    assert mean_score(champion.scores) == pytest.approx(-1_000_000, rel=0.1)  # it knows the mean alone
+    assert mean_score(champion.scores) == pytest.approx(-1_000_000, rel=0.1)  # the baseline predicts the mean
     assert compute_gain(champion, challenger, k=0, alpha_ppm=Ppm(10_000)).lower_bound > 0
 
 

@@ -1,4 +1,4 @@
-"""A text's tokens are those of the whole text in one piece, whatever the settings and the encoding."""
+"""Tests that a text file is tokenized as one whole text, whatever the tokenizer settings and file encoding."""
 
 import gzip
 from pathlib import Path

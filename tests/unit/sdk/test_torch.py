@@ -1,4 +1,4 @@
-"""Ordinary torch modules become artefacts and come back; what the table of ops cannot say is refused by name."""
+"""Tests that torch modules round-trip through `from_torch`, and that unsupported layers are named in errors."""
 
 import json
 import subprocess
@@ -18,7 +18,7 @@ from zarathustra.sdk.torch import from_torch, to_torch
 
 
 class Classifier(nn.Module):
-    """A small network for images, with a residual and functions in place of layers."""
+    """A small image classifier with a residual connection and functional calls instead of layers."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -52,11 +52,11 @@ class LanguageModel(nn.Module):
 
     def forward(self, tokens: Tensor) -> Tensor:
         x = self.embed(tokens) * 4.0 + self.position[:, : tokens.shape[1]]
-        return self.head(self.blocks(x, mask=self.mask, is_causal=True)[:, -1])  # type: ignore[no-any-return]  # a module's
+        return self.head(self.blocks(x, mask=self.mask, is_causal=True)[:, -1])  # type: ignore[no-any-return]  # modules return Any
 
 
 class Attention(nn.Module):
-    """Attention written out."""
+    """Multi-head attention written with plain tensor operations."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -69,7 +69,7 @@ class Attention(nn.Module):
 
 
 class Recurrent(nn.Module):
-    """Reads a sequence; the last state of the upper layer decides."""
+    """A two-layer LSTM or GRU classifier that uses the top layer's final state."""
 
     def __init__(self, kind: type[nn.LSTM] | type[nn.GRU]) -> None:
         super().__init__()
@@ -79,11 +79,11 @@ class Recurrent(nn.Module):
     def forward(self, x: Tensor) -> Tensor:
         sequence, state = self.read(x)
         last = state[0] if isinstance(self.read, nn.LSTM) else state
-        return self.head(last[-1] - sequence.mean(1))  # type: ignore[no-any-return]  # a module's
+        return self.head(last[-1] - sequence.mean(1))  # type: ignore[no-any-return]  # modules return Any
 
 
 class Table(nn.Module):
-    """Two inputs: a category and numbers."""
+    """A tabular model with a categorical input and a numeric input."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -95,7 +95,7 @@ class Table(nn.Module):
 
 
 class Sentences(nn.Module):
-    """Attention as libraries write it: layers of their own around torch's function, and a setting for each detail."""
+    """A library-style attention block: custom layers around torch's attention function, with optional settings."""
 
     def __init__(self, *, is_causal: bool) -> None:
         super().__init__()
@@ -117,7 +117,7 @@ class Sentences(nn.Module):
 
 
 class Patches(nn.Module):
-    """A vision transformer: one layer for query, key and value, a token for the class, factors for the channels."""
+    """A vision transformer with a fused QKV projection, a class token and per-channel scale factors."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -139,7 +139,7 @@ class Patches(nn.Module):
 
 
 class Mobile(nn.Module):
-    """What small networks for images have: cut functions, and a factor for each channel that follows from the image."""
+    """A MobileNet-style model with clipped activations and a squeeze-and-excitation block."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -194,7 +194,7 @@ def test_to_torch__adapter__computes_with_its_base() -> None:
 
 
 class Doing(nn.Module):
-    """Does what a function says, beside some layers that it may use."""
+    """A module whose `forward` is the given function, with optional named layers for it to use."""
 
     def __init__(self, do: Callable[..., Any], **layers: nn.Module) -> None:
         super().__init__()
@@ -386,7 +386,7 @@ def test_from_torch__setting_that_no_op_has__is_refused_with_the_cause(layer: nn
 
 
 def add_to_a_view(self: nn.Module, x: Tensor) -> Tensor:
-    """Tracing does not see that `y` changes through its view."""
+    """Modify `y` in place through a view, which tracing cannot see."""
     y = self.first(x)
     y[:, :2].add_(self.second(x))
     return y

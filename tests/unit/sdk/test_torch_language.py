@@ -1,4 +1,4 @@
-"""Language models as libraries write them: norms, positions and shared heads in single operations, tied weights."""
+"""Tests for converting language models: handwritten norms, rotary positions, grouped heads and tied weights."""
 
 import json
 import os
@@ -119,7 +119,7 @@ SLOW = 500 ** -(torch.arange(0, SIZE, 2) / SIZE)
 
 
 class Rotated(nn.Module):
-    """Layers of attention alone. They have a fused projection as Phi-3 has, and a padding token that is all zeros."""
+    """An attention-only model with rotary positions, a Phi-3-style fused projection and a zero padding token."""
 
     def __init__(self, rotate: Callable[[Tensor], Tensor], layers: int = 1) -> None:
         super().__init__()
@@ -139,7 +139,7 @@ class Rotated(nn.Module):
 
 
 def rotate(x: Tensor, frequencies: Tensor, *, gain: float = 1, start: int = 0, sign: int = -1) -> Tensor:
-    """Turn as many features as there are frequencies for, and pass the others through."""
+    """Apply rotary position embedding to the features that `frequencies` covers, and pass the rest through."""
     angles = (start + torch.arange(x.shape[2]))[:, None] * frequencies.repeat(2)
     turned, passed = x[..., : angles.shape[1]], x[..., angles.shape[1] :]
     first, second = turned.chunk(2, -1)
@@ -181,7 +181,7 @@ def test_from_torch__scaled_rotation_in_many_layers__shares_its_matrices() -> No
 
 
 class OffsetNorm(Norm):
-    """Gemma's norm. Its weight starts as zero, where a norm without the offset would give zeros."""
+    """Gemma's RMSNorm, which scales by 1 + weight. The weight starts at zero, so a plain norm would output zeros."""
 
     def __init__(self) -> None:
         super().__init__()

@@ -1,4 +1,4 @@
-"""A project's drop box, before anything is paid: where it is, and whether a model can arrive in time."""
+"""Tests for finding a project's upload service, and checking before payment that an upload can finish in time."""
 
 import pytest
 
@@ -16,7 +16,7 @@ from zarathustra.sdk.upload_service import BLOCK_SECONDS, BYTES_PER_SECOND, find
 
 
 class AwayStore:
-    """A gateway that does not answer in time."""
+    """Fake store whose fetches always time out."""
 
     async def fetch(self, _cid: Cid, *, max_bytes: int) -> bytes:
         raise Retry(Reason.UNAVAILABLE, "fetch took too long", max_bytes=max_bytes)

@@ -1,4 +1,4 @@
-"""Where a signer listens: nothing that is ambiguous, and no plain connection beyond this machine."""
+"""Tests for parsing a remote signer's address. Addresses beyond this machine require TLS certificates."""
 
 import pytest
 

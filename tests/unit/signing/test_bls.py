@@ -1,4 +1,4 @@
-"""Batch checks and bisection over any backend: what they refuse and how many pairing checks they need."""
+"""Tests for BLS batch verification and bisection: the signatures they reject and their number of pairings."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -16,7 +16,7 @@ from zarathustra.signing.keys import BlsSecretKey
 
 @dataclass(frozen=True)
 class CountingSum:
-    """A part of a batch that counts checks instead of pairing."""
+    """Fake weighted sum of signatures that counts verifications instead of computing pairings."""
 
     backend: "CountingBls"
     bad: int
@@ -30,7 +30,7 @@ class CountingSum:
 
 
 class CountingBls(FastBls):
-    """A backend for which a member is valid if and only if its signature is empty."""
+    """Fake BLS backend that counts its operations and treats only empty signatures as valid."""
 
     def __init__(self) -> None:
         self.checks = 0
@@ -64,7 +64,7 @@ def test_find_invalid__weights_that_skip_a_member__raise(weights: list[int]) -> 
 
 
 def test_find_invalid__weights_injected__are_used() -> None:
-    """With equal weights the batch is the plain aggregate, which a cancelling pair passes."""
+    """With equal weights the batch is a plain aggregate, which accepts two bad signatures that cancel out."""
     backend = FastBls()
     first, second = BlsSecretKey.from_int(11), BlsSecretKey.from_int(12)
     swapped = [
@@ -88,14 +88,14 @@ def test_find_invalid__weights_injected__are_used() -> None:
     ids=["empty", "all valid", "first", "last", "one between", "all bad"],
 )
 def test_find_invalid__some_are_bad__names_them_in_order_with_few_checks(size: int, bad: set[int], checks: int) -> None:
-    """One or two for each level: the second half needs no check when the first one is valid."""
+    """Bisection needs one or two checks per level, since a valid first half makes the second check unnecessary."""
     backend = CountingBls()
     assert find_invalid(backend, DIGEST, make_batch(size, bad)) == tuple(sorted(bad))
     assert backend.checks == checks
 
 
 def test_find_invalid__one_bad_of_128__adds_up_first_halves_only() -> None:
-    """The sum of a second half is a difference."""
+    """The second half's sum is computed by subtracting the first half from the total."""
     backend = CountingBls()
     find_invalid(backend, DIGEST, make_batch(128, {77}))
     assert backend.added == 128 + 64 + 32 + 16 + 8 + 4 + 2 + 1

@@ -1,4 +1,4 @@
-"""ECDSA: each signature has one form only, the one that other Ethereum tools use."""
+"""Tests that ECDSA signatures are accepted only in the canonical form that other Ethereum tools use."""
 
 import pytest
 from eth_keys.datatypes import PrivateKey
@@ -59,7 +59,7 @@ def test_recover_address__highest_s_that_is_low__is_accepted() -> None:
         _signature(SECP256K1_ORDER, S, V),
         _signature(R, SECP256K1_ORDER, V),
         _signature(5, S, V),  # the curve has no point with x = 5
-        # The twin recovers to the same address, so accepting it would give one record two signatures.
+        # The high-s form recovers to the same address, so accepting it would give one record two valid signatures.
         _signature(R, SECP256K1_ORDER - S, 55 - V),
     ],
 )

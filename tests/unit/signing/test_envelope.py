@@ -1,4 +1,4 @@
-"""An envelope is valid only for its operator, topic, bytes, chain and contract."""
+"""Tests that a record's signed envelope is valid only for its operator, topic, payload, chain and contract."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""Secret keys: only scalars of the group are accepted, and no message shows a key."""
+"""Tests that secret keys must be valid scalars, and never appear in messages or reprs."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Keystores: files of other tools are read; files that other users can read are refused."""
+"""Tests for keystore files: compatibility with other tools, and rejection of files that other users can read."""
 
 import json
 from collections.abc import Callable
@@ -65,7 +65,7 @@ def test_keystore__saved__is_the_same_key_for_its_owner_only(bls_path: Path, ecd
 
 
 def test_bls_keystore__vector_of_the_standard__decrypts(tmp_path: Path) -> None:
-    """The scrypt vector of EIP-2335: only NFKD turns the letters of its password into ASCII."""
+    """Uses the scrypt test vector of EIP-2335, whose password becomes ASCII only after NFKD normalization."""
     path = tmp_path / "vector.json"
     path.write_text(json.dumps(EIP_2335_VECTOR))
     path.chmod(0o600)
@@ -179,14 +179,15 @@ def test_load__key_derivation_would_not_end__is_refused_at_once(
     bls_path: Path, ecdsa_path: Path, costs: dict[str, Any]
 ) -> None:
     rewrite(bls_path, lambda content: content["crypto"]["kdf"]["params"].update(costs))
-    rewrite(bls_path, lambda content: content["crypto"].update(kdfparams={"dklen": 32}))  # a decoy of the other format
+    # A decoy field from the ECDSA format.
+    rewrite(bls_path, lambda content: content["crypto"].update(kdfparams={"dklen": 32}))
     rewrite(ecdsa_path, lambda content: content["crypto"]["kdfparams"].update(costs))
     _assert_refused(Reason.BAD_SETTING, lambda: load_bls(bls_path))
     _assert_refused(Reason.BAD_SETTING, lambda: load_ecdsa(ecdsa_path))
 
 
 def test_load__names_in_another_case_and_version_as_text__is_the_same_key(ecdsa_path: Path) -> None:
-    """As ethers and older tools write them."""
+    """ethers and some older tools write keystores this way."""
     content = json.loads(ecdsa_path.read_text())
     renamed = {name.capitalize(): value for name, value in content.items()} | {"Version": "3"}
     ecdsa_path.write_text(json.dumps(renamed))
@@ -196,7 +197,7 @@ def test_load__names_in_another_case_and_version_as_text__is_the_same_key(ecdsa_
 
 @pytest.mark.parametrize("saved", ["caf\u00e9", "cafe\u0301"])
 def test_ecdsa_keystore__accent_typed_in_two_strokes__opens(tmp_path: Path, saved: str) -> None:
-    """Some tools keep a password as it is typed, others its normal form."""
+    """Some tools encrypt with the password as typed, and others with its Unicode normal form."""
     path = tmp_path / "key"
     save_ecdsa_keystore(path, KEYS.ecdsa, saved, cost=CHEAP)
     assert load_ecdsa(path, "cafe\u0301") == KEYS.ecdsa
@@ -217,7 +218,7 @@ def test_load__names_a_key_it_does_not_hold__is_refused(bls_path: Path, ecdsa_pa
 
 
 def test_cost__default__is_the_strong_one() -> None:
-    """Check only the parameter: a keystore of that cost takes a second."""
+    """Checks only the default argument, because creating a keystore at that cost takes a second."""
     for save in (save_bls_keystore, save_ecdsa_keystore):
         assert signature(save).parameters["cost"].default is KeystoreCost.STRONG
     assert KeystoreCost.STRONG.value >= 2**18

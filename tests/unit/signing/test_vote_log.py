@@ -1,4 +1,7 @@
-"""The vote log: one vote per (task, attempt, input hash), across restarts, threads, processes and kill −9."""
+"""Tests for the slashing-protection database, which allows one vote per task, attempt and input hash.
+
+The guarantee must hold across restarts, threads, processes and `kill -9`.
+"""
 
 import sqlite3
 import subprocess
@@ -31,7 +34,7 @@ def path(tmp_path: Path) -> Path:
 
 @contextmanager
 def running_signer(mode: str, path: Path) -> Iterator[subprocess.Popen[str]]:
-    """Start the signer process and wait until it reports that it waits; kill it when the block ends."""
+    """Start a signer process, wait until it reports that it is ready, and kill it when the block ends."""
     process = subprocess.Popen(  # noqa: S603  our own module and arguments
         [sys.executable, "-m", "tests.kit.signing.signer_process", mode, str(path)],
         cwd=ROOT,
@@ -76,7 +79,7 @@ def test_record__another_vote_on_the_attempt__is_refused(path: Path, other: Vote
         log.record(make_vote(), INPUT_HASH)
         with pytest.raises(Invalid, match=r"^already_voted:"):
             log.record(other, INPUT_HASH)
-        log.record(make_vote(), INPUT_HASH)  # the refusal changed nothing
+        log.record(make_vote(), INPUT_HASH)  # the rejected vote changed nothing
 
 
 def test_record__other_task_attempt_or_input__is_another_vote(path: Path) -> None:
@@ -84,7 +87,7 @@ def test_record__other_task_attempt_or_input__is_another_vote(path: Path) -> Non
         log.record(make_vote(), INPUT_HASH)
         log.record(make_vote(task=2, approved=False), INPUT_HASH)
         log.record(make_vote(attempt=1, approved=False), INPUT_HASH)
-        log.record(make_vote(approved=False), b"\x20" * 32)  # another branch's seed block: the old vote must not bind
+        log.record(make_vote(approved=False), b"\x20" * 32)  # a reorg changed the seed, so the old vote does not apply
 
 
 def test_record__input_hash_of_wrong_length__is_refused(path: Path) -> None:

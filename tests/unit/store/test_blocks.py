@@ -105,9 +105,9 @@ def test_unpin__called_twice__removes_the_pin_then_raises_retry(tmp_path: Path) 
 
 
 def test_stored__block_is_removed_meanwhile__is_skipped(tmp_path: Path) -> None:
-    """Garbage is removed beside every other call."""
+    """Garbage collection runs concurrently with all other calls."""
     named = [(compute_block_id(Codec.RAW, b"%d" % number), b"%d" % number) for number in range(2_000)]
-    shard = [one for one in named if one[0].digest[-1] == 0]  # one folder, which is listed at once
+    shard = [one for one in named if one[0].digest[-1] == 0]  # one folder, which is listed in a single call
     with DirectoryBlocks(tmp_path) as blocks:
         for block_id, block in shard:
             blocks.put(block_id, block)

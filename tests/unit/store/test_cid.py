@@ -16,8 +16,8 @@ from zarathustra.store.cid import (
 
 DIGEST = hashlib.sha256(b"x").digest()
 RAW_V1 = b"\x01\x55\x12\x20" + DIGEST
-RAW_TEXT = "bafkreibnoelefnzgwbcacyt4vh52ymxvzbjq7mmqhtcnwarfq4lzegsiqe"  # Kubo's name for the byte "x"
-EMPTY_V0 = "QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH"  # Kubo's name for the empty file
+RAW_TEXT = "bafkreibnoelefnzgwbcacyt4vh52ymxvzbjq7mmqhtcnwarfq4lzegsiqe"  # Kubo's CID for the byte "x"
+EMPTY_V0 = "QmbFMke1KXqnYyBBWxB74N4c5SBnJMVAiMNRcGu6x1AwQH"  # Kubo's CID for the empty file
 
 
 def base32(raw: bytes) -> str:
@@ -61,7 +61,7 @@ def test_parse_cid__anything_else__is_refused(text: str) -> None:
     with pytest.raises(Invalid) as caught:
         parse_cid(text)
     assert caught.value.reason is Reason.BAD_CID
-    assert len(str(caught.value)) < 300  # a stranger writes the text; it must not fill the log
+    assert len(str(caught.value)) < 300  # untrusted text must not flood the log
 
 
 def test_parse_cid__longer_than_any_cid__is_refused_by_its_length() -> None:

@@ -85,7 +85,7 @@ def test_is_loopback__host__is_recognised(host: str, expected: bool) -> None:
 
 
 def test_base__gateway_on_localhost__is_named_by_its_address() -> None:
-    """Kubo answers with a redirect otherwise, and redirects are not followed."""
+    """For `localhost`, Kubo responds with a redirect, and the fetcher does not follow redirects."""
     assert gateway_endpoint("http://localhost:8080/").base == "http://127.0.0.1:8080"
     assert gateway_endpoint("http://localhost.example").base == "http://localhost.example"
     assert rpc_endpoint("http://localhost:5001").base == "http://localhost:5001"

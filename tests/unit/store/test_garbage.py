@@ -1,4 +1,4 @@
-"""What garbage collection removes, and what it keeps."""
+"""Tests for which blocks the embedded store's garbage collection removes and keeps."""
 
 import os
 from pathlib import Path
@@ -97,7 +97,7 @@ def test_collect_garbage__another_pin_holds_a_root_as_raw_bytes__both_files_stay
     with DirectoryBlocks(tmp_path) as blocks:
         root = build_file(PINNED, blocks.put).block_id
         raw = BlockId(Codec.RAW, root.digest)
-        # Which pin is read first depends on their names, so there is one of these on either side.
+        # Pins are visited in name order, so create enough of them that some sort before the root and some after.
         others = [build_branch(blocks, Link(raw, len(blocks.get(root))), bytes([number])) for number in range(16)]
         for one in (root, *others):
             blocks.pin(one)

@@ -1,4 +1,4 @@
-"""The store in memory, beyond what the ports' suite asks of every store."""
+"""Tests specific to the in-memory store. The conformance tests cover what all stores share."""
 
 import pytest
 

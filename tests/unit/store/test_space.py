@@ -1,4 +1,4 @@
-"""What the store may still take: to the last byte of its quota, and of what it leaves to others."""
+"""Boundary tests for the embedded store's quota and its minimum of free disk space."""
 
 import shutil
 from pathlib import Path
@@ -11,7 +11,7 @@ from zarathustra.store.unixfs import MAX_BLOCK_BYTES
 
 
 class SpaceOn(Space):
-    """A disk of which so many bytes are free."""
+    """A `Space` on a fake disk with a fixed number of free bytes."""
 
     def __init__(self, free: int, *, quota: int, used: int = 0) -> None:
         super().__init__(Path(), SpaceLimits(quota_bytes=quota, min_free_bytes=100), used_bytes=used)
@@ -44,6 +44,6 @@ def test_is_full__largest_block__fits_or_not(space: SpaceOn, is_full: bool) -> N
 
 
 def test_free_bytes__real_disk__are_those_of_its_file_system(tmp_path: Path) -> None:
-    """Blocks of the disk, times their size."""
+    """Free space is the number of free disk blocks times the block size."""
     free = Space(tmp_path, SpaceLimits(), used_bytes=0).free_bytes()
     assert free == pytest.approx(shutil.disk_usage(tmp_path).free, abs=1 << 30)

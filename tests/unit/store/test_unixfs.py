@@ -1,4 +1,4 @@
-"""Reading DAGs of strangers: each refusal is tested with a DAG that differs from an accepted one in one point only."""
+"""Tests for reading untrusted UnixFS DAGs. Each invalid DAG differs from a valid one in a single respect."""
 
 from collections.abc import Iterable
 
@@ -42,13 +42,13 @@ def dag() -> Dag:
 
 
 def read(dag: Dag, root: BlockId, *, max_bytes: int = 1 << 20) -> bytes:
-    """Read with both drivers; they must agree."""
+    """Read a file with both the breadth-first and the depth-first reader, and assert that they agree."""
     try:
         whole = read_by_levels(dag, root, max_bytes)
     except Invalid as error:
         with pytest.raises(Invalid) as caught:
             list(iter_file(root, dag.blocks.__getitem__, max_bytes=max_bytes))
-        # One reads level by level, the other depth first: in a DAG with several faults, the first fault may differ.
+        # The readers use different orders, so in a DAG with several faults they may report different ones.
         assert isinstance(caught.value.reason, Reason)
         raise error from None
     assert b"".join(iter_file(root, dag.blocks.__getitem__, max_bytes=max_bytes)) == whole

@@ -1,4 +1,4 @@
-"""Uploads leave all of their blocks or none, and never more than the limits allow."""
+"""Tests that uploads to the embedded store are atomic and respect its size limits."""
 
 import os
 import shutil
@@ -29,7 +29,7 @@ def test_upload__committed__stores_every_block(tmp_path: Path) -> None:
         for block in (FIRST, SECOND, FIRST):
             upload.put(id_of(block), block)
         with pytest.raises(Retry):
-            blocks.get(id_of(FIRST))  # nothing has its name before the commit
+            blocks.get(id_of(FIRST))  # blocks are invisible until the commit
         upload.commit()
         upload.close()
         assert (blocks.get(id_of(FIRST)), blocks.get(id_of(SECOND))) == (FIRST, SECOND)
@@ -125,7 +125,7 @@ def test_put__damaged_block_is_repaired__counts_its_bytes_once(tmp_path: Path) -
 
 
 def test_upload__one_of_two_found_blocks_is_removed_meanwhile__fails(tmp_path: Path) -> None:
-    """Else the client would hear that its file is stored, and pin one with a hole."""
+    """Otherwise the client would be told that its file is stored, and would pin a file with a missing block."""
     with DirectoryBlocks(tmp_path) as blocks:
         upload = blocks.begin_upload()
         for block in (FIRST, SECOND):

@@ -1,4 +1,4 @@
-"""Log lines as JSON, metrics by name, and how the log tells of a collector that is away."""
+"""Tests for JSON log lines, metric names, and the log messages about an unreachable trace collector."""
 
 import io
 import json
@@ -48,7 +48,7 @@ def test_log__line__has_service_level_time_and_fields(lines: Lines) -> None:
 
 
 class Collector(HTTPAdapter):
-    """Answers with these statuses, one after the other."""
+    """Fake trace collector that responds with the given HTTP status codes in order."""
 
     def __init__(self, *statuses: int) -> None:
         super().__init__()

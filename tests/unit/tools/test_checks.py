@@ -1,4 +1,4 @@
-"""`tools.checks` as a program."""
+"""Tests for the command line of `tools.checks`."""
 
 import subprocess
 import sys

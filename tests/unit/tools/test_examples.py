@@ -1,4 +1,4 @@
-"""The examples in the docstrings of the tools are true."""
+"""Run the doctest examples in the `tools` package."""
 
 import doctest
 import importlib

@@ -1,4 +1,4 @@
-"""`tools/kernels.py` as a program, in a checkout with one small kernel."""
+"""Tests that run `tools/kernels.py` in a temporary checkout with one small C kernel."""
 
 import shutil
 import subprocess

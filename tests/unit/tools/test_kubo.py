@@ -1,4 +1,4 @@
-"""Where no Kubo can be had, the nightly run says why."""
+"""Tests for finding or building Kubo for the nightly run, and for the message when that is impossible."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Programs for the tests that are skipped without them."""
+"""Tests for installing the external programs without which some tests are skipped."""
 
 from pathlib import Path
 

@@ -1,4 +1,4 @@
-"""Checks in parallel: how many at a time, and how each result is reported."""
+"""Tests for the parallel check runner: its concurrency limit, and how it reports each result."""
 
 import asyncio
 import os
@@ -40,7 +40,7 @@ async def run(*checks: Check, cores: int = 2) -> list[Result]:
 
 
 async def test_run__two_cores__two_at_a_time(tmp_path: Path) -> None:
-    """Each check ends only after the other has started."""
+    """Each check waits for the other to start, so both pass only if they run concurrently."""
     results = await run(make_check(tmp_path, "a", companions=1), make_check(tmp_path, "b", companions=1))
     assert all(result.is_passed for result in results)
 

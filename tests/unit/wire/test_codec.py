@@ -1,4 +1,4 @@
-"""Values at the edges of what the codecs take, and what the aggregator and the signer refuse to read."""
+"""Boundary tests for the protobuf codecs, and for rejecting malformed aggregator and signer state."""
 
 from dataclasses import replace
 
@@ -46,14 +46,14 @@ def test_decode__widest_integer_of_the_contracts__comes_back_equal() -> None:
 
 
 def test_decode__fact_that_is_all_zeros__comes_back_equal() -> None:
-    """Its message is empty, and yet it must say which fact it is."""
+    """The event encodes to an empty protobuf message, but its type must still be preserved."""
     reopened = SubmissionReopened(ProjectId(0), SubmissionIndex(0))
     event = ChainEvent(1, BlockNumber(7), BlockHash(ZERO32), ZERO32, 0, ProjectId(9), reopened)
     assert decode("ChainEvent", encode(event)) == event
 
 
 def test_decode__code_of_an_evaluation__is_the_member_itself() -> None:
-    """Decisions ask with `is`."""
+    """Other code compares these enum members with `is`."""
     decoded = decode("EvaluationProposed", encode(build_proposal(build_task())))
     assert decoded.evaluation.code is Code.VALID
 
@@ -112,7 +112,7 @@ def test_vote__malformed__is_refused(key: bytes, choice: bytes) -> None:
 
 
 def test_encode_key__part_of_another_length__is_refused() -> None:
-    """Its bytes could be those of another vote."""
+    """Otherwise the concatenated key could collide with that of another vote."""
     with pytest.raises(Invalid, match="task_id"):
         encode_key(TaskId(bytes(31)), Attempt(0), INPUT_HASH + b"\x00")
     with pytest.raises(Invalid, match="input_hash"):
@@ -168,7 +168,7 @@ def test_decode_checkpoint__blocks_do_not_follow_each_other__is_refused() -> Non
         decode_checkpoint(message.SerializeToString())
 
 
-# ---- what a later release sends
+# ---- messages from a later release
 
 LATER_FACT = b"\xa2\x3f\x02\x08\x01"  # field 1012, a message
 

@@ -1,4 +1,4 @@
-"""The evaluator's requests and results: what cannot be true is refused on both sides."""
+"""Tests for encoding evaluator requests and results. Both sides must reject impossible values."""
 
 from dataclasses import replace
 from typing import Any

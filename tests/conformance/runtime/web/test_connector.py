@@ -1,4 +1,4 @@
-"""Connections that a name leads to this machine, where only public addresses may be reached."""
+"""Tests that the SSRF guard blocks host names that resolve to this machine, unless that is allowed."""
 
 import aiohttp
 import pytest

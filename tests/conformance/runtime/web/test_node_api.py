@@ -1,4 +1,4 @@
-"""EigenLayer's AVS Node API over HTTP: every path and every status of its specification v0.0.1."""
+"""Tests for every path and status code of EigenLayer's AVS Node API (specification v0.0.1)."""
 
 from collections.abc import Callable
 from typing import Any
@@ -13,7 +13,7 @@ from zarathustra.runtime.web.node_api import build_node_app
 
 
 async def ask(health: Health, path: str) -> tuple[int, Any]:
-    """Return the status, and the JSON document if there is one."""
+    """GET a Node API path and return the status and the JSON body, if any."""
     async with (
         serve_http(build_node_app("validator", health), "127.0.0.1:0") as port,
         aiohttp.ClientSession() as session,

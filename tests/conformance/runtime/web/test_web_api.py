@@ -1,4 +1,4 @@
-"""What every route of the WebAPI answers over HTTP, and when it asks to come again."""
+"""Tests for the HTTP status codes and retry hints that all WebAPI routes share."""
 
 import asyncio
 from typing import Any

@@ -1,4 +1,4 @@
-"""A contributor's requests to a drop box whose address and answers a stranger chose."""
+"""Tests for the contributor's client of an upload service whose address and responses are untrusted."""
 
 import asyncio
 import json

@@ -1,4 +1,4 @@
-"""The client of pinning services, against the part of their API that it uses."""
+"""Tests for the IPFS pinning service client, against a fake of the API calls that it uses."""
 
 from collections.abc import AsyncIterator
 from contextlib import asynccontextmanager
@@ -22,14 +22,14 @@ TOKEN = "a-token-as-long-as-real-ones"
 
 @dataclass
 class Provider:
-    """Copies a file while it is asked, and ends as `end`."""
+    """Fake pinning service. A pin advances by one state per poll and finishes in the state `end`."""
 
     end: str = "pinned"
     requested: list[str] = field(default_factory=list)
     origins: object = None
     delegates: object = None
     states: list[str] = field(default_factory=lambda: ["queued", "pinning"])
-    refusals: list[int] = field(default_factory=list)  # the next answers to who asks how far it is
+    refusals: list[int] = field(default_factory=list)  # HTTP error codes for the next status polls
 
     async def on_list(self, request: web.Request) -> web.Response:
         known = [self._describe() for cid in self.requested if cid == request.query["cid"]]
@@ -55,7 +55,7 @@ class Provider:
 
 @dataclass
 class OwnNode:
-    """A Kubo that knows its addresses, and reaches only the peers in `reachable`."""
+    """Fake Kubo node that reports its addresses and can connect only to the peers in `reachable`."""
 
     addresses: object = None
     reachable: tuple[str, ...] = ()
@@ -114,9 +114,9 @@ async def test_pin__own_node_is_named__service_and_node_learn_where_the_other_on
     node = OwnNode([home, public, public, named], reachable=("/ip4/203.0.113.4/tcp/4001/p2p/12D4",))
     async with serving(provider, "token") as service, serving_node(node) as url:
         await within(replace(service, ipfs_api_url=url).pin(CID))
-    assert provider.origins == [public, named, home]  # those first that anyone reaches
+    assert provider.origins == [public, named, home]  # publicly reachable addresses come first
     assert node.connected == ["/ip4/203.0.113.4/tcp/4001/p2p/12D4"]
-    assert "Authorization" not in node.headers  # the token is the service's
+    assert "Authorization" not in node.headers  # the token goes only to the pinning service
 
 
 @pytest.mark.parametrize("addresses", [None, [], "x", [1], ["/ip4/8.8.8.8/tcp/1/p2p/12D3"] * 3 + ["", "/"]])
@@ -170,7 +170,7 @@ def test_find__environment__names_service_and_token(tmp_path: Path, monkeypatch:
     monkeypatch.setenv(URL_VARIABLE, "https://pins.example")
     with pytest.raises(Invalid):
         find_pinning_service()
-    (tmp_path / "token").write_text("token\r\n", encoding="utf-16")  # as Windows' PowerShell saves it
+    (tmp_path / "token").write_text("token\r\n", encoding="utf-16")  # the encoding that Windows PowerShell writes
     monkeypatch.setenv(TOKEN_VARIABLE, str(tmp_path / "token"))
     assert find_pinning_service() == PinningService("https://pins.example", Secret("token"))
     node = "http://127.0.0.1:5001"

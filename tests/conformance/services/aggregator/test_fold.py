@@ -1,4 +1,4 @@
-"""One suite for the fold over a dict and over Faust, on Apache Kafka."""
+"""Conformance tests for the aggregator's state machine on Kafka, with its state in a dict and in Faust."""
 
 from collections.abc import AsyncIterator, Awaitable, Callable
 from contextlib import asynccontextmanager
@@ -44,7 +44,7 @@ async def site(kafka_bootstrap: str, tmp_path: Path) -> Site:
 
 @asynccontextmanager
 async def outputs(site: Site, topic: str = "") -> AsyncIterator[list[Delivery]]:
-    """Yield a list that receives what the aggregator publishes."""
+    """Yield a list that collects the records that the aggregator publishes."""
     topics = [topic or site.certificates]
     async with (
         KafkaConsumer(site.access, group=unique_name("reader"), topics=topics) as consumer,
@@ -55,9 +55,9 @@ async def outputs(site: Site, topic: str = "") -> AsyncIterator[list[Delivery]]:
 
 @asynccontextmanager
 async def barriers(site: Site) -> AsyncIterator[Callable[[TaskId], Awaitable[None]]]:
-    """Yield a function that waits until everything that was sent about a task is folded.
+    """Yield a function that waits until the aggregator has processed every record sent for a task.
 
-    It sends records without a type and waits for their dead letters, which come last.
+    The function sends untyped records as markers and waits for them to reach the dead-letter queue.
     """
 
     async def wait(task_id: TaskId) -> None:

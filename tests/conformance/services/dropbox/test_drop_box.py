@@ -1,4 +1,4 @@
-"""The drop box over HTTP, in front of the embedded store: what it keeps, and what strangers try."""
+"""HTTP tests for the upload service on the embedded store: accepted uploads, quotas and abusive requests."""
 
 import asyncio
 import gzip
@@ -44,7 +44,7 @@ PATH = f"/v1/projects/{PROJECT}/submissions"
 
 @dataclass
 class Site:
-    """A running drop box, and the store behind it."""
+    """A running upload service and the content store behind it."""
 
     url: str
     store_url: str
@@ -61,7 +61,7 @@ class Site:
 
     @asynccontextmanager
     async def send_raw(self, head: str) -> AsyncIterator[asyncio.StreamReader]:
-        """Send the parameters behind a head that no client library would write; hang up after the block."""
+        """Upload the weights with raw HTTP headers that no client library would send. Disconnect on exit."""
         host, port = self.url.removeprefix("http://").split(":")
         reader, writer = await asyncio.open_connection(host, int(port))
         writer.write(f"POST {PATH} HTTP/1.1\r\nHost: box\r\n{head}\r\n\r\n".encode() + PARAMETERS)
@@ -75,7 +75,7 @@ class Site:
 async def open_site(
     directory: Path, quotas: Quotas = FREE, owners: tuple[Address, ...] = (), space: SpaceLimits = DEFAULT_LIMITS
 ) -> AsyncIterator[Site]:
-    """Serve one project of a chain that is a table."""
+    """Start an upload service and a store for one project on a fake chain."""
     async with (
         serve_store(directory, space) as store_url,
         aiohttp.ClientSession() as session,
@@ -173,7 +173,7 @@ async def test_project__asked_before_a_file_comes__says_whether_it_has_room(
     tmp_path: Path, share: str, length: int | str, status: int
 ) -> None:
     async with open_site(tmp_path, replace(FREE, **{share: RateLimiter(len(PARAMETERS))})) as site:
-        for _ in range(2):  # a question takes nothing
+        for _ in range(2):  # checking the quota does not consume it
             async with site.session.get(f"{site.url}/v1/projects/{PROJECT}?bytes={length}") as response:
                 assert response.status == status
         assert (await site.put(PARAMETERS))[0] == 201
@@ -197,7 +197,7 @@ async def test_submission__share_is_used_up__others_go_on(tmp_path: Path, share:
 
 
 async def test_submission__client_leaves_before_its_bytes_are_sent__they_do_not_count(tmp_path: Path) -> None:
-    """As contributors do before they pay, to see whether a proxy lets the file pass."""
+    """Contributors do this before they pay, to check that a proxy accepts a file of that size."""
     async with open_site(tmp_path, replace(FREE, address_bytes=RateLimiter(len(PARAMETERS)))) as site:
         async with site.send_raw(f"Content-Length: {len(PARAMETERS)}"):
             pass

@@ -1,4 +1,4 @@
-"""Two real evaluator processes share a long evaluation, and either may die."""
+"""Tests that two evaluator processes share a long evaluation, and that it survives the death of either."""
 
 import asyncio
 from contextlib import AsyncExitStack
@@ -41,7 +41,8 @@ async def test_replicas__one_is_killed_during_an_evaluation__the_other_gives_the
         await asyncio.gather(*map(wait_until_ready, addresses))
         await until(have_met)
         expected, again = [await ask(replica, QUICK) for replica in both]
-        assert (again, sum(await fetch("evaluations_total"))) == (expected, 1)  # equal requests meet at their owner
+        # Identical requests are routed to the same replica.
+        assert (again, sum(await fetch("evaluations_total"))) == (expected, 1)
 
         borrowed = await fetch("borrowed_rounds_total")
         asking = {replica: asyncio.create_task(ask(replica, SLOW)) for replica in both}

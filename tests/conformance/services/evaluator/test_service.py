@@ -1,4 +1,4 @@
-"""The client against the real evaluator service, over TCP and a Unix socket."""
+"""Tests for the evaluator client against the real service, over TCP and a Unix socket."""
 
 import asyncio
 import json
@@ -74,7 +74,7 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
                 await client.evaluate(square_request(architecture=SQUARE_ON_GPU))
         async with aiohttp.ClientSession() as session, session.get(f"http://{address}/metrics") as response:
             metrics = await response.text()
-            # Earlier releases name no formats and no priority.
+            # Requests from earlier releases carry no formats and no priority.
             earlier = [holdout_request(), square_request(architecture=SQUARE.replace(b'"exact"', b'"float32"'))]
             replies = [await post(session, f"http://{address}/evaluate", encode_request_pieces(one)) for one in earlier]
 
@@ -86,9 +86,9 @@ async def test_service__real_process__evaluates_over_tcp_and_a_unix_socket(tmp_p
     assert hidden.gain is not None
     assert hidden.gain.is_jackknife
     assert [decode_result(one.body).reason for one in replies] == [Reason.BAD_FORMAT, Reason.BAD_ARGUMENT]
-    # The request was sent twice and evaluated once: the second answer came from memory.
+    # The request was sent twice but evaluated once, because the second response came from the cache.
     assert 'zarathustra_evaluator_evaluations_total{code="VALID",reason=""} 2.0' in metrics
-    assert "zarathustra_evaluator_worker_starts 2.0" in metrics  # one with torch, for the engine that has no GPU here
+    assert "zarathustra_evaluator_worker_starts 2.0" in metrics  # one worker has torch, for the GPU engine
 
 
 async def test_client__full_queue__is_told_to_try_again() -> None:
@@ -142,5 +142,5 @@ async def test_service__request_over_the_limit__is_refused_without_an_evaluation
     queue = EvaluationQueue(answer_valid, max_waiting=0)
     async with serve(queue) as address:
         error = await refusal(address, square_request(challenger=bytes(MAX_REQUEST_BYTES)))
-    assert error.reason in (Reason.OVERSIZE, Reason.EVALUATOR_UNREACHABLE)  # the refusal may cut the upload short
+    assert error.reason in (Reason.OVERSIZE, Reason.EVALUATOR_UNREACHABLE)  # the rejection may interrupt the upload
     assert queue.pending == 0

@@ -1,4 +1,4 @@
-"""Messages by the real Apprise, in its process, to a receiver on a loopback port."""
+"""Tests that send notifications through the real Apprise subprocess to a receiver on loopback."""
 
 import asyncio
 import json
@@ -26,7 +26,7 @@ MESSAGE = Message(Notification("1", "Test", is_retracted=False, data={}), "Submi
 
 @dataclass
 class Receiver:
-    """What Apprise's `json://` sends."""
+    """HTTP receiver that records the messages sent to Apprise's `json://` scheme."""
 
     texts: list[str] = field(default_factory=list)
 
@@ -80,7 +80,7 @@ async def test_announce__taken_or_refused__the_status_says_so() -> None:
 
 async def test_send__service_does_not_answer__is_given_up_in_time() -> None:
     channel = PeopleChannel(Channel("team", Secret("json://team")), may_be_private=True, timeout_seconds=0.01)
-    before = psutil.Process().children()  # a broker of other tests
+    before = psutil.Process().children()  # other tests may have started a broker
     with pytest.raises(Retry, match="did not answer"):
         await within(channel.send([MESSAGE]))
     assert psutil.Process().children() == before

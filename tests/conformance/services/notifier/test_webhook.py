@@ -1,7 +1,8 @@
-"""Webhooks at a real receiver on a loopback port, which checks them by the Standard Webhooks specification.
+"""Tests that deliver webhooks to a loopback receiver, which verifies them by the Standard Webhooks spec.
 
-The check here is written from the specification (signed content "id.timestamp.payload", HMAC-SHA256 with the decoded
-secret, base64, `v1,` and a space-separated list) and shares no code with the sender.
+The verifier is written from the specification and shares no code with the sender. The signed content is
+"id.timestamp.payload", the MAC is HMAC-SHA256 with the decoded secret, and the header is a space-separated list of
+base64 signatures, each prefixed with `v1,`.
 """
 
 import base64
@@ -36,7 +37,7 @@ from zarathustra.runtime.settings import Secret
 KEY = bytes(range(32))
 SECRET = Secret("whsec_" + base64.b64encode(KEY).decode())
 NOW = 1_700_000_000
-TOLERANCE_SECONDS = 300  # the specification's libraries'
+TOLERANCE_SECONDS = 300  # as in the specification's reference libraries
 NOTIFICATION = Notification(
     id="0b6c0f9e-0000-5000-8000-000000000001",
     type="SubmissionSettled",
@@ -47,7 +48,7 @@ NOTIFICATION = Notification(
 
 @dataclass
 class Receiver:
-    """A receiver that keeps each request byte for byte and answers as its fields say."""
+    """Webhook receiver that records each raw request and responds with the configured status and headers."""
 
     status: int = 200
     headers: dict[str, str] = field(default_factory=dict)
@@ -98,7 +99,7 @@ async def test_send__receiver_accepts__verifies_by_the_specification() -> None:
 
 
 async def test_verify__anything_changed__fails() -> None:
-    """This shows that `verify` can fail."""
+    """Checks the test's own verifier, so that the other tests cannot pass vacuously."""
     receiver = Receiver()
     async with receiving(receiver) as url:
         await within(send(url))
@@ -154,6 +155,6 @@ async def test_send__hostile_receiver__is_tried_again(behaviour: Behaviour) -> N
 
 @pytest.mark.parametrize("behaviour", [send_without_end, cut_short], ids=lambda one: str(one.__name__))
 async def test_send__receiver_accepts_with_a_bad_body__is_delivered(behaviour: Behaviour) -> None:
-    """Only the status counts: the body comes from a stranger and is not read."""
+    """Only the status code matters. The response body is untrusted and is never read."""
     async with hostile_server(behaviour) as server:
         await within(send(server.url, timeout_seconds=5))

@@ -1,4 +1,4 @@
-"""`POST /task/execute` over HTTP: an answer that attesters can judge, and every refusal."""
+"""HTTP tests for the performer's `POST /task/execute`: a response that attesters can validate, and all errors."""
 
 import json
 from dataclasses import replace
@@ -25,7 +25,10 @@ QUESTION = {"taskDefinitionId": 0, "taskId": "0x" + TASK.hex()}
 
 
 async def ask(question: Any, refusal: ZarathustraError | None = None) -> tuple[int, Any]:
-    """Return the status and the document of a performer that evaluates, or refuses so."""
+    """Send a request to the performer's route and return the status and JSON body.
+
+    The evaluation raises `refusal` if one is given, and succeeds otherwise.
+    """
 
     async def execute(task_id: TaskId) -> Evaluated:
         assert task_id == TASK

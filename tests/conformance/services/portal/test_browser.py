@@ -1,4 +1,4 @@
-"""The pages in a real browser, wherever one is installed."""
+"""Tests for the portal's pages in a real browser, if one is installed."""
 
 from base64 import b64encode
 from collections.abc import Mapping
@@ -80,7 +80,7 @@ async def test_pages__change_while_somebody_reads__are_current(tmp_path: Path) -
 
 @pytest.mark.parametrize("screen", SCREENS)
 async def test_pages__on_every_screen__fit_and_can_be_used_by_everybody(tmp_path: Path, screen: str) -> None:
-    """The pictures are left in the test's folder, for people to look at."""
+    """Screenshots are saved in the test's temporary folder for manual review."""
     async with open_site(tmp_path, build_chain()) as site, open_tab(**SCREENS[screen]) as tab:
         await site.wait_for("/v1/projects", '"champion_index":1')
         for page in PAGES:
@@ -94,14 +94,14 @@ async def test_pages__on_every_screen__fit_and_can_be_used_by_everybody(tmp_path
 
 @dataclass(frozen=True)
 class File:
-    """A file that a contributor may choose, and whether operators take it."""
+    """A weights file that a contributor might select, and whether operators accept it."""
 
     content: bytes
     is_taken: bool
 
 
 def build_files() -> list[File]:
-    """Build files of each dtype and with each mistake that costs a bond."""
+    """Build weights files of each dtype, and files with each mistake that would forfeit the bond."""
     expected = parse_architecture(SQUARE).tensors
     good = {name: np.full(spec.shape, 0.25, np.float32) for name, spec in expected.items()}
     first = next(iter(good))

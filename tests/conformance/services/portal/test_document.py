@@ -1,4 +1,4 @@
-"""schemathesis asks the API what its own document allows and forbids: every answer is one that the document names."""
+"""Fuzz the portal's API with schemathesis and check that every response matches the OpenAPI document."""
 
 import asyncio
 import sys
@@ -10,8 +10,8 @@ from tests.kit.portal.site import open_site
 from zarathustra.core.outcomes import Outcome
 
 OPTIONS: Final = (
-    *("--exclude-path", "/v1/events"),  # that answer has no end
-    # `after` is text that only an answer gives: other text is allowed by the document, and refused.
+    *("--exclude-path", "/v1/events"),  # an endless event stream
+    # `after` is an opaque cursor, so the API rejects some strings that the schema allows.
     *("--checks", "all", "--exclude-checks", "positive_data_acceptance"),
     *("--max-examples", "20", "--seed", "1", "--no-color"),
 )

@@ -1,4 +1,4 @@
-"""The portal on a real PostgreSQL: libpq URLs, lost connections, and another portal that freezes."""
+"""Tests for the portal on a real PostgreSQL: libpq URLs, lost connections and a frozen second portal."""
 
 import socket
 from collections.abc import Iterator
@@ -91,7 +91,7 @@ async def test_write__other_portal_is_frozen__gets_the_lock_and_the_other_one_re
 
 
 async def test_write__frozen_writer_has_no_timeout__is_ended_by_the_next_attempt(url: str) -> None:
-    """As a portal of an earlier release, or one that froze in the middle of a statement."""
+    """Simulates a portal of an earlier release, or a portal that froze in the middle of a statement."""
 
     async def write_once(database: Database) -> None:
         while True:

@@ -1,4 +1,4 @@
-"""A project's Overview, Data and Rules tabs and its computed downloads, over HTTP."""
+"""HTTP tests for a project's Overview, Data and Rules tabs and its generated downloads."""
 
 import json
 import re

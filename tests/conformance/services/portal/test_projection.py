@@ -1,4 +1,4 @@
-"""The projection, on an SQLite file and on PostgreSQL."""
+"""Tests for the projection of chain events into the portal's tables, on SQLite and on PostgreSQL."""
 
 import asyncio
 from collections import Counter
@@ -96,7 +96,7 @@ async def database(url: str) -> AsyncIterator[Database]:
 
 @pytest.fixture
 def chain() -> MarketChain:
-    """Three operators and a project: submission 1 wins, 2 is worse, 3 only entered."""
+    """A chain with three operators and one project. Submission 1 wins, 2 is worse, and 3 is only committed."""
     chain = MarketChain()
     chain.mine(register(*map(name_operator, range(3))), *publish())
     chain.mine(*enter(1, 1, Outcome.IMPROVED, 700_000), *enter(1, 2, Outcome.WORSE, 300_000))
@@ -123,7 +123,7 @@ async def test_projection__whole_history__answers_what_the_chain_says(database: 
 
 
 async def test_find_verdict__submission_is_settled__names_its_task(database: Database, chain: MarketChain) -> None:
-    """Its transaction may hold the certificates of others too."""
+    """The settling transaction may also contain certificates for other submissions."""
     await take(database, chain.records)
     async with database.read() as connection:
         verdict = await find_verdict(connection, 1, 1)
@@ -285,12 +285,12 @@ async def test_rebuild__next_start__empties_the_database_and_reads_again(url: st
 async def test_fold__one_more_top_up__reads_nothing_of_the_project_s_history(
     database: Database, chain: MarketChain
 ) -> None:
-    """Anyone may top a project up with 1 wei, as often as he likes."""
+    """Anyone can top up a project with 1 wei any number of times, so a top-up must be cheap to process."""
     top_up: Facts = [events.ToppedUp(ProjectId(1), Wei(1), Wei(0))]
     chain.mine(*[top_up] * 200)
     await take(database, chain.records)
     before = await read_pool(database)
-    async with database.write() as connection:  # who reads them again fails
+    async with database.write() as connection:  # corrupt the old events, so that rereading them fails
         await connection.execute(facts.update().where(facts.c.type == "ToppedUp").values(value=b"\xff"))
     taken = len(chain.records)
     chain.mine(top_up, [events.SubmissionCommitted(ProjectId(1), SubmissionIndex(4), CONTRIBUTOR, ZERO32)])
@@ -369,7 +369,7 @@ async def test_write__more_readers_than_connections__does_not_wait_for_them(data
 async def test_write__disk_is_full__is_a_reason_that_says_so(tmp_path: Path, chain: MarketChain) -> None:
     async with open_database(f"sqlite:///{tmp_path}/portal.sqlite") as database:
         async with database.write() as connection:
-            await connection.exec_driver_sql("PRAGMA max_page_count = 1")  # no more than there are
+            await connection.exec_driver_sql("PRAGMA max_page_count = 1")  # the file cannot grow
         with pytest.raises(Retry, match=r"^store_full:"):
             await take(database, chain.records)
 
@@ -391,7 +391,7 @@ async def test_write__provider_lets_nobody_write__is_tried_again(postgresql: str
 
 
 async def test_open__address_of_a_provider__leaves_no_named_statement(postgresql: str, chain: MarketChain) -> None:
-    """A pooler would lose it."""
+    """A connection pooler would lose named prepared statements."""
     address = postgresql.replace("postgresql", "postgres", 1) + "&sslmode=prefer&channel_binding=prefer"
     async with open_database(address) as database:
         await take(database, chain.records)
@@ -403,7 +403,7 @@ async def test_open__address_of_a_provider__leaves_no_named_statement(postgresql
 async def test_open__portals_of_earlier_versions_use_the_database__takes_over_their_votes_once(
     url: str, database: Database, chain: MarketChain, prefixes: list[str]
 ) -> None:
-    """The bus forgets votes after 14 days, and nobody may serve the metadata any more."""
+    """The data cannot be rebuilt: the bus drops votes after 14 days, and the metadata may be gone from IPFS."""
     vote = Abstained(find_task(1, 1), Attempt(0), ZERO32, name_operator(0), "timeout")
     columns = {"facts": "*", "files": "kind, cid, document"}
     await take(database, chain.records)

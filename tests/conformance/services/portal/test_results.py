@@ -1,4 +1,4 @@
-"""The pages that show results: leaderboards, verdicts, the model catalogue and search."""
+"""Tests for the portal's result pages: leaderboards, verdicts, the model catalogue and search."""
 
 import json
 import re
@@ -43,7 +43,7 @@ def chain() -> MarketChain:
 
 @pytest.fixture
 async def site(tmp_path: Path, chain: MarketChain) -> AsyncIterator[Site]:
-    """Project 1 has an open architecture and the ENTRIES, and is closed. Project 2 has no submissions."""
+    """A portal with two projects: 1 is closed and has an open architecture and `ENTRIES`, and 2 is empty."""
     store = MemoryStore()
     files = {
         "metadata_cid": json.dumps({"format": "metadata/1", "title": "Bike Rentals"}).encode(),
@@ -85,7 +85,7 @@ async def test_leaderboard__many_entries_and_a_copy__has_each_contributors_best(
     assert len(json.loads(await read(site, "/v1/projects/1/leaderboard"))["items"]) == 1 + len(ENTRIES)
 
     chain.records.clear()
-    chain.reorganise(1 + 3 * 5)  # the closing, and all entries but the first
+    chain.reorganise(1 + 3 * 5)  # removes the closing and all entries but the first
     site.publish(chain.records)
     await site.wait_for("/v1/projects/1", '"submission_count":1,')
     ranks = list_ranks(await read(site, "/projects/1/leaderboard"))

@@ -1,4 +1,4 @@
-"""When an open page asks for a new stream: browsers come back after a lost connection, but not after a refusal."""
+"""Tests that a page reopens its event stream after an HTTP error, which browsers do not do by themselves."""
 
 import json
 import subprocess

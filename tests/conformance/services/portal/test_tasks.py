@@ -1,4 +1,4 @@
-"""What five people come for, done in a browser as they would do it, on a wide screen and on a phone."""
+"""Browser tests of five typical user journeys through the portal, on a wide screen and on a phone."""
 
 import json
 from collections.abc import AsyncIterator
@@ -26,7 +26,7 @@ INVITATION = "Beat the champion's score of 0.5000 by 0.0001 and win 2 ETH."
 
 @asynccontextmanager
 async def open_market(folder: Path, width: int) -> AsyncIterator[Page]:
-    """Open the start page of a market with three projects, of which one cannot pay a winner any longer."""
+    """Open the home page of a market with three projects, one of which can no longer pay a reward."""
     store, chain = MemoryStore(), MarketChain()
     chain.mine(register(*map(name_operator, range(3))))
     for number, (title, rewards) in enumerate({"small prize": 2, "large prize": 3, "spent": 1}.items(), start=1):
@@ -48,7 +48,7 @@ async def open_market(folder: Path, width: int) -> AsyncIterator[Page]:
 
 
 async def arrive(tab: Page, text: str) -> None:
-    """Expect a page that says `text`, fits, is small, and can be used by everybody."""
+    """Assert that the page shows `text`, fits the screen, is small and has no accessibility violations."""
     await wait_for_text(tab, text)
     assert await list_violations(tab) == []
     assert await tab.evaluate("document.documentElement.scrollWidth - innerWidth") <= 0

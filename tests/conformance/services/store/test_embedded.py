@@ -1,4 +1,4 @@
-"""The embedded store over HTTP: what it refuses, what it survives, how it starts and stops."""
+"""HTTP tests for the embedded IPFS store: invalid requests, fault recovery, startup and shutdown."""
 
 import asyncio
 import json
@@ -124,7 +124,7 @@ async def test_rpc__malformed_request__is_a_client_error(
 async def test_rpc__unknown_option__is_refused_not_ignored(
     url: str, session: aiohttp.ClientSession, address: str
 ) -> None:
-    """So is one of Kubo's that the store lacks: a client would rely on it."""
+    """Kubo options that the store does not implement are rejected too, because a client would rely on them."""
     lacking = {
         "pin/add": "progress=true",
         "pin/rm": "recursive=false",
@@ -283,7 +283,7 @@ async def start_process(root: Path) -> asyncio.subprocess.Process:
 
 
 class StoreProcess:
-    """`python -m services.store` as an operator runs it."""
+    """Runs `python -m services.store` as a subprocess, as an operator would."""
 
     def __init__(self, root: Path) -> None:
         self._root = root

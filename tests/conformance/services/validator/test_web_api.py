@@ -1,4 +1,4 @@
-"""`POST /task/validate` over HTTP: every answer and every status."""
+"""HTTP tests for every response and status code of the validator's `POST /task/validate`."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -43,7 +43,7 @@ class Client:
         self._url = url
 
     async def ask(self, **request: Any) -> tuple[int, Any, str | None]:
-        """Return the status, the document and when to ask again."""
+        """Send a request and return the status, the JSON body and the `Retry-After` header."""
         async with self._session.post(self._url, **request) as response:
             return response.status, await response.json(), response.headers.get("Retry-After")
 

@@ -1,4 +1,4 @@
-"""Deployment files that earlier releases wrote: the hashes are those of a node, not of our own computation."""
+"""Tests on deployment files from earlier releases, whose code hashes came from a real node."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Deployment files: any deployment survives dump and parse; a file with any name removed is refused."""
+"""Property tests for deployment files: they round-trip, and a file with a missing key is rejected."""
 
 import json
 from collections.abc import Iterator
@@ -31,7 +31,7 @@ def records(draw: st.DrawFn) -> DeploymentRecord:
 
 
 def list_objects(value: Any) -> Iterator[dict[str, Any]]:
-    """Every object in a document, itself included."""
+    """Yield every JSON object in a document, including the root."""
     if isinstance(value, dict):
         yield value
         for item in value.values():

@@ -1,4 +1,4 @@
-"""The indexer's quick decoders accept what eth_abi accepts, and give the same facts."""
+"""Property tests that the indexer's fast log decoders accept the same logs as eth_abi and decode them alike."""
 
 from typing import Any
 
@@ -26,7 +26,7 @@ VALUES: dict[str, st.SearchStrategy[Any]] = {
 
 @st.composite
 def draw_log(draw: st.DrawFn, *, is_whole: bool = False) -> tuple[Entry, list[bytes], bytes]:
-    """Draw an event's log: right, or with one byte changed, or cut off, unless it must be whole."""
+    """Generate an event log. Unless `is_whole` is set, it may be truncated or have one corrupted byte."""
     entry = draw(st.sampled_from([entry for entry in EVENTS if entry.name != "ProjectCreated"]))
     values = {parameter: draw(VALUES[parameter.type]) for parameter in entry.inputs}
     topics = [encode([item.type], [value]) for item, value in values.items() if item.is_indexed]
@@ -52,7 +52,7 @@ def refuse(entry: Entry, _topics: object, _data: object) -> Fact:
 
 @given(draw_log(is_whole=True))
 def test_fact_decoder__whole_log__needs_no_general_decoder(log: tuple[Entry, list[bytes], bytes]) -> None:
-    """Else an indexer that catches up would take several times as long."""
+    """Falling back to the general decoder would make the indexer several times slower at catching up."""
     entry, topics, data = log
     assert repr(build_fact_decoder(entry, refuse)(topics, data)) == repr(decode_fact(entry, topics, data))
 

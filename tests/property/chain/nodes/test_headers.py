@@ -1,4 +1,4 @@
-"""Headers in RLP: every number of every size, against two other encoders."""
+"""Property tests for the RLP encoding of block headers, compared with two other encoders."""
 
 import rlp
 from hypothesis import given
@@ -17,7 +17,7 @@ NUMBER_FIELDS = tuple(name for name in FIELDS if name in NUMBERS)
 
 @st.composite
 def headers(draw: st.DrawFn) -> tuple[int, dict[str, int]]:
-    """How many fields a header has, and its numbers."""
+    """Generate a block header's field count and the values of its numeric fields."""
     field_count = draw(st.integers(FRONTIER_FIELDS, len(FIELDS)))
     present = [name for name in NUMBER_FIELDS if name in FIELDS[:field_count]]
     return field_count, {name: draw(SIZES) for name in present}
@@ -53,7 +53,7 @@ def test_fetch_seed_header__any_numbers__is_accepted(header: tuple[int, dict[str
 def test_encode_header__number_with_leading_zeros__same_header(
     header: tuple[int, dict[str, int]], name: str, zeros: int
 ) -> None:
-    """Some nodes pad numbers, against the specification."""
+    """Some RPC nodes pad numbers with zeros, although the specification forbids it."""
     field_count, numbers = header
     answer = build_answer(field_count, number=numbers["number"], numbers=numbers)
     digits = answer.get(name, "0x0")[2:]

@@ -1,4 +1,4 @@
-"""Fork choice under random reorganisations: the published events less the retracted ones are the canonical ones."""
+"""Property tests that, under random reorgs, published events minus retracted ones equal the canonical events."""
 
 from collections.abc import Sequence
 
@@ -17,7 +17,7 @@ STEPS = st.lists(st.tuples(st.one_of(MINED, REORGANISED), st.booleans()), max_si
 
 
 class Reader:
-    """A follower without I/O."""
+    """An in-memory chain follower that records the events that it publishes and retracts."""
 
     def __init__(self, chain: EventChain) -> None:
         self.chain = chain

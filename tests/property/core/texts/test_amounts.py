@@ -1,4 +1,4 @@
-"""Amounts as texts: exact in both directions, and anything else is refused."""
+"""Property tests that amounts round-trip exactly through text, and that any other text is rejected."""
 
 from contextlib import suppress
 

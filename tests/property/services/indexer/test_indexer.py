@@ -1,4 +1,4 @@
-"""The follower under random reorganisations and crashes between any two effects."""
+"""Property tests for the indexer's chain follower under random reorgs and crashes between any two writes."""
 
 import asyncio
 from collections.abc import Sequence
@@ -26,7 +26,7 @@ STEPS = st.lists(STEP, max_size=30)
 
 
 class World:
-    """A chain, a bus, and a follower that is started again after each crash."""
+    """A fake chain, a fake bus, and a chain follower that is restarted after each crash."""
 
     def __init__(self, *, confirmations: int) -> None:
         self.chain = EventChain(unfinalized=UNFINALIZED)
@@ -70,7 +70,7 @@ class World:
         try:
             await self._follower.catch_up()
         except Retry:
-            return  # as in the service: the next call tries again
+            return  # as in the service, the next call retries
 
     async def finish(self) -> None:
         for _ in range(self._confirmations):
@@ -97,7 +97,7 @@ def test_follower__reorganisations_crashes_and_lag__readers_end_with_the_canonic
 
 @given(STEPS)
 def test_follower__crashes_or_none__publishes_the_same_set_of_ids(steps: list[tuple[Any, ...]]) -> None:
-    """At each crash step one run only catches up; the other is killed after some effects, then catches up."""
+    """At each crash step, one run simply catches up, while the other is killed after some writes and restarted."""
     calm = [("turn",) if step[0] == "crash" else step for step in steps if step[0] != "bus fails"]
     crashing = [part for step in steps if step[0] != "bus fails" for part in _crash_then_turn(step)]
     ids = [_list_ids(asyncio.run(run(script, confirmations=0))) for script in (calm, crashing)]

@@ -1,4 +1,4 @@
-"""The projection under random reorganisations: what was taken back leaves no difference."""
+"""Property tests that random reorgs leave no trace in the portal's tables."""
 
 import asyncio
 import os
@@ -11,8 +11,8 @@ from tests.kit.portal.databases import read_answers, take
 from tests.kit.portal.market import Facts, MarketChain, enter, name_operator, publish, register
 from zarathustra.core.outcomes import Outcome
 
-IN_MEMORY = "sqlite://"  # each time another one
-EXAMPLES = int(os.environ.get("PORTAL_EXAMPLES", "5"))  # the nightly run draws a thousand
+IN_MEMORY = "sqlite://"  # each connection gets a new database
+EXAMPLES = int(os.environ.get("PORTAL_EXAMPLES", "5"))  # the nightly run uses 1000
 HISTORY: list[Facts] = [
     register(name_operator(0)),
     *publish(),
@@ -21,7 +21,7 @@ HISTORY: list[Facts] = [
     *publish(2),
     *enter(1, 3, Outcome.IMPROVED, 800_000),
 ]
-# How many blocks are mined, then how many are taken back; the same history goes on from there, on another branch.
+# Each step mines some blocks and then reorgs some away. The same history continues on the new branch.
 STEPS = st.lists(st.tuples(st.integers(1, 9), st.integers(0, 6)), min_size=1, max_size=6)
 
 

@@ -1,4 +1,4 @@
-"""Access to the brokers: settings that contradict each other are told together, before a connection is tried."""
+"""Tests for Kafka connection settings. Conflicts are all reported together, before connecting."""
 
 import ssl
 from contextlib import suppress
@@ -79,7 +79,7 @@ def test_build_options__token__is_read_from_its_file() -> None:
 
 
 def test_build_ssl_context__files_are_renewed__next_connection_has_them(tmp_path: Path) -> None:
-    """The new certificates are of another authority, and either side asks for the other's."""
+    """The new certificates come from a different CA, and both sides verify their peer."""
     files = make_certificates(tmp_path)
     access = BusAccess(SERVERS, Protocol.SSL, ca_file=files.ca_file, cert_file=files.cert_file, key_file=files.key_file)
     context = build_ssl_context(access)

@@ -1,4 +1,4 @@
-"""What follows from a broker's answers about topics."""
+"""Tests for how the Kafka admin code interprets a broker's responses about topics."""
 
 from typing import Any
 
@@ -18,7 +18,7 @@ def test_list_created__another_process_was_first__is_no_error() -> None:
 
 
 class Admin:
-    """A broker that learns of one topic with each look."""
+    """Fake admin client whose broker knows one more topic on each request."""
 
     looks = 0
 

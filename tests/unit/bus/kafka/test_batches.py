@@ -1,4 +1,4 @@
-"""What a stranger's producer can put on the bus, and our consumers cannot read."""
+"""Tests that consumers skip unreadable or abusive Kafka batches from untrusted producers."""
 
 import struct
 from typing import Any
@@ -37,14 +37,14 @@ def build_batch(offset: int, *, packing: int = 0, value: bytes = b"v") -> bytes:
 
 
 def read(*batches: bytes, topic: str = "t") -> tuple[list[int], Any]:
-    """Return the offsets of the records that are read, and where the next answer begins."""
+    """Decode batches and return the offsets of the delivered records and the next fetch offset."""
     answer = Answer(b"".join(batches))
     records = ReadableRecords(TopicPartition(topic, 0), answer, [], 0, None, None, True, READ_UNCOMMITTED)
     return [record.offset for record in records], records.next_fetch_offset
 
 
 def build_old_batch(offset: int) -> bytes:
-    """A packed batch of the format before headers."""
+    """Build a compressed batch in Kafka's legacy format, which has no record headers."""
     builder = LegacyRecordBatchBuilder(magic=1, compression_type=GZIP, batch_size=10_000)
     builder.append(offset, timestamp=1, key=b"k", value=bytes(1_000))
     return struct.pack(">q", offset) + bytes(builder.build())[8:]
@@ -64,14 +64,14 @@ def test_read__packed_batches__are_passed_and_counted_and_the_others_are_read() 
 
 
 def test_read__packed_batch_is_damaged__is_never_unpacked() -> None:
-    """Its content is no gzip: to unpack it would fail."""
+    """The payload is not valid gzip, so any attempt to decompress it would fail."""
     batch = bytearray(build_batch(0, packing=GZIP))
     batch[61:] = bytes(len(batch) - 61)
     assert read(bytes(batch), build_batch(2)) == ([2, 3], 4)
 
 
 def test_read__records_are_shorter_than_any_envelope__are_passed_where_operators_write() -> None:
-    """A hundred thousand of them fit into a MiB, and each would cost as much as a vote."""
+    """100,000 such records fit in one MiB, and each would cost as much to process as a vote."""
     batches = build_batch(0), build_batch(2, value=bytes(SIGNED_BYTES)), build_batch(4)
     pass_short_records()
     assert read(*batches, topic=Topic.ATTESTATIONS) == ([2, 3], 6)
@@ -79,7 +79,7 @@ def test_read__records_are_shorter_than_any_envelope__are_passed_where_operators
 
 
 def test_read__marker_of_a_transaction__counts_as_no_short_record() -> None:
-    """One follows each vote that a lease's holder sends."""
+    """A transaction marker follows every vote that a lease holder sends."""
     pass_short_records()
     marker = bytearray(build_batch(0))
     marker[22] |= 0x20

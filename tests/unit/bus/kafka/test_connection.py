@@ -1,4 +1,4 @@
-"""What becomes of the client's errors, and of its connection without a broker."""
+"""Tests for how Kafka client errors are translated, and for the connection while no broker is reachable."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -26,7 +26,7 @@ from zarathustra.core.reasons import Reason
 
 
 class Client:
-    """A client of Kafka, of which only the start and the stop are used."""
+    """Fake Kafka client that has only `start` and `stop`."""
 
     def __init__(self, stop: Callable[[], Awaitable[object]], start: Callable[[], Awaitable[object]] | None = None):
         self.stop, self.start = stop, start
@@ -99,7 +99,7 @@ def test_errors__of_the_client__have_the_reason_that_callers_act_on(error: Excep
 
 @pytest.mark.parametrize("cause", [KafkaConnectionError("closed"), InvalidProducerIdMapping("idle for a week")])
 def test_errors__transaction_is_lost__is_temporary(cause: KafkaError) -> None:
-    """So aiokafka reports it: the cause of the cause tells what happened."""
+    """aiokafka wraps this error twice, so the real cause is two levels deep."""
     hidden = KafkaError("Unexpected error during batch delivery")
     hidden.__cause__ = KafkaError("find coordinator")
     hidden.__cause__.__cause__ = cause
@@ -114,6 +114,6 @@ def test_errors__time_does_not_heal_it__is_raised_as_it_is(error: KafkaError) ->
 
 
 async def test_client__only_broker_is_fenced__finding_a_coordinator_is_retried() -> None:
-    client = AIOKafkaClient(**build_options(BusAccess("127.0.0.1:9092")))  # knows no broker, as after such an answer
+    client = AIOKafkaClient(**build_options(BusAccess("127.0.0.1:9092")))  # knows no broker, as after fencing
     with pytest.raises(Retry, match="bus_unreachable"), kafka_errors("join"):
         await client.coordinator_lookup(0, "group")

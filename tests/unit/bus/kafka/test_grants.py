@@ -1,4 +1,4 @@
-"""Who may do what on the bus follows from the table of topics."""
+"""Tests that the Kafka ACLs for each service and operator are derived from the topic table."""
 
 from zarathustra.bus.kafka.grants import (
     Grant,

@@ -1,4 +1,4 @@
-"""Which records a member of a group may handle while its partitions come and go."""
+"""Tests for which records a consumer group member may process while partitions are rebalanced."""
 
 import asyncio
 
@@ -15,7 +15,7 @@ FIRST, SECOND = TopicPartition("t.v1", 0), TopicPartition("t.v1", 1)
 
 
 def fetch(*partitions: TopicPartition) -> dict[TopicPartition, list[ConsumerRecord]]:
-    """Return the records 5 and 6 of each partition, as the client gives them."""
+    """Return the records at offsets 5 and 6 of each partition, in the Kafka client's format."""
     return {
         part: [ConsumerRecord(*part, offset, 0, 0, b"k", b"v", None, 1, 1, ()) for offset in (5, 6)]
         for part in partitions
@@ -38,7 +38,7 @@ async def test_revoke__callback_still_owns_the_partitions__and_nothing_is_read_m
         raise ZeroDivisionError
 
     member.callback = on_revoke
-    await member.on_partitions_revoked([])  # when it joins
+    await member.on_partitions_revoked([])  # the client does this on joining
     await member.on_partitions_assigned([FIRST])
     member.take(fetch(FIRST))
     with pytest.raises(ZeroDivisionError):
@@ -49,7 +49,7 @@ async def test_revoke__callback_still_owns_the_partitions__and_nothing_is_read_m
 
 async def test_is_fetch_current__same_partitions_come_back__records_taken_before_are_old() -> None:
     member = Membership()
-    assert member.is_fetch_current()  # of nothing
+    assert member.is_fetch_current()  # nothing was fetched yet
     await member.on_partitions_assigned([FIRST])
     member.take(fetch(FIRST))
     assert member.is_fetch_current()

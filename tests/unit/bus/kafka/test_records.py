@@ -1,4 +1,4 @@
-"""How records are packed for Kafka's client, and what becomes of the messages that it gives back."""
+"""Tests for batching records for the Kafka client, and for converting the messages that it returns."""
 
 from collections import defaultdict
 from typing import Any
@@ -18,7 +18,7 @@ COUNTS = {"a.v1": 3, "b.v1": 1}
 
 
 def pack(records: list[Record]) -> dict[Partition, list[list[Any]]]:
-    """Return the messages of each partition's batches."""
+    """Batch the records and return the decoded messages of each batch, by partition."""
     packed = defaultdict(list)
     for partition, batch in pack_records(records, COUNTS, lambda: BatchBuilder(BATCH_BYTES, 0)):
         batch.close()

@@ -1,4 +1,4 @@
-"""Which settings of an existing topic lose records, refuse ours or pack them; and what mends them."""
+"""Tests for detecting topic settings that would lose, reject or compress records, and for the suggested fix."""
 
 import pytest
 
@@ -35,11 +35,11 @@ def test_find_wrong_settings__one_differs__has_the_right_value(name: str, value:
 @pytest.mark.parametrize(
     ("plan", "name", "value"),
     [
-        (KEPT, "compression.type", "producer"),  # all that hosted clusters have
+        (KEPT, "compression.type", "producer"),  # hosted clusters offer nothing else
         (KEPT, "min.insync.replicas", "3"),
-        (KEPT, "message.timestamp.type", "CreateTime"),  # topics of 0.1.0
-        (PLANS[Topic.CERTIFICATES], "retention.ms", "-1"),  # this too
-        (COMPACTED, "retention.bytes", "1073741824"),  # such a topic is never cut
+        (KEPT, "message.timestamp.type", "CreateTime"),  # as in topics created by 0.1.0
+        (PLANS[Topic.CERTIFICATES], "retention.ms", "-1"),  # also as in 0.1.0
+        (COMPACTED, "retention.bytes", "1073741824"),  # retention does not apply to compacted topics
         (COMPACTED, "retention.ms", "604800000"),
     ],
 )

@@ -1,4 +1,4 @@
-"""Addresses as people write them."""
+"""Tests for parsing Ethereum addresses, including EIP-55 checksums."""
 
 from typing import Any
 
@@ -6,7 +6,7 @@ import pytest
 
 from zarathustra.chain.deployments.addresses import format_address, format_checksum, parse_address
 
-# The examples of EIP-55.
+# The test vectors from EIP-55.
 CHECKSUMMED = (
     "0x5aAeb6053F3E94C9b9A09f33669435E7Ef1BeAed",
     "0xfB6916095ca1df60bB79Ce92cE3Ea74c37c5d359",

@@ -1,4 +1,4 @@
-"""The parameters of a deployment, as TOML holds them."""
+"""Tests for parsing and validating deployment parameters from TOML."""
 
 import tomllib
 from dataclasses import fields
@@ -79,11 +79,11 @@ def test_parse_parameters__amount__is_a_number_or_text(amount: Any) -> None:
         ({"max_pending": 3.0}, "max_pending must be a whole number"),
         ({"max_pending": True}, "max_pending must be a whole number"),
         ({"min_stake": "1e18"}, "min_stake must be a whole number"),
-        ({"min_stake": "\u0663"}, "min_stake must be a whole number"),  # a digit, but not ours
+        ({"min_stake": "\u0663"}, "min_stake must be a whole number"),  # a non-ASCII digit
         ({"min_stake": "-1"}, "min_stake must be a whole number"),
         ({"is_registration_open": 1}, "is_registration_open must be true or false"),
         ({"stake_token": 0}, "stake_token"),
-        # what the contracts would refuse
+        # Values that the contracts would reject.
         ({"min_stake": 0}, "min_stake must be 1 or more"),
         ({"unbonding_blocks": 15_999, "max_dispute_blocks": 0, "min_dispute_blocks": 0}, "must be 16000 or more"),
         ({"unbonding_blocks": 29_599}, r"8000 \+ max_dispute_blocks \+ resolve_blocks"),
@@ -118,7 +118,7 @@ def test_parse_parameters__every_value_at_its_limit__is_accepted(operators: int)
 
 
 def test_dump_plain_parameters__amounts_of_coin__are_text() -> None:
-    """Other languages' JSON numbers lose digits."""
+    """JSON parsers in other languages lose precision on large numbers."""
     dumped = dump_plain_parameters(parse_parameters(build_document(min_stake=10**18 + 1)))
     assert (dumped["min_stake"], dumped["max_pending"]) == ("1000000000000000001", 16)
 

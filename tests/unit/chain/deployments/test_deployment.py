@@ -1,4 +1,4 @@
-"""The deployment file, and how a deployment is planned."""
+"""Tests for the deployment file and for planning a deployment."""
 
 import asyncio
 import json
@@ -91,7 +91,7 @@ def test_load_record__no_deployment__bad_setting_names_the_file(tmp_path: Path, 
 @pytest.mark.parametrize("depth", [33, 1_000_000])
 @pytest.mark.parametrize("start", ["", '{"format": "deployment/1", "chain_id": '])
 def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, start: str, depth: int) -> None:
-    """The parser would end the process here if a library had raised Python's limit of recursion."""
+    """If a library had raised Python's recursion limit, parsing this file would crash the interpreter."""
     path = tmp_path / "deployment.json"
     path.write_text(start + "[" * depth + "]" * depth)
     with pytest.raises(Invalid) as caught:
@@ -113,7 +113,11 @@ def test_load_record__nested_deep__bad_setting_however_deep(tmp_path: Path, star
         (("resolver",), "0x" + "00" * 20, "resolver must not be the zero address"),
         (("contracts",), [], "contracts is not an object"),
         (("contracts", "AvsLogic", "address"), "0x" + "00" * 20, "AvsLogic must not be the zero address"),
-        (("contracts", "AvsLogic", "address"), format_address(build_record().addresses[abi.TIMELOCK]), "the same address"),
+        (
+            ("contracts", "AvsLogic", "address"),
+            format_address(build_record().addresses[abi.TIMELOCK]),
+            "the same address",
+        ),
         (("contracts", "AvsLogic", "code_hash"), "0x" + "ab" * 31, "AvsLogic: code_hash"),
         (("contracts", "AvsLogic", "code_hash"), 5, "AvsLogic: code_hash"),
         (("contracts", "AvsLogic", "code_hash"), "ab" * 32, "AvsLogic: code_hash"),
@@ -141,7 +145,7 @@ def test_parse_record__wrong_value__says_what_is_wrong(path: tuple[str, ...], va
 
 
 def build_with_markets(*numbers: int) -> DeploymentRecord:
-    """Build a deployment with later markets of these numbers."""
+    """Build a deployment record with additional markets that have the given numbers."""
     record = build_record()
     markets = []
     for number in numbers:
@@ -212,7 +216,7 @@ def test_parse_record__timelock_removed_but_not_its_roles__is_refused() -> None:
 
 
 def test_parse_record__name_comes_twice__is_refused() -> None:
-    """Another program might read the other value."""
+    """Another JSON parser might pick the other of the two values."""
     with pytest.raises(ValueError, match="chain_id"):
         parse_record('{"chain_id": 1, "chain_id": 2}')
 
@@ -247,7 +251,7 @@ def test_build_creation_code__value_too_large__bad_setting() -> None:
 
 
 class LoneSender:
-    """A sender whose key nobody else uses."""
+    """Fake transaction sender that has sole use of its key."""
 
     def __init__(self) -> None:
         self.address = ACCOUNT
@@ -262,14 +266,14 @@ class LoneSender:
 
 
 class SharedKeySender(LoneSender):
-    """Another program uses the key too: it takes one nonce before the second transaction."""
+    """Fake sender whose key is shared with another program, which takes a nonce after two transactions."""
 
     async def fetch_next_nonce(self) -> int:
         return self.sent if self.sent < 2 else self.sent + 1
 
 
 def build_deployed_node(record: DeploymentRecord) -> FakeRpc:
-    """Build a node on which these contracts are, with the values and the roles that their constructors give them."""
+    """Build a fake node that has the deployment's contracts, with the values and roles set by their constructors."""
     views = {}
     for item in (*list_fixed_values(record), *list_first_values(record)):
         contract = load_abi(item.contract)

@@ -1,4 +1,4 @@
-"""The release of a deployment follows from the hashes of its code."""
+"""Tests for identifying a deployment's release from its contracts' code hashes."""
 
 from dataclasses import replace
 

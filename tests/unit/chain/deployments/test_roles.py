@@ -1,4 +1,4 @@
-"""The holders of roles, folded from events and compared with the contracts."""
+"""Tests for reconstructing role holders from events and checking them against the contracts."""
 
 import pytest
 
@@ -44,7 +44,7 @@ def test_fold_role_logs__granted_twice_and_revoked__one_holder_left() -> None:
 
 
 def test_fold_role_logs__zero_role__is_that_of_its_contract() -> None:
-    """Both contracts have a role with the id zero."""
+    """Both contracts have a role whose ID is zero."""
     holders = fold_role_logs([grant(Role.DEFAULT_ADMIN, ALICE), grant(Role.TIMELOCK_ADMIN, BOB)], CONTRACTS)
     assert (holders[Role.DEFAULT_ADMIN], holders[Role.TIMELOCK_ADMIN]) == ((ALICE,), (BOB,))
 

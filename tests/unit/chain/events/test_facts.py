@@ -1,4 +1,4 @@
-"""Logs in forms that no contract of ours writes: the quick decoder takes none that the general one refuses."""
+"""Tests that the fast log decoder accepts no malformed log that the general decoder rejects."""
 
 import pytest
 

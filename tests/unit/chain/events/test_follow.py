@@ -1,4 +1,4 @@
-"""The follower case by case: what it publishes, and in which order it saves."""
+"""Tests for what the chain follower publishes, and for the order of publishing and checkpointing."""
 
 import asyncio
 from collections.abc import AsyncGenerator, Sequence
@@ -29,7 +29,7 @@ def make_follower(chain: EventChain, sink: FakeSink, *, confirmations: int = 0) 
 async def follow(
     *projects: int, confirmations: int = 0, unfinalized: int = 5
 ) -> tuple[EventChain, FakeSink, ChainFollower]:
-    """Mine a block for each project, and let a follower take them in."""
+    """Mine one block per project, and let a new follower catch up."""
     chain, sink = EventChain(unfinalized=unfinalized), FakeSink()
     for project in projects:
         chain.mine([project])
@@ -94,7 +94,7 @@ async def test_follower__node_behind_on_the_same_branch__retracts_nothing() -> N
 
 
 class Diary(FakeSink):
-    """Notes the order of effects; a save with the projects of the records that are about to be published."""
+    """Sink that logs each publish and save in order. A save is logged with its pending records' projects."""
 
     def __init__(self) -> None:
         super().__init__()
@@ -129,7 +129,7 @@ async def test_follower__blocks_that_may_change__saved_with_their_records_before
 
 
 async def test_follower__bus_was_out__still_saved_before_they_are_published() -> None:
-    """A process that ends in between could not retract them otherwise."""
+    """Otherwise, after a crash between the two steps, the records could never be retracted."""
     chain, sink = EventChain(), Diary()
     follower = make_follower(chain, sink)
     await follower.catch_up()
@@ -145,7 +145,7 @@ async def test_follower__bus_was_out__still_saved_before_they_are_published() ->
 
 @pytest.mark.parametrize("blocks", [1, 4])
 async def test_follower__blocks_become_final__are_forgotten(blocks: int) -> None:
-    """The checkpoint must not grow with the chain, whether they were taken in before or not."""
+    """The checkpoint must not grow with the chain, whether or not the blocks were seen before finalization."""
     chain, sink = EventChain(unfinalized=2), FakeSink()
     follower = make_follower(chain, sink)
     for mined in (4, blocks):
@@ -156,7 +156,7 @@ async def test_follower__blocks_become_final__are_forgotten(blocks: int) -> None
 
 
 async def test_follower__final_blocks__published_before_the_progress_is_saved() -> None:
-    """After each span, so that a crash repeats one and not all."""
+    """Progress is saved after each block range, so that a crash repeats only one range."""
     chain, sink = EventChain(unfinalized=0), Diary()
     for project in range(1, SPAN_LENGTH + 2):
         chain.mine([project])
@@ -183,7 +183,7 @@ async def test_follower__long_final_chain__takes_bounded_turns() -> None:
 
 
 async def test_follower__deployed_after_the_final_block__survives_a_reorganisation_of_both() -> None:
-    """The first block that it takes in counts as final, so it must be."""
+    """The follower treats its first block as finalized, so it must start at a block that really is."""
     chain, sink = EventChain(unfinalized=5), FakeSink()
     chain.deployment = replace(DEPLOYMENT, deployed_at=BlockNumber(5))
     for project in range(1, 7):
@@ -196,7 +196,7 @@ async def test_follower__deployed_after_the_final_block__survives_a_reorganisati
 
 
 class SlowChain(EventChain):
-    """Its node needs for ever to answer for a second span, unless it is quick."""
+    """Fake chain that hangs on the second block range unless `is_quick` is set."""
 
     is_quick, is_left = False, False
 
@@ -211,7 +211,7 @@ class SlowChain(EventChain):
 
 
 class FailingSink(FakeSink):
-    """Fails once the next span was asked for."""
+    """Sink that fails after the follower has requested the next block range."""
 
     async def publish(self, records: Sequence[TimedRecord]) -> None:
         await let_others_run()
@@ -230,7 +230,7 @@ async def test_follower__bus_fails_while_it_reads_ahead__stops_reading_and_says_
 
 
 class RestlessChain(EventChain):
-    """Is reorganised once, right after the first blocks were read."""
+    """Fake chain that reorgs once, right after the first blocks are fetched."""
 
     is_calm = False
 
@@ -254,7 +254,7 @@ async def test_follower__reorganised_while_it_reads__goes_on_at_once_with_the_ne
 
 @pytest.mark.parametrize("effects", range(7))
 async def test_follower__block_reorganised_away_while_down__readers_end_with_the_new_branch(effects: int) -> None:
-    """Killed after each possible effect: the next process must know what was published."""
+    """The follower is killed after each possible write. Its successor must still know what was published."""
     chain, sink = EventChain(), FakeSink()
     await make_follower(chain, sink).catch_up()
     chain.mine([1])
@@ -320,7 +320,7 @@ def test_follower__checkpoint_of_another_deployment__refused() -> None:
 async def test_follower__deployment_names_a_new_market__blocks_since_its_first_are_read_again_once(
     last: int, unfinalized: int, deployed_at: int, repeated: list[int]
 ) -> None:
-    """The indexer read those blocks without the market's contract."""
+    """When the indexer first read those blocks, it did not know the new market's contract."""
     chain, sink, _ = await follow(*range(1, last + 1), unfinalized=unfinalized)
     market = LaterMarket(1, Address(b"\x14" * 20), deployed_at=BlockNumber(deployed_at))
     chain.deployment = replace(DEPLOYMENT, later_markets=(market,))

@@ -1,4 +1,4 @@
-"""Inputs that are rebuilt from the logs of single blocks: what a node may leave out or change, and what is refused."""
+"""Tests for rebuilding task inputs from event logs, when the RPC node may omit or alter events."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -61,20 +61,20 @@ LONGEST = LIMITS.max_dispute_blocks + LIMITS.resolve_blocks + RELEASE_MARGIN  # 
 
 @dataclass
 class Scene:
-    """A node with a project, its first submission and that submission's task; and fresh readers of it."""
+    """A fake node with one project, its first submission and that submission's task, plus fresh readers."""
 
     node: ContractNode
     tasks: ChainTaskReader
     market: MarketReader
 
     def change(self, kind: type[Fact], change: Callable[[Any], Fact]) -> None:
-        """Let the node change each event of that kind."""
+        """Make the node alter every event of the given type."""
         self.node.events = [
             (block, change(fact) if isinstance(fact, kind) else fact) for block, fact in self.node.events
         ]
 
     def drop(self, kind: type[Fact]) -> None:
-        """Let the node leave out each event of that kind."""
+        """Make the node omit every event of the given type."""
         self.node.events = [(block, fact) for block, fact in self.node.events if not isinstance(fact, kind)]
 
 
@@ -169,7 +169,7 @@ async def test_fetch_task__refused_before__read_again_once_the_node_is_honest(sc
 
 
 async def test_fetch_task__reorganisation_makes_it_another_project__its_own_parameters_are_read(scene: Scene) -> None:
-    """The project's number and block stay, but not its baseline and its seed delay."""
+    """The project keeps its number and block, but has a different baseline and seed delay."""
     await scene.market.fetch_project(PROJECT)
     other = replace(build_params(), seed_delay=build_params().seed_delay + 1, parameters_cid=OTHER_CID)
     scene.node.events.clear()
@@ -186,7 +186,7 @@ async def test_fetch_project__honest_node__shows_what_the_owner_published(scene:
 
 
 async def test_fetch_project__closed_by_its_owner__still_read(scene: Scene) -> None:
-    """Closing moves the stored `open_until` back; what the owner published stays."""
+    """Closing lowers the stored `open_until`, but the published parameters stay the same."""
     store_project(scene.node, open_until=BlockNumber(50))
     project = await scene.market.fetch_project(PROJECT)
     assert (project.open_until, project.params.open_until) == (50, build_params().open_until)
@@ -249,7 +249,7 @@ async def test_fetch_submission__node_shows_another_cid__refused(scene: Scene) -
 
 
 async def test_find_submission__commitments_of_others__its_own_from_the_first_block_on(scene: Scene) -> None:
-    """A client that was killed looks so for the commit that it may have sent."""
+    """A client that was killed uses this to find out whether its commit was sent."""
     wanted, first = b"\x0c" * 32, BlockNumber(70)
     for block, index, commitment in ((69, 2, wanted), (70, 3, bytes(32)), (71, 4, wanted)):
         committed = SubmissionCommitted(PROJECT, SubmissionIndex(index), Address(bytes(20)), commitment)
@@ -272,7 +272,7 @@ async def test_market_reader__numbers_of_each_contract__are_asked_for_there(scen
     assert await market.fetch_project_ids() == list(range(1, 8))
 
 
-# ---- projects that moved
+# ---- projects with new activity
 
 
 async def test_fetch_moved_projects__submissions_were_revealed_reopened_or_settled__finds_their_projects(
@@ -311,7 +311,7 @@ async def test_fetch_withheld_rewards__older_than_any_dispute__is_not_looked_for
 
 
 def withhold(node: ContractNode, index: SubmissionIndex, status: RewardStatus, *, block: int = 90) -> None:
-    """Withhold a reward in `block`; `status` is what the contract stores now."""
+    """Record a reward as withheld in `block`, with `status` as its current state in the contract."""
     node.events.append((block, RewardWithheld(PROJECT, index, Wei(1), UNTIL)))
     withheld = WithheldReward(status, Wei(1), UNTIL, SubmissionIndex(0), Micro(0), Address(bytes(20)))
     node.put_view(MODEL_SUBMISSION, "withheldReward", PROJECT, index, value=withheld)

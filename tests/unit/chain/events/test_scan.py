@@ -1,4 +1,4 @@
-"""What the indexer reads: each event with its project and its time, whatever a node leaves out."""
+"""Tests that the indexer's scanner gives each event its project and timestamp, even if the node omits data."""
 
 from typing import Any
 
@@ -23,7 +23,7 @@ CHANGED = MetadataChanged(ProjectId(4), "bafk")
 
 
 async def scan(node: ContractNode, first: int = 1) -> list[tuple[int, ProjectId, int]]:
-    """Return the block, the project and the time of each event."""
+    """Scan the chain and return each event's block, project and timestamp."""
     spans = ChainScanner(node.rpc, DEPLOYMENT).scan_final(BlockNumber(first), HEAD)
     records = [record async for span in spans for record in span.records]
     return [(event.block_number, event.project_id, time) for event, time in records if isinstance(event, ChainEvent)]
@@ -35,7 +35,7 @@ async def test_scan_final__facts_of_every_kind__have_their_project_and_time() ->
     node.events.append((70, TaskExpired(TASK)))
     projects = {11: NO_PROJECT, 12: CHANGED.project_id, OPENED_AT: PROJECT, 70: PROJECT}
     assert await scan(node) == [(number, project, BLOCK_S * number) for number, project in projects.items()]
-    assert node.count_calls("eth_call") == 0  # the opening names the project
+    assert node.count_calls("eth_call") == 0  # the task's opening event has the project ID
 
 
 async def test_scan_final__opened_before_the_first_block__its_project_is_asked_for_once() -> None:
@@ -69,7 +69,7 @@ async def test_scan_final__node_tells_the_time_with_some_logs__asks_for_the_othe
 
 
 async def test_scan_final__node_answers_another_block__refused() -> None:
-    """The time of another block would be published, and no reader could tell."""
+    """Otherwise the wrong block's timestamp would be published, and no consumer could detect it."""
     node = ContractNode(events=[(11, JAILED)])
     find_block = node.rpc.answers["eth_getBlockByNumber"]
     node.rpc.answers["eth_getBlockByHash"] = lambda _hash, is_full: find_block(hex(12), is_full)
@@ -88,7 +88,7 @@ async def test_scan_final__event_of_another_contract_at_this_one__refused() -> N
 
 @pytest.mark.parametrize(("first", "kept_from"), [(11, 12), (11, 50), (11, HEAD + 1), (70, 90), (70, HEAD + 1)])
 async def test_scan_final__node_has_pruned_old_logs__never_taken_for_none(first: int, kept_from: int) -> None:
-    """Such a node has all headers, and answers with the logs that it still has. Also where a chain was long quiet."""
+    """A pruned node has all headers and silently returns only the logs it kept. Also covers long idle periods."""
     node = ContractNode(events=[(first, CHANGED), (first + 1, CHANGED), (90, CHANGED)])
     find_logs = node.rpc.answers["eth_getLogs"]
     node.rpc.answers["eth_getLogs"] = lambda query: [
@@ -137,7 +137,7 @@ async def read_block(node: ContractNode, number: int) -> list[Fact]:
 async def test_fetch_blocks__node_has_no_logs_but_the_header_admits_some__they_are_found(
     silent: int, receipts: int
 ) -> None:
-    """Asked again; then the receipts have the last word."""
+    """The scanner requests the logs again, and then falls back to the block's receipts."""
     node = ContractNode(events=[(11, JAILED), (12, CHANGED)])
     find_logs, silences = node.rpc.answers["eth_getLogs"], iter(range(silent))
     node.rpc.answers["eth_getLogs"] = lambda query: find_logs(query) if next(silences, None) is None else []
@@ -165,7 +165,7 @@ async def test_fetch_headers__node_lacks_a_block__retry() -> None:
 
 @pytest.mark.parametrize("reason", [Reason.RPC_ERROR, Reason.RPC_TIMEOUT])
 async def test_fetch_final__node_refuses_to_name_one__there_is_none(reason: Reason) -> None:
-    """That it does not answer says nothing."""
+    """Only an RPC error means that no block is finalized. A node that does not respond proves nothing."""
     node = ContractNode()
     scanner = ChainScanner(node.rpc, DEPLOYMENT)
     assert (await scanner.fetch_final()) == (await scanner.fetch_latest())

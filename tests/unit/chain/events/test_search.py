@@ -1,4 +1,4 @@
-"""Events found by what they are about, among those of others."""
+"""Tests for finding the events of one submission, operator or account among unrelated events."""
 
 import pytest
 
@@ -123,7 +123,7 @@ async def test_find_settled__approvals_around_the_range__those_in_it() -> None:
 
 
 async def test_find_fees__claims_of_several_in_one_block__what_follows_its_own_in_its_transaction() -> None:
-    """An operator's report of its income is made of these."""
+    """An operator's earnings report is built from these events."""
     node, search = make_search(
         (20, credit(1)),
         (20, claim(OPERATOR)),

@@ -1,4 +1,4 @@
-"""How an administrator's call gets to its contract, and calls as text."""
+"""Tests for routing an administrative call directly or through the timelock, and for describing calls."""
 
 import pytest
 
@@ -114,7 +114,7 @@ def test_describe_call__unknown_contract_or_function__hex() -> None:
     assert describe_call(RECORD, malformed).startswith("AvsGovernance 0x")
 
 
-# ---- who may, by the contracts
+# ---- permissions, as read from the contracts
 
 TIMED = build_record(addresses={abi.ADMINISTRATION: ADMINISTRATION, abi.TIMELOCK: TIMELOCK})
 UNTIMED = build_record(build_parameters(ACCOUNT), addresses={abi.ADMINISTRATION: ADMINISTRATION})
@@ -173,7 +173,7 @@ async def test_simulate_from__call_would_revert__says_why() -> None:
 
 
 async def test_validate_deployment__node_behind_the_deployment__retry() -> None:
-    """A node that synchronises has no code yet: that says nothing about the file."""
+    """A node that is still syncing has no contract code yet, which does not make the deployment file wrong."""
     record = build_record()
     head = record.deployed_at - 1
     block = {"number": hex(head), "hash": "0x" + "11" * 32, "parentHash": "0x" + "11" * 32, "timestamp": "0x1"}

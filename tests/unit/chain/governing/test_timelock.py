@@ -1,4 +1,4 @@
-"""Operations of a timelock, rebuilt from events."""
+"""Tests for reconstructing timelock operations from their events."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -42,7 +42,7 @@ def build_log(event: str, topics: Sequence[bytes], data: bytes) -> Log:
 
 
 def schedule(operation: Operation) -> list[Log]:
-    """The events of an operation's scheduling."""
+    """Return the logs that scheduling an operation emits."""
     logs = [
         build_log(
             "CallScheduled",
@@ -117,7 +117,7 @@ NOW = 1_000
 
 
 def make_reader(*operations: Operation, timestamp: int) -> TimelockReader:
-    """Read a timelock that says `timestamp` of each operation."""
+    """Return a reader for a fake timelock whose `getTimestamp` gives `timestamp` for every operation."""
     asked = {encode_call(load_abi(abi.TIMELOCK), "getTimestamp", operation.operation_id) for operation in operations}
     logs = [dump_log(log) for operation in operations for log in schedule(operation)]
     header = {"number": "0x9", "hash": "0x" + "11" * 32, "parentHash": "0x" + "22" * 32, "timestamp": hex(NOW)}

@@ -1,4 +1,4 @@
-"""What a node's error means: a revert, a rate limit, or a refusal; and when endpoints are left for their heads."""
+"""Tests for classifying RPC errors (revert, rate limit, rejection) and for deprioritizing lagging endpoints."""
 
 from typing import Any
 
@@ -120,7 +120,7 @@ def test_parse_retry_after__number_or_date__seconds(text: str | None, date: str,
 
 
 def judge(endpoints: Endpoints, now: float, *heads: int | None) -> list[str]:
-    """Let the endpoints show their heads; return who is asked then, in this order."""
+    """Report a head block for each endpoint, and return the URLs in the order in which they would be tried."""
     for endpoint, head in zip(endpoints.all, heads, strict=True):
         endpoint.head = None if head is None else BlockNumber(head)
     endpoints.judge_heads(now)
@@ -135,7 +135,7 @@ def test_judge_heads__far_behind__asked_last_for_a_while() -> None:
     endpoints = Endpoints(["a", "b"])
     assert judge(endpoints, 0.0, 100, 100 + FAR_BEHIND_BLOCKS) == ["a", "b"]
     assert judge(endpoints, 1.0, 100, 101 + FAR_BEHIND_BLOCKS) == ["b", "a"]
-    endpoints.all[0].note_success()  # a call that was on its way proves nothing about its head
+    endpoints.all[0].note_success()  # a successful in-flight call does not prove a current head
     assert list_urls(endpoints, 1.0) == ["b", "a"]
     assert list_urls(endpoints, 1.0 + FAR_BEHIND_S) == ["a", "b"]
 
@@ -148,7 +148,7 @@ def test_judge_heads__a_few_blocks_behind_for_long__asked_last() -> None:
 
 
 def test_judge_heads__behind_all_the_time__is_asked_last_all_the_time() -> None:
-    """It is compared with the head that another one had half a minute ago, not with older ones."""
+    """An endpoint is compared with the others' heads of 30 seconds ago, and not with older heads."""
     endpoints = Endpoints(["a", "b"])
     for now in range(0, 101, 10):
         judge(endpoints, float(now), 96 + now // 10, 100 + now // 10)
@@ -235,7 +235,7 @@ def test_read_results__batch_answered_by_one_rate_limit_without_an_id__is_one() 
 def test_parse_response__too_many_requests__says_how_long_to_wait(
     status: int, headers: dict[str, str], retry_after_s: float | None
 ) -> None:
-    """Also when the body is a correct answer: the endpoint wants a rest."""
+    """The rate limit counts even if the body is a valid response."""
     with pytest.raises(RateLimited) as caught:
         parse_response(status, headers, b"{}")
     assert caught.value.retry_after_s == retry_after_s
@@ -249,7 +249,7 @@ def test_parse_response__no_json_rpc__is_a_failure_of_the_node(content: bytes) -
 
 @pytest.mark.parametrize("status", [200, 500])
 def test_parse_response__answer_with_a_time_to_wait__is_taken(status: int) -> None:
-    """Some gateways send that header with everything."""
+    """Some gateways send `Retry-After` with every response."""
     assert parse_response(status, {"Retry-After": "5"}, b"{}") == {}
 
 

@@ -1,4 +1,4 @@
-"""Which addresses a node can have, and how long it is left alone after a failure."""
+"""Tests for validating RPC URLs and for an endpoint's backoff after a failure."""
 
 import pytest
 
@@ -57,7 +57,7 @@ def test_note_failure__block_is_not_there_yet__says_nothing_about_the_node() -> 
     endpoint.note_failure(Retry(Reason.STALE_HEAD, "node lacks the last block of a range"), 0.0)
     assert (endpoint.failure, endpoint.get_rest(0.0), endpoint.is_identified) == (None, 0.0, True)
     endpoint.note_failure(Retry(Reason.RPC_UNREACHABLE, "ask node"), 0.0)
-    assert not endpoint.is_identified  # behind the URL another node may answer next
+    assert not endpoint.is_identified  # a different node may respond at this URL next
 
 
 def test_find_pause__two_limit_our_rate__is_the_shorter_one() -> None:

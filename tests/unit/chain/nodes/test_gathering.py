@@ -1,4 +1,4 @@
-"""Requests of one moment go out together, and everyone gets the results and errors of its own calls."""
+"""Tests that concurrent RPC calls share one batch, and that each caller gets its own results and errors."""
 
 import asyncio
 from typing import Any
@@ -62,7 +62,7 @@ async def test_call__one_is_cancelled__the_others_get_their_results(node: FakeRp
 
 
 async def test_call__transactions__are_never_sent_together(node: FakeRpc) -> None:
-    """What fails together is asked again: a transaction would be sent twice."""
+    """The calls of a failed batch are retried, which would send a transaction twice."""
     rpc = GatheringRpc(node)
     sending = (rpc.call("eth_sendRawTransaction", number) for number in (1, 2))
     assert await within(asyncio.gather(*sending, ask(rpc, -1), return_exceptions=True))

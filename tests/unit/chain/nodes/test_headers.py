@@ -1,4 +1,4 @@
-"""Seed headers from a node's answers: what is compared before use, and which answers are refused."""
+"""Tests for validating the block header that provides a task's seed, as returned by an RPC node."""
 
 from typing import Any
 
@@ -22,7 +22,7 @@ async def fetch(answer: Any, number: BlockNumber = NUMBER) -> SeedHeader:
     return await fetch_seed_header(FakeRpc({"eth_getBlockByNumber": lambda _number, _full: answer}), number)
 
 
-# ---- what is accepted
+# ---- accepted headers
 
 
 @pytest.mark.parametrize("field_count", range(FRONTIER_FIELDS, len(FIELDS) + 1))
@@ -54,12 +54,12 @@ async def test_fetch_seed_header__fields_that_are_no_part_of_the_header__are_lef
 
 
 async def test_fetch_seed_header__later_field_is_null__is_not_encoded() -> None:
-    """Some nodes answer null for the fields of forks that did not happen yet."""
+    """Some nodes return null for the fields of forks that are not active yet."""
     answer = build_answer(len(FIELDS) - 1, number=NUMBER)
     assert await fetch({**answer, FIELDS[-1]: None}) == await fetch(answer)
 
 
-# ---- what is refused
+# ---- rejected headers
 
 
 async def test_fetch_seed_header__node_lacks_the_block__no_seed() -> None:

@@ -1,4 +1,4 @@
-"""The web3.py client of an `Rpc`: which requests it sends, and which results it rejects."""
+"""Tests for the web3.py client on top of `Rpc`: the requests that it sends and the results that it rejects."""
 
 import subprocess
 import sys
@@ -88,7 +88,7 @@ async def test_fetch_view__offchain_lookup_or_malformed_error__is_an_ordinary_re
     ],
 )
 def test_import__libraries_that_load_py_ecc__keep_the_recursion_limit(load: str, tmp_path: Path) -> None:
-    """With py_ecc's limit, deeply nested JSON would crash the interpreter."""
+    """Importing py_ecc raises the recursion limit so far that deeply nested JSON would crash the interpreter."""
     path = tmp_path / "key.json"
     save_ecdsa_keystore(path, KEYS.ecdsa, "secret", cost=KeystoreCost.DEVELOPMENT)
     program = f"import pathlib, sys; path = pathlib.Path(sys.argv[1]); {load}; sys.exit(sys.getrecursionlimit() > 1000)"

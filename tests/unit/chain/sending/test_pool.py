@@ -1,4 +1,4 @@
-"""What nodes say of one account's transactions: only a block and the right hash count."""
+"""Tests for parsing a node's responses about sent transactions, which need a block and the right hash."""
 
 from typing import Any
 

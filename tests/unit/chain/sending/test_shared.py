@@ -1,4 +1,4 @@
-"""What is sent in one moment shares a transaction, and no failure of one holds back the others."""
+"""Tests that concurrently sent items share a transaction, and that one failing item does not block the rest."""
 
 import asyncio
 from collections.abc import Sequence
@@ -16,7 +16,7 @@ BAD = -1
 
 
 class Chain:
-    """Mines transactions at once, or once `is_mining` is set. One with BAD in it reverts."""
+    """Fake chain that mines while `is_mining` is set. A transaction that contains `BAD` reverts."""
 
     def __init__(self) -> None:
         self.sent: list[list[int]] = []

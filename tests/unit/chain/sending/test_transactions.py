@@ -1,4 +1,4 @@
-"""Nonces and fees of the sender, on nodes that word their refusals in every way."""
+"""Tests for the transaction sender's nonces and fees, against the error messages of each Ethereum client."""
 
 import asyncio
 from itertools import pairwise
@@ -18,7 +18,7 @@ from zarathustra.core.reasons import Reason
 from zarathustra.core.types import Address, Wei
 
 TRANSFER = Transaction(Address(b"\x22" * 20), b"")
-OLD = Waiting("0xold", 21 * GWEI, GWEI)  # of an ended process; it offers less than the base fee
+OLD = Waiting("0xold", 21 * GWEI, GWEI)  # left by a dead process, and priced below the base fee
 
 
 @pytest.fixture(params=DIALECTS.values(), ids=DIALECTS)
@@ -59,7 +59,7 @@ async def test_send__another_process_may_use_the_key__nothing_is_broadcast(diale
 async def test_send__earlier_process_left_one_behind__replaced_by_the_least_raise_that_counts(dialect: Dialect) -> None:
     pool = FakePool(dialect, waiting={0: OLD})
     await within(make_sender(pool).send(TRANSFER))
-    assert len(pool.offered) == 2  # the market's tip is not enough for a replacement; an eighth more is
+    assert len(pool.offered) == 2  # the market tip is too low for a replacement, but 12.5% more is enough
     assert pool.mined != [OLD.transaction_hash]
 
 
@@ -88,7 +88,7 @@ async def test_send__another_process_takes_the_nonce__next_one_is_used_if_it_may
     pool = FakePool(dialect)
     sender = make_sender(pool, patience_s=600)
     await within(sender.send(TRANSFER))
-    pool.mined += ["0xother", "0xanother"]  # perhaps the same call, by an earlier process
+    pool.mined += ["0xother", "0xanother"]  # possibly the same call, from an earlier process
     with pytest.raises(Retry, match="is_nonce_taken"):
         await within(sender.send(TRANSFER, may_restart=False))
     pool.mined.append("0xthird")
@@ -97,7 +97,7 @@ async def test_send__another_process_takes_the_nonce__next_one_is_used_if_it_may
 
 
 class DelegatedPool(FakePool):
-    """As geth for an account that is delegated by EIP-7702: one transaction waits, and another nonce is refused."""
+    """Mempool that allows one pending transaction, as geth does for an account with an EIP-7702 delegation."""
 
     def _check(self, nonce: int, offer: Waiting) -> None:
         if self.waiting and nonce not in self.waiting:
@@ -107,13 +107,13 @@ class DelegatedPool(FakePool):
 
 async def test_send__pool_takes_one_of_the_account__others_wait_and_pay_no_more() -> None:
     async def note(_intent: Intent) -> None:
-        await asyncio.sleep(0)  # so that all wait for the lock before one is in flight
+        await asyncio.sleep(0)  # lets all sends queue on the lock before the first is broadcast
 
     pool = DelegatedPool(GETH, is_mining=False)
     sender = make_sender(pool, on_intent=note)
     sending = [asyncio.create_task(sender.send(TRANSFER)) for _ in range(3)]
     await until(lambda: pool.block > 110)
-    assert [fee for nonce, fee in pool.offered if nonce > 0] == [MARKET_FEE] * 2  # the others were refused once
+    assert [fee for nonce, fee in pool.offered if nonce > 0] == [MARKET_FEE] * 2  # each was rejected once
     pool.is_mining = True
     await within(asyncio.gather(*sending))
     assert len(pool.mined) == 3
@@ -153,7 +153,7 @@ async def test_send__process_ends_with_several_in_flight__next_one_replaces_them
 
 
 async def test_send__fees_rise_above_the_limit__sends_the_same_bytes_again_and_waits(dialect: Dialect) -> None:
-    """The pool may have dropped them."""
+    """The mempool may have dropped the transaction."""
     pool = FakePool(dialect, base_fee=100 * GWEI)
     sending = asyncio.create_task(make_sender(pool, max_fee=50 * GWEI).send(TRANSFER))
     await until(lambda: len(pool.offered) > 3)
@@ -170,11 +170,11 @@ async def test_send__replacement_would_cost_more_than_the_limit__retry(dialect: 
     assert max(fee for _, fee in pool.offered) == 50 * GWEI
 
 
-# ---- refused before it is sent
+# ---- rejected before broadcast
 
 GETH = DIALECTS["geth"]
-MARKET_FEE = 61 * GWEI  # two base fees and the tip
-GAS = 26_250  # a quarter more than estimated
+MARKET_FEE = 61 * GWEI  # twice the base fee, plus the tip
+GAS = 26_250  # the estimate plus 25%
 TIMEOUT = Retry(Reason.RPC_TIMEOUT, "ask node")
 
 
@@ -184,7 +184,7 @@ async def test_send__contract_refuses__nothing_is_broadcast(method: str) -> None
     with pytest.raises(Invalid) as caught:
         await within(make_sender(pool).send(TRANSFER))
     assert caught.value.reason is Reason.REVERTED
-    assert "error" in caught.value.details  # its name in the contract
+    assert "error" in caught.value.details  # the name of the contract's error
     assert pool.offered == []
 
 
@@ -197,14 +197,14 @@ async def test_send__call_value_and_creation__are_signed_as_given() -> None:
     assert fields == [(TRANSFER.to, b"call", 5, GAS, 1), (b"", b"code", 0, GAS, 1)]
     tried = [(one.get("to"), one["data"], one["value"]) for one in pool.simulated]
     called, created = ("0x" + "22" * 20, "0x" + b"call".hex(), "0x5"), (None, "0x" + b"code".hex(), "0x0")
-    assert tried == [called, called, created, created]  # simulated, and its gas estimated
+    assert tried == [called, called, created, created]  # once to simulate, once to estimate gas
 
 
-# ---- how much more is offered
+# ---- fee bumping
 
 
 async def count_offers(pool: FakePool, *, max_fee: int = 10_000 * GWEI) -> int:
-    """Send what no node takes; the number of offers until the sender gives up."""
+    """Send a transaction that the node always rejects, and return the number of broadcasts before giving up."""
     with pytest.raises(Retry):
         await within(make_sender(pool, max_fee=max_fee).send(Transaction(TRANSFER.to, b"", Wei(5))))
     return len(pool.offered)
@@ -233,7 +233,7 @@ async def test_send__refused_at_the_limit__is_offered_once() -> None:
 
 
 async def test_send__earlier_process_paid_far_more__is_outbid_or_given_up() -> None:
-    """That a transaction waits explains the refusals, so they may be many."""
+    """A known pending transaction explains the rejections, so the sender tolerates more of them."""
     pool = FakePool(GETH, waiting={0: Waiting("0xold", 300 * GWEI, GWEI)})
     await within(make_sender(pool).send(TRANSFER))
     assert len(pool.offered) > MAX_UNEXPLAINED + 1
@@ -242,7 +242,7 @@ async def test_send__earlier_process_paid_far_more__is_outbid_or_given_up() -> N
 
 
 class IndexingPool(FakePool):
-    """As geth while it indexes its transactions: an error, not null, for what it does not find."""
+    """Fake node that returns an error instead of null for unknown transactions, as geth does while indexing."""
 
     def _answer(self, method: str, params: tuple[object, ...]) -> object:
         answer = super()._answer(method, params)
@@ -253,7 +253,7 @@ class IndexingPool(FakePool):
 
 @pytest.mark.parametrize("pool_class", [FakePool, IndexingPool])
 async def test_send__market_rises_while_it_waits__offers_the_new_price(pool_class: type[FakePool]) -> None:
-    """While a node indexes, the receipt of the second hash is found beside the error for the first."""
+    """While the node is indexing, the error for the first hash must not hide the receipt for the second."""
     pool = pool_class(GETH, is_mining=False)
     sending = asyncio.create_task(make_sender(pool).send(TRANSFER))
     await until(lambda: len(pool.offered) == 1)
@@ -262,7 +262,7 @@ async def test_send__market_rises_while_it_waits__offers_the_new_price(pool_clas
     assert pool.offered == [(0, MARKET_FEE), (0, 201 * GWEI)]
 
 
-# ---- nobody can tell whether it was sent
+# ---- broadcasts with an unknown outcome
 
 
 async def test_send__answer_is_lost_and_then_the_node__sent_once() -> None:
@@ -289,7 +289,7 @@ async def test_send__node_fails_while_it_waits__is_found_later() -> None:
 
 
 class UncountedPool(FakePool):
-    """As providers that do not count what waits."""
+    """Fake node that does not support the `pending` transaction count, like some providers."""
 
     def _count(self, tag: str) -> int:
         if tag == "pending":
@@ -338,7 +338,7 @@ async def test_send__mined_at_once_by_a_node_that_indexes_and_its_answer_is_lost
 
 
 class HastyPool(FakePool):
-    """Mines what waits whenever it is asked for the market: right before a higher offer of the same nonce."""
+    """Fake node that mines pending transactions when asked for current fees, just before a fee bump."""
 
     def _answer(self, method: str, params: tuple[object, ...]) -> object:
         if method == "eth_getBlockByNumber" and self.waiting:
@@ -354,7 +354,7 @@ async def test_send__mined_right_before_its_replacement__is_found_and_not_sent_a
     assert [nonce for nonce, _ in pool.offered] == [0, 0]
 
 
-# ---- nonces that others use, and that reorganisations free
+# ---- nonces taken by other senders or freed by reorgs
 
 
 async def test_send__others_are_mined_in_its_place__next_free_nonce_is_used() -> None:
@@ -369,7 +369,7 @@ async def test_send__others_are_mined_in_its_place__next_free_nonce_is_used() ->
 
 
 class BalancedPool(FakePool):
-    """Several nodes behind one URL. Those that answer the questions `late` have not seen the last transaction."""
+    """Load-balanced nodes. The nonce requests numbered in `late` go to a node that missed the last transaction."""
 
     late = frozenset({1})
     counted = 0
@@ -406,7 +406,7 @@ async def test_send__one_fails_while_others_wait__their_nonces_are_left_alone() 
 
 @pytest.mark.parametrize("is_late", [False, True])
 async def test_send__reorganisation_drops_an_earlier_one__gap_is_filled(is_late: bool) -> None:
-    """Otherwise no later transaction of the key would ever be mined. Another process may fill it first."""
+    """A nonce gap would block all later transactions from the key. Another process may fill the gap first."""
     pool = FakePool(GETH)
 
     async def note(intent: Intent) -> None:
@@ -452,7 +452,7 @@ async def test_send__node_is_behind_for_a_moment__no_gap_is_filled() -> None:
 async def test_send__mined_but_the_node_shows_no_receipt__is_waited_for_and_not_sent_again(
     pool_class: type[FakePool], unknown: list[str]
 ) -> None:
-    """The account's count says that the nonce was used. By whom, a node can say only once it has indexed."""
+    """The transaction count shows that the nonce was used, but not by which transaction until the node has indexed."""
     pool = pool_class(GETH)
     pool.fixed |= {f"eth_getTransaction{name}": None for name in unknown}
     sending = asyncio.create_task(make_sender(pool, patience_s=0).send(TRANSFER))
@@ -462,7 +462,7 @@ async def test_send__mined_but_the_node_shows_no_receipt__is_waited_for_and_not_
     assert len(pool.offered) == len(pool.mined) == 1
 
 
-# ---- how long it waits
+# ---- timeouts and polling
 
 
 def test_send__nothing_is_mined__offers_more_every_three_blocks() -> None:
@@ -473,7 +473,7 @@ def test_send__nothing_is_mined__offers_more_every_three_blocks() -> None:
         pool.is_mining = len(blocks) == 4
 
     simulate(make_sender(pool, on_intent=note).send(TRANSFER))
-    assert blocks == [100, 104, 107, 110]  # it looks at the first block after the one in which it sends
+    assert blocks == [100, 104, 107, 110]  # it first polls one block after the initial broadcast
 
 
 def test_send__first_of_two_waits_for_long__its_nonce_is_no_gap() -> None:
@@ -492,7 +492,7 @@ def test_send__first_of_two_waits_for_long__its_nonce_is_no_gap() -> None:
 
 
 class PolledPool(FakePool):
-    """Notes when it is asked for the newest block, and mines at last."""
+    """Fake node that records the time of each poll for the latest block, and mines only after six polls."""
 
     asked_at: tuple[float, ...] = ()
 
@@ -517,7 +517,7 @@ def test_send__second_one_starts_between_two_polls__both_ask_together_from_then_
 
 
 def test_send__gap_stays_after_it_was_filled__is_filled_again_as_patiently() -> None:
-    """A node may need as long to show the filler as it needed for the transaction before."""
+    """The node may be as slow to show the gap-filling transaction as it was to show the original."""
     pool, filled_at = FakePool(GETH), list[float]()
 
     async def note(intent: Intent) -> None:

@@ -1,4 +1,4 @@
-"""Transactions of people, who also send from browsers, and whose own wallet may sign and send."""
+"""Tests for sending from a user's account, which a browser may also use, or whose wallet does the signing."""
 
 import asyncio
 from collections.abc import Sequence
@@ -26,13 +26,13 @@ GETH = DIALECTS["geth"]
 ME = Address(b"\x11" * 20)
 REVEAL = encode_call(load_abi(MODEL_SUBMISSION), "reveal", 1, 2, "bafk", bytes(32))
 PAYMENT = Transaction(Address(b"\xab" * 20), b"", Wei(5))
-BROWSERS = Waiting("0xbrowser", 21 * GWEI, GWEI)  # it offers less than the base fee
+BROWSERS = Waiting("0xbrowser", 21 * GWEI, GWEI)  # priced below the base fee
 POLL_S = 0.001
 FAR_LATER_S = 2 * MAX_MISSES * POLL_S
 
 
 class WalletPool(FakePool):
-    """A node with the account's key. It shows a transaction only once it is mined."""
+    """Fake wallet node that holds the account's key and reports a transaction only after it is mined."""
 
     def _answer(self, method: str, params: tuple[Any, ...]) -> Any:
         if method == "eth_getTransactionByHash":
@@ -61,7 +61,7 @@ def build_person(pool: FakePool) -> PersonSender:
 
 
 def mine_all(pool: FakePool) -> None:
-    """Let the market's price fall below all that is offered."""
+    """Drop the base fee to zero and mine all pending transactions."""
     pool.base_fee, pool.is_mining = 0, True
     pool.mine()
 
@@ -95,7 +95,7 @@ def test_send_once__no_node_shows_it_for_long__is_paid_once_or_was_replaced(tmp_
         sending = asyncio.create_task(build_sender(pool).send_once(PAYMENT, open_payment(tmp_path)))
         await asyncio.sleep(FAR_LATER_S)
         pool.waiting = {0: BROWSERS} if is_replaced else pool.waiting
-        pool.fixed["eth_getTransactionReceipt"] = None  # nodes count a nonce before they serve its receipt
+        pool.fixed["eth_getTransactionReceipt"] = None  # nodes update the nonce before they serve the receipt
         mine_all(pool)
         await asyncio.sleep(FAR_LATER_S)
         del pool.fixed["eth_getTransactionReceipt"]
@@ -104,7 +104,7 @@ def test_send_once__no_node_shows_it_for_long__is_paid_once_or_was_replaced(tmp_
         await build_sender(pool).send_once(PAYMENT, open_payment(tmp_path))
 
     simulate(play())
-    assert len(pool.offered) == 1 + is_replaced  # then the owner may approve it again
+    assert len(pool.offered) == 1 + is_replaced  # after a replacement, the user may approve it again
 
 
 def test_fetch_next_nonce__browser_and_wallet_have_sent__counts_theirs_once_mined() -> None:
@@ -131,7 +131,7 @@ async def test_send__browser_of_the_same_person_has_sent__is_replaced_only_by_a_
 
 
 def test_send__browser_has_sent_since_the_last_one__is_mined_first(tmp_path: Path) -> None:
-    """It may be the same call by another command: a payment's journal would name it, and without one it is told."""
+    """It could be the same call from another command. Without a payment journal to check, the sender reports it."""
     pool = FakePool(GETH)
 
     async def play() -> None:
@@ -151,7 +151,7 @@ def test_send__browser_has_sent_since_the_last_one__is_mined_first(tmp_path: Pat
 
 
 class LaggingPool(FakePool):
-    """Behind its URL are two nodes: one has seen the account's last transaction mined, and one as waiting."""
+    """Two load-balanced nodes: one sees the account's last transaction as mined, the other as pending."""
 
     def _count(self, tag: str) -> int:
         return super()._count(tag) - (tag == "latest" and len(self.offered) == 1 < len(self.mined))
@@ -164,7 +164,7 @@ async def test_send__own_last_one_still_waits_on_some_node__is_not_mistaken_for_
 
 
 class SlowPool(FakePool):
-    """It is slow the second time that it is asked what waits."""
+    """Fake node that responds slowly to the second request for the pending transaction count."""
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         if calls[-1].params[-1:] == ("pending",):

@@ -1,4 +1,4 @@
-"""Fork choice, one case per test."""
+"""Tests for the indexer's view of the canonical chain: extending it and retracting events after a reorg."""
 
 import pytest
 
@@ -8,7 +8,7 @@ from zarathustra.core.facts.events import Retracted
 
 
 def make_view(length: int) -> View:
-    """Return blocks 10, 11, … of branch a; block n holds events of projects n and n + 100."""
+    """Return a view of blocks 10, 11, … on branch a, where block n has events for projects n and n + 100."""
     headers = [make_header(10 + offset) for offset in range(length)]
     return View(tuple(make_block(header, (header.number, header.number + 100)) for header in headers))
 

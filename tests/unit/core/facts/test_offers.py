@@ -1,4 +1,4 @@
-"""Whether somebody who enters now can be paid."""
+"""Tests for computing whether a new submission could be rewarded, and by how much."""
 
 from dataclasses import replace
 

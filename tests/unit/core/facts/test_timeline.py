@@ -1,4 +1,4 @@
-"""The stages of a submission, from the chain's facts and operators' messages."""
+"""Tests for deriving a submission's timeline from chain events and operator messages."""
 
 from typing import Any
 
@@ -72,7 +72,7 @@ def settled(outcome: Outcome = Outcome.IMPROVED) -> events.SubmissionSettled:
 
 
 def see(*facts: Any) -> list[Seen]:
-    """Each fact a second after the one before, in a transaction of its own."""
+    """Wrap events as `Seen` entries, one second apart and each in its own transaction."""
     return [Seen(fact, 1_000 * time, derive_bytes(32, "transaction", time)) for time, fact in enumerate(facts)]
 
 
@@ -133,7 +133,7 @@ def test_timeline__evaluation_is_rejected__says_why_and_goes_on_with_the_next_at
 
 @pytest.mark.parametrize(("approved", "reason"), [(True, ""), (False, "score_mismatch")])
 def test_timeline__operators_disagree__shows_the_larger_group_and_why_it_rejects(approved: bool, reason: str) -> None:
-    verdicts = [True, approved, False]  # of three operators, in the order of their votes
+    verdicts = [True, approved, False]  # three operators, in voting order
     votes = [
         build_attestation(vote_on(build_proposal(TASK), approved=one), operator.operator_id, BlsSignature(bytes(96)))
         for one, operator in zip(verdicts, OPERATORS, strict=True)

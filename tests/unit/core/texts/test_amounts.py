@@ -1,4 +1,4 @@
-"""Amounts as people write and read them."""
+"""Tests for parsing and formatting human-readable amounts of ETH and tokens."""
 
 import pytest
 

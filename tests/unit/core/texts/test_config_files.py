@@ -1,4 +1,4 @@
-"""Texts as editors save them: what has one meaning is read, and the place of everything else is named."""
+"""Tests that config files load in any unambiguous encoding, and that errors give their position."""
 
 import pytest
 

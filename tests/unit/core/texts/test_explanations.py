@@ -1,4 +1,4 @@
-"""Every outcome is explained to the one who entered the model."""
+"""Tests that every submission outcome has an explanation for the contributor."""
 
 from zarathustra.core.outcomes import Outcome
 from zarathustra.core.reasons import Reason

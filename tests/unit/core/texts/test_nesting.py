@@ -1,4 +1,4 @@
-"""How deep brackets nest, before a parser sees them."""
+"""Tests for the check on bracket nesting depth that runs before parsing."""
 
 import pytest
 
@@ -20,4 +20,4 @@ def test_is_nested_too_deep__side_by_side_or_in_a_string__is_false(text: str) ->
 
 
 def test_is_nested_too_deep__text_without_an_end__is_searched_once() -> None:
-    assert not is_nested_too_deep('"' + '\\"' * 1_000_000)  # anew from each quote, it would take days
+    assert not is_nested_too_deep('"' + '\\"' * 1_000_000)  # rescanning from each quote would take days

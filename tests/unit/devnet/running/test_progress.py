@@ -1,4 +1,4 @@
-"""What the demo prints while it runs."""
+"""Tests for the demo's progress output."""
 
 import io
 

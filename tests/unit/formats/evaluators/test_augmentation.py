@@ -1,4 +1,4 @@
-"""Changes of drawn samples: each does what the evaluator declares, to every sample on its own."""
+"""Tests that each data augmentation does what the evaluator declares, independently for each sample."""
 
 import hashlib
 from collections.abc import Mapping
@@ -21,7 +21,7 @@ EVERY_CHANGE = (
 
 
 def draw_images(height: int = 4, width: int = 5) -> NDArray[np.float64]:
-    """Return images in which no number repeats, and none is zero."""
+    """Return images whose pixel values are all distinct and non-zero."""
     shape = (SAMPLES, 1, height, width)
     return 1.0 + np.arange(np.prod(shape), dtype=np.float64).reshape(shape)
 
@@ -42,7 +42,7 @@ def test_shift__images__moves_each_by_its_own_places_and_fills_with_zeros() -> N
         fitting = [(y, x) for y in range(5) for x in range(5) if np.array_equal(padded[y : y + 4, x : x + 5], after)]
         assert len(fitting) == 1
         seen.update(fitting)
-    assert len(seen) == 25  # each direction on its own, both ends included
+    assert len(seen) == 25  # 5 × 5 shifts, including both extremes
 
 
 def test_crop__images__cuts_a_window_anywhere() -> None:
@@ -93,7 +93,7 @@ def test_add_margin__crops__enlarge_what_is_stored(shape: tuple[int, ...], expec
 
 
 def test_changes__known_key__are_the_same_bits_everywhere() -> None:
-    """Official scores depend on them: operators of two versions would disagree."""
+    """Official scores depend on these bits, so a change would make operators on different versions disagree."""
     changed = change(draw_images(7, 8) / 7, *EVERY_CHANGE)
     assert hashlib.sha256(changed.tobytes()).hexdigest()[:16] == "1f2ffba7efc35265"
 

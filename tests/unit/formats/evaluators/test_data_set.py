@@ -1,4 +1,4 @@
-"""Labelled data sets: only what the evaluator declares is read, and labels stay with their rows."""
+"""Tests for loading and sampling labelled data sets: declared contents only, and labels stay with their rows."""
 
 import json
 from typing import Any
@@ -78,7 +78,7 @@ def test_draw__mixed_input__has_most_of_its_labels_row_and_some_of_one_other() -
     distance = np.abs(samples["x"] - prepared.compute_targets(samples)[0])
     assert samples["x"].shape == (1024, 1)
     assert distance.max() <= 0.5
-    assert 0.4 < (distance > 0).mean() < 0.6  # the other row is the same one half of the time
+    assert 0.4 < (distance > 0).mean() < 0.6  # half of the time a row is mixed with itself
 
 
 def test_draw__cropped_input__is_cut_out_of_a_larger_one() -> None:
@@ -142,7 +142,8 @@ WIDE_LABEL = {"data": {"cid": "bafk", "rows": 5, "labels": {"y": 20_000}}}
         ({"data": {"cid": "bafk", "rows": 2**26, "labels": {"y": 1}}}, Reason.TOO_EXPENSIVE),
         ({"data": {"cid": "bafk", "rows": 5, "labels": {"y": 65_536}}}, Reason.TOO_EXPENSIVE),
         (WIDE_LABEL, Reason.BAD_DATA),
-        (WIDE_LABEL | {"inputs": {"x": {"generator": "data", "augment": [MIX]}}}, Reason.TOO_EXPENSIVE),  # in pairs
+        # Mixing needs two rows.
+        (WIDE_LABEL | {"inputs": {"x": {"generator": "data", "augment": [MIX]}}}, Reason.TOO_EXPENSIVE),
         ({"target": "z"}, Reason.BAD_EVALUATOR),
         ({"inputs": {"x": {"generator": "uniform", "low": 0, "high": 1}}}, Reason.BAD_EVALUATOR),
         ({"inputs": {"x": {"generator": "data", "low": 0}}}, Reason.BAD_JSON),
@@ -204,7 +205,7 @@ SEED = Seed(bytes(range(32)))
 
 
 def draw_task(rows: int, *, rounds: int = ROUNDS, **changes: Any) -> list[Samples]:
-    """Return the samples of each round of a task whose x are the numbers of the rows."""
+    """Return each round's samples for a task whose data set has the row number as x."""
     data = save({"x": np.arange(rows, dtype=np.int64).reshape(-1, 1), "y": np.arange(rows, dtype=np.int64)})
     declared = json.loads(data_evaluator(data, rows=rows, **({"metric": "mse"} | changes)))
     samples = {} if "samples" in changes else {"samples": None}
@@ -230,18 +231,18 @@ def test_open_task__exact__uses_no_row_twice(rows: int, rounds: int, changes: An
     labels = np.concatenate([one["y"] for one in drawn])
     assert {len(one["x"]) for one in drawn} == {samples}
     assert len(np.unique(labels)) == labels.size == rounds * samples
-    assert abs(labels.mean() / rows - 0.5) < 0.2  # from everywhere in the file
+    assert abs(labels.mean() / rows - 0.5) < 0.2  # sampled from the whole file
     assert not np.array_equal(labels, np.sort(labels))
 
 
 def test_open_task__mixed_samples__share_no_row_either() -> None:
-    """Samples that share a row depend on each other, which the bets on the gain assume that they do not."""
+    """The betting test assumes independent samples, and samples that share a row are not independent."""
     drawn = draw_task(128, augment=[{"change": "mix", "share": 0.5}])
     own, mixed = (np.concatenate([one[name].ravel() for one in drawn]) for name in ("y", "x"))
     assert own.size == 64
     assert (own != mixed).all()
     others = set(range(128)) - set(own.tolist())
-    assert len(others) == 64  # blended in, each into one sample
+    assert len(others) == 64  # each of these is mixed into one sample
 
 
 def test_open_task__equal_seed__deals_equal_rows() -> None:
@@ -266,7 +267,11 @@ def test_open_task__no_rows_to_share__draws_each_round_from_its_sub_seed(raw_arc
     [
         (63, {}, "too few rows"),
         (127, {"augment": [{"change": "mix", "share": 0.5}]}, "too few rows"),
-        (640, {"samples": 41}, "too few rows: a task uses each row at most once (rows=640 needed=656 rounds=16 samples=41)"),
+        (
+            640,
+            {"samples": 41},
+            "too few rows: a task uses each row at most once (rows=640 needed=656 rounds=16 samples=41)",
+        ),
         (640, {"samples": 3}, "samples is not an integer in its range"),
         (4_095, {"metric": "r2"}, "too few rows"),
         (8_000, {"metric": "f1", "samples": 255}, "samples is not an integer in its range"),

@@ -1,4 +1,4 @@
-"""Functions that targets of exact projects may call."""
+"""Tests for the elementwise functions that target expressions can call on the exact engine."""
 
 import numpy as np
 import pytest

@@ -1,4 +1,4 @@
-"""The declarative evaluator: parsing, drawing and targets."""
+"""Tests for the declarative (JSON) evaluator: parsing, sampling inputs and computing targets."""
 
 import json
 from typing import Any
@@ -107,7 +107,7 @@ def test_draw__grid__is_evenly_spaced_and_shifts_with_the_round() -> None:
 
 
 def test_draw__two_grids__cover_the_plane_in_no_order() -> None:
-    """Sorted samples depend on each other, which the bets on the gain assume that they do not."""
+    """The betting test assumes independent samples, and sorted samples are not independent."""
     grid = {"generator": "grid", "low": 0, "high": 1}
     parsed = parse_evaluator(evaluator(inputs={"x": grid, "z": grid}))
     drawn = parsed.draw((*INPUTS, Input("z", (1,), is_integer=False)), bytes(32))

@@ -1,4 +1,4 @@
-"""The target language: what it computes, and what it refuses."""
+"""Tests for parsing and evaluating the expression language that defines targets."""
 
 import math
 
@@ -64,7 +64,7 @@ def test_parse__outside_the_grammar__is_refused(text: str) -> None:
 def test_parse__at_the_limits__is_accepted_and_one_more_is_refused() -> None:
     parse_expression("x".ljust(MAX_LENGTH))
     parse_expression("(" * (MAX_DEPTH - 1) + "x" + ")" * (MAX_DEPTH - 1))
-    parse_expression("+".join(["(x)"] * (MAX_DEPTH + 1)))  # side by side they nest no deeper
+    parse_expression("+".join(["(x)"] * (MAX_DEPTH + 1)))  # sibling brackets add no depth
     with pytest.raises(Invalid):
         parse_expression("x".ljust(MAX_LENGTH + 1))
 
@@ -73,7 +73,7 @@ def test_parse__at_the_limits__is_accepted_and_one_more_is_refused() -> None:
     ("text", "operations"), [("x", 1), ("2", 1), ("-x", 2), ("x * 2 + exp(t)**3", 9), ("x < t", 3)]
 )
 def test_parse__each_step__is_counted_for_the_price(text: str, operations: int) -> None:
-    """A step that costs nothing would let a task run for longer than its budget."""
+    """An operation missing from the cost estimate would let a task exceed its work budget."""
     assert parse_expression(text).operations == operations
 
 

@@ -1,4 +1,4 @@
-"""What an evaluator says of a model's outputs: one goal, or one for each of several outputs."""
+"""Tests for parsing an evaluator's goals (target and metric), for one model output or several."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""`evaluator/2`: what it accepts, its limits, and the CID of the hidden file."""
+"""Tests for the `evaluator/2` format: accepted files, limits, and the CID of the hidden test set."""
 
 import json
 from typing import Any

@@ -1,4 +1,4 @@
-"""Numbers of an evaluator's file, at the ends of their ranges."""
+"""Boundary tests for parsing the numbers in an evaluator file."""
 
 from zarathustra.core.errors import Invalid
 from zarathustra.formats.evaluators.numbers import parse_integer, parse_number, parse_positive

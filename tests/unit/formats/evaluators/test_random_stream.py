@@ -1,4 +1,4 @@
-"""Random numbers of exact projects: the same bits everywhere, and distributed as they should be."""
+"""Tests that the evaluator's random number stream is reproducible bit for bit and correctly distributed."""
 
 import hashlib
 import math
@@ -11,7 +11,7 @@ COUNT = 200_000
 
 
 def test_stream__known_key__gives_the_same_bits_everywhere() -> None:
-    """Official scores depend on them, whatever the version of numpy."""
+    """Official scores depend on these bits, so they must not vary with the NumPy version."""
     stream = RandomStream(np.random.Philox(key=2**127 + 5))
     drawn = [stream.random((7,)), stream.integers(-3, 1_000_000, (50, 2)), stream.standard_normal((1001, 3))]
     digest = hashlib.sha256(b"".join(values.tobytes() for values in drawn)).hexdigest()[:16]
@@ -19,7 +19,7 @@ def test_stream__known_key__gives_the_same_bits_everywhere() -> None:
 
 
 def test_random__numbers__are_those_of_numpys_generator() -> None:
-    """So a uniform input has the same samples with each engine."""
+    """This gives a uniform input the same samples on every engine."""
     generator = np.random.Generator(np.random.Philox(key=9))
     np.testing.assert_array_equal(RandomStream(np.random.Philox(key=9)).random((3, 50)), generator.random((3, 50)))
 
@@ -35,7 +35,8 @@ def test_integers__many__reach_both_ends_alike() -> None:
 def test_standard_normal__many__follow_the_normal_distribution() -> None:
     values = np.sort(RandomStream(np.random.Philox(key=2)).standard_normal((COUNT // 100, 100)).ravel())
     expected = [0.5 * math.erfc(-value / math.sqrt(2)) for value in values[::100]]
-    assert np.abs(np.arange(0, COUNT, 100) / COUNT - expected).max() < 1.63 / math.sqrt(COUNT)  # Kolmogorov, 1 %
+    # Kolmogorov-Smirnov test at 1%.
+    assert np.abs(np.arange(0, COUNT, 100) / COUNT - expected).max() < 1.63 / math.sqrt(COUNT)
     assert RandomStream(np.random.Philox(key=2)).standard_normal((3,)).shape == (3,)
 
 

@@ -1,4 +1,4 @@
-"""A text as a data set: rows are cut from one sequence of tokens, and the target is the token that follows."""
+"""Tests for token stream data sets, where rows are slices of one sequence and the target is the next token."""
 
 import json
 from typing import Any
@@ -16,7 +16,7 @@ from zarathustra.formats.work import prepare_evaluator
 from zarathustra.scoring.rounds import score_model
 
 LENGTH, ROWS, ROUNDS, SAMPLES, VOCABULARY = 8, 130, 16, 8, 1100
-STREAM = np.arange(LENGTH * ROWS + 1, dtype=np.uint16)  # each token says where it stands
+STREAM = np.arange(LENGTH * ROWS + 1, dtype=np.uint16)  # each token equals its position
 GUESSES = architecture(
     [node("logits", "Embedding", "text", num_embeddings=VOCABULARY, embedding_dim=VOCABULARY)],
     inputs=[{"id": "text", "shape": [LENGTH], "dtype": "int64"}],

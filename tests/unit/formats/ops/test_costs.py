@@ -1,4 +1,4 @@
-"""The corners at which `python -m benchmarks.models.costs` times the closed forms. No test reads a clock itself."""
+"""Tests for the corner cases on which `benchmarks.models.costs` times each op. These tests do no timing."""
 
 import pytest
 

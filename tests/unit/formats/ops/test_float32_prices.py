@@ -1,4 +1,4 @@
-"""The float32 prices count what a hostile graph really needs. `benchmarks/models/search.py` measures the times."""
+"""Tests that float32 cost estimates cover adversarial graphs. `benchmarks/models/search.py` does the timing."""
 
 import json
 from random import Random

@@ -1,4 +1,4 @@
-"""The clock that shares the head, and seeds that wait for it."""
+"""Tests for `BlockClock`, which polls the chain head for a service, and for waiting on task seeds."""
 
 import asyncio
 from collections.abc import Sequence
@@ -21,7 +21,7 @@ OPERATORS = seal_operators(make_keys(0), make_keys(1), make_keys(2))
 
 
 class Node:
-    """A node that gives its answers in order, then repeats the last one."""
+    """Fake node that returns the given block numbers or errors in order, and then repeats the last one."""
 
     def __init__(self, *answers: int | Exception) -> None:
         self._answers = list(answers)
@@ -97,14 +97,14 @@ async def test_wait_for__head_moves_down_before_the_block__keeps_waiting() -> No
 
 
 async def test_run_until__block_comes_first__work_has_ended_when_it_is_told() -> None:
-    """Work that still ran could use what its caller has closed."""
+    """Work that was still running could use resources that the caller has closed."""
     ended = []
 
     async def work() -> None:
         try:
             await asyncio.Event().wait()
         finally:
-            await let_others_run()  # it has something to close
+            await let_others_run()  # simulates cleanup
             ended.append(True)
 
     async with running_clock(FakeChain(OPERATORS, head=10)) as driver:
@@ -118,7 +118,7 @@ async def test_run_until__block_comes_first__work_has_ended_when_it_is_told() ->
 
 
 def test_clock__blocks_come_regularly__seen_soon_and_without_many_more_requests() -> None:
-    """On Ethereum a block comes every 12 s; a service that polls every 2 s would see it a second later."""
+    """Ethereum makes a block every 12 s. Plain polling every 2 s would see it a second late on average."""
     block_s, first, last, asked = 12.0, 20, 40, []
 
     async def fetch() -> BlockNumber:
@@ -143,7 +143,7 @@ def test_clock__blocks_come_regularly__seen_soon_and_without_many_more_requests(
 
 
 def test_choose_pause__block_is_due_in_an_instant__never_looks_twice_in_one_moment() -> None:
-    """Simulated time stands still for an instant: the clock looked for ever."""
+    """Simulated time does not advance for a tiny pause, so the clock would poll forever."""
     clock = BlockClock(Node(1).fetch_block_number, poll_seconds=2)
     clock._seen_at.extend((0, 10))
     assert [clock._choose_pause(now_s) for now_s in (12, 18.5, 19 - 1e-10, 19, 21)] == [2, 0.5, 0.25, 0.25, 2]
@@ -165,8 +165,8 @@ def test_clock__third_block_does_not_come__looks_more_often_only_while_it_is_due
         await running
 
     simulate(play())
-    when_due = [number / 4 for number in range(9)]  # the two seconds around the block's time
-    assert looks[:7] == [0, 2, 4, 6, 8, 10, 12]  # nothing is known yet of how often blocks come
+    when_due = [number / 4 for number in range(9)]  # the two seconds around the expected block
+    assert looks[:7] == [0, 2, 4, 6, 8, 10, 12]  # the block interval is not known yet
     assert looks[7:17] == [14, 16, 18, 20, 22, *(23 + one for one in when_due[:5])]
     assert looks[17:] == [26, 28, 30, 32, 34, *(35 + one for one in when_due), 39, 41]
 
@@ -206,7 +206,7 @@ async def derive(seeds: SeedDeriver, task: Task) -> Seed:
 
 @pytest.mark.parametrize(("confirmations", "depth"), [(0, 1), (1, 1), (2, 2), (5, 5)])
 async def test_derive__seed_block_is_new__waits_for_its_confirmations(confirmations: int, depth: int) -> None:
-    """At least one confirmation: the contract can read the hash of a block below the head only."""
+    """At least one confirmation is needed, because a contract can read only the hashes of earlier blocks."""
     chain = FakeChain(OPERATORS, head=10)
     task = await open_task(chain, MemoryStore())
     async with running_clock(chain) as driver:

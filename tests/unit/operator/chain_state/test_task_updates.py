@@ -1,4 +1,4 @@
-"""Waiting for tasks: when a waiter is woken, and what that costs the node."""
+"""Tests for waiting on task changes: when waiters wake up, and how many RPC requests that takes."""
 
 import asyncio
 from collections.abc import AsyncIterator, Collection
@@ -22,7 +22,7 @@ TASK, OTHER = TaskId(b"\x01" * 32), TaskId(b"\x02" * 32)
 
 @dataclass
 class CountingReader:
-    """Reads the fake chain and counts the requests."""
+    """Reader for the fake chain that counts its requests."""
 
     chain: FakeChain
     moved: dict[BlockNumber, TaskId]
@@ -48,7 +48,7 @@ class Scene:
         return asyncio.create_task(self.moves.wait(task_id, after=self.driver.clock.head, until=until))
 
     async def wait_settled(self, task_id: TaskId = TASK, *, until: int = FAR) -> "asyncio.Task[None]":
-        """Wait for the task when the head was looked at already: the first look at all tells nothing."""
+        """Start waiting for a task after the first poll, which only records the head and reports no changes."""
         await self.let_look()
         waiting = self.wait(task_id, until=until)
         await let_others_run()

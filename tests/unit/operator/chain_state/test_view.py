@@ -1,4 +1,4 @@
-"""The view reads each fact once a block, and shares the answer."""
+"""Tests that the chain view reads each value once per block and shares the result among callers."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -116,7 +116,7 @@ async def test_fetch_task__node_did_not_answer__is_asked_again(scene: Scene) -> 
 
 
 class HangingChain(FakeChain):
-    """A node that keeps its first question, and fails in the end."""
+    """Fake chain whose first task request hangs until `fails` is set, and then raises an error."""
 
     def __init__(self, operators: OperatorSet, *, head: int, failure: Exception = AWAY) -> None:
         super().__init__(operators, head=head)

@@ -1,4 +1,4 @@
-"""What an operator earned and how often it voted, from the events of its own node: each counts once."""
+"""Tests for computing an operator's earnings and voting rate from chain events, counting each event once."""
 
 from typing import Final
 
@@ -30,7 +30,7 @@ NOW: Final = BlockNumber(2 * LOOKBACK_BLOCKS)
 
 
 class Scene:
-    """Our earnings, read from a node's events."""
+    """A fake node with settled tasks, and the `Earnings` reader for our operator."""
 
     def __init__(self) -> None:
         self.node = ContractNode(head=NOW + 10)
@@ -49,7 +49,7 @@ class Scene:
         ]
 
     def settle(self, block: int, bitmap: int, version: SetVersion = WITH_US) -> None:
-        """Settle a task with the votes of these slots."""
+        """Settle a task with votes from the operator slots in `bitmap`."""
         task_id = name_task(("settled", len(self.node.events)))
         store_task(self.node, task_id, opened_at=BlockNumber(block), set_version=version)
         settled = TaskSubmitted(task_id, Attempt(0), OTHER, OTHER, b"\x01" * 32, bitmap, Wei(1), 1, "bafkreport")
@@ -107,7 +107,7 @@ async def test_read__first_time__scores_our_votes_of_a_day() -> None:
     scene.settle(NOW - LOOKBACK_BLOCKS - 1, OUR_VOTE)  # too old
     scene.settle(NOW - LOOKBACK_BLOCKS, OUR_VOTE | OTHERS_VOTE)
     scene.settle(NOW, OTHERS_VOTE)
-    scene.settle(NOW, OTHERS_VOTE, BEFORE_US)  # we could not vote
+    scene.settle(NOW, OTHERS_VOTE, BEFORE_US)  # we were not in this operator set
     await scene.read(NOW)
     assert scene.score == 50
 

@@ -1,4 +1,4 @@
-"""A service that starts says whether the newest sealed set has its keys."""
+"""Tests that a service logs at startup whether its keys are in the latest sealed operator set."""
 
 import pytest
 from structlog.testing import capture_logs

@@ -1,4 +1,4 @@
-"""The job that reads an operator's stake: it outlives its node's failures, and ends with the service."""
+"""Tests that the job that monitors an operator's stake survives RPC failures and stops with the service."""
 
 import asyncio
 
@@ -38,7 +38,7 @@ async def test_watch_stake__node_fails_and_the_operator_is_slashed__metrics_foll
     def get(name: str, **labels: str) -> float:
         return count(runtime.metrics, name, **labels)
 
-    await until(lambda: node.count_calls("eth_call") > 2)  # its contracts are not there yet
+    await until(lambda: node.count_calls("eth_call") > 2)  # the contracts do not exist yet
     for contract, function, arguments, value in (
         (abi.GOVERNANCE, "operatorOf", (US,), US),
         (abi.GOVERNANCE, "latestVersion", (), 1),
@@ -65,4 +65,4 @@ async def test_watch_stake__node_fails_and_the_operator_is_slashed__metrics_foll
     await within(watching)
     searched = [call.params[0].get("address", []) for call in node.rpc.calls if call.method == "eth_getLogs"]
     governance = "0x" + DEPLOYMENT.governance.hex()
-    assert sum(governance in addresses for addresses in searched) == 2  # once for each stake, and not at each reading
+    assert sum(governance in addresses for addresses in searched) == 2  # once per stake value, not once per poll

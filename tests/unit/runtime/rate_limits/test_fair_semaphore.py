@@ -1,4 +1,4 @@
-"""The bound on what is held: its projects take turns, and nothing is lost when a waiter leaves."""
+"""Tests that `FairSemaphore` serves projects round-robin and leaks no capacity when a waiter is cancelled."""
 
 import asyncio
 
@@ -7,7 +7,7 @@ from zarathustra.runtime.rate_limits.fair_semaphore import FairSemaphore
 
 
 class Holder:
-    """Takes room in the background until it is told to leave."""
+    """Background task that acquires capacity from the semaphore and holds it until told to leave."""
 
     def __init__(self, room: FairSemaphore, size: int, project: int) -> None:
         self.is_in = False
@@ -65,7 +65,7 @@ async def test_take__other_project_holds_less__comes_next() -> None:
 
 
 async def test_take__new_project_comes_later__one_that_had_a_turn_long_ago_is_first() -> None:
-    """Else a stranger's new projects, one after another, would keep it waiting for good."""
+    """Otherwise an attacker could starve an existing project by creating one new project after another."""
     room = FairSemaphore(1)
     (earlier,) = await hold(room, 1, project=1)
     await earlier.leave()
@@ -105,6 +105,6 @@ async def test_take__cancelled_in_the_moment_of_its_turn__frees_its_bytes() -> N
     room = FairSemaphore(10)
     async with room.take(10, 1):
         (waiter,) = await hold(room, 10)
-    waiter.task.cancel()  # before it could notice that the bytes are its own now
+    waiter.task.cancel()  # before the waiter learns that it has acquired the bytes
     await asyncio.wait({waiter.task})
     assert (waiter.task.cancelled(), room.held) == (True, 0)

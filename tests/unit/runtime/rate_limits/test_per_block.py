@@ -1,4 +1,4 @@
-"""What a sender may cost in a block: the bound is met exactly, and counts again in the next one."""
+"""Tests that the per-block rate limit for each sender is exact and resets in the next block."""
 
 import pytest
 
@@ -13,7 +13,7 @@ BLOCK = BlockNumber(7)
 
 @pytest.fixture
 def full() -> PerBlockLimiter:
-    """One sender has used its whole share of the block."""
+    """A limiter in which one sender has used up its limit for the block."""
     shares = PerBlockLimiter()
     for item in range(MAX_IN_BLOCK):
         shares.admit(SENDER, item, BLOCK)
@@ -43,5 +43,5 @@ def test_admit__repeated_item_other_sender_or_next_block__is_counted_apart(full:
 def test_has_place__known_thing_or_none_left__is_false() -> None:
     shares = PerBlockLimiter()
     shares.admit(SENDER, 1, BLOCK)
-    asked = [(1, 2), (2, 2), (2, 1)]  # a thing, and how many the sender may cause
+    asked = [(1, 2), (2, 2), (2, 1)]  # (item, the sender's limit)
     assert [shares.has_place(SENDER, thing, BLOCK, share=share) for thing, share in asked] == [False, True, False]

@@ -1,4 +1,4 @@
-"""What one client may take in a while, that it gets a new share afterwards, and who counts as one client."""
+"""Tests for per-client rate limits: quotas, time windows, and which addresses count as one client."""
 
 import asyncio
 from collections.abc import Mapping
@@ -76,7 +76,7 @@ async def test_take__a_home_uses_all_its_networks__has_the_shares_of_two() -> No
 
 @dataclass
 class Request:
-    """What says who sent a request."""
+    """Fake HTTP request with only the fields that identify the client."""
 
     remote: str | None
     headers: Mapping[str, str] = field(default_factory=dict)

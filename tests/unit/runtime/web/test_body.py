@@ -1,4 +1,4 @@
-"""Bodies of requests: how long a client may take, and what its failures become."""
+"""Tests for the timeouts and errors that apply while reading an HTTP request body."""
 
 import asyncio
 from collections.abc import Awaitable, Callable
@@ -15,7 +15,7 @@ SECOND_OF_BYTES = bytes(MIN_BYTES_PER_SECOND)
 
 
 def reader(*steps: tuple[float, bytes | Exception]) -> Callable[[], Awaitable[bytes]]:
-    """Return a read function; each call waits for the seconds of its step, then gives the bytes or raises."""
+    """Return a fake read function. Each call waits for its step's delay, then returns the bytes or raises."""
     left = list(steps)
 
     async def read() -> bytes:
@@ -64,7 +64,7 @@ def test_iter_body__below_the_least_rate__ends() -> None:
 
 
 def test_iter_body__fast_and_then_silent__ends_soon() -> None:
-    """Two clients that each leave out the last byte of a large request would stop an evaluator for ten minutes."""
+    """Otherwise two clients that withhold the last byte of a large request could block an evaluator for ten minutes."""
     steps = [(0.0, SECOND_OF_BYTES)] * 100
     assert refusal(reader(*steps, (MAX_LEFT_SECONDS + 0.1, b"late"))) is Reason.INCOMPLETE_REQUEST
 

@@ -1,4 +1,4 @@
-"""What a client is told about an address that no route has."""
+"""Tests for the error responses to an unknown HTTP path or method."""
 
 from aiohttp import web
 

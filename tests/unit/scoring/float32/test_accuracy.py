@@ -1,4 +1,4 @@
-"""Each op of the float32 engine is as close to torch's float64 layer as float32 allows."""
+"""Tests that each op of the float32 engine matches torch's float64 layer to float32 precision."""
 
 from dataclasses import replace
 
@@ -45,7 +45,7 @@ def test_activation__over_the_range_of_float32__is_near_the_float64_layer(op: st
 
     found, expected = compute_both(architecture, {}, {"x0": np.stack([magnitudes, -magnitudes]).astype(np.float64)})
 
-    # GELU's negative tail is x · (½ - almost ½), which has an absolute error only.
+    # GELU's negative tail is x · (½ - almost ½), so only its absolute error is small.
     np.testing.assert_allclose(found, expected, rtol=1e-5, atol=2e-6 if op == "GELU" else 1e-10)
 
 

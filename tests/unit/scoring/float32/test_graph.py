@@ -1,4 +1,4 @@
-"""Language-model losses, ReLU fusion and the size checks in front of the C kernels."""
+"""Tests for the float32 graph: language model losses, ReLU fusion and the size checks before the C kernels."""
 
 import numpy as np
 import pytest

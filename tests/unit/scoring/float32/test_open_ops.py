@@ -1,4 +1,4 @@
-"""The additional ops of open architectures, on special values too: against numpy, and exported to ONNX Runtime."""
+"""Tests for the extra ops of open architectures against NumPy and ONNX Runtime, including special values."""
 
 import math
 
@@ -20,7 +20,7 @@ X = np.array([*SPECIAL, *np.linspace(-6, 6, 224)], np.float32).reshape(40, 2, 1,
 SCALE, SHIFT = np.array([[[[2]], [[-3e4]]], [[[1e5]], [[0.5]]]], np.float32)
 ROWS = np.arange(8, dtype=np.float32).reshape(4, 2)
 
-# The op's arguments and tensors, and its reference in float64.
+# Each op's arguments, its tensors and its float64 reference function.
 CASES = {
     "Affine": ({"shape": (2, 1, 1)}, {"scale": SCALE, "shift": SHIFT}, lambda x: x * SCALE + SHIFT),
     "Expand": ({"shape": (2, 4, 3)}, {}, lambda x: np.repeat(x, 4, axis=2)),

@@ -9,7 +9,7 @@ from zarathustra.scoring.legacy_exact.digest import DIGESTS, FUNCTIONS, name_eng
 
 
 class OtherNumpy:
-    """Numpy, but for a maximum that is off by the last bit."""
+    """A NumPy stand-in whose `maximum` is off by one ULP."""
 
     def __getattr__(self, name: str) -> object:
         return getattr(np, name)

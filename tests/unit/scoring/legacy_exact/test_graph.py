@@ -8,7 +8,7 @@ from zarathustra.scoring.legacy_exact.graph import Graph
 
 
 def build_chain(*ops: str) -> Architecture:
-    """Build an architecture whose ops follow one another."""
+    """Build an architecture that applies the given ops in sequence."""
     names = ["x", *(f"n{index}" for index in range(len(ops)))]
     nodes = [{"id": names[index + 1], "op": op, "in": [names[index]]} for index, op in enumerate(ops)]
     return encode([{"id": "x", "shape": [4]}], nodes)

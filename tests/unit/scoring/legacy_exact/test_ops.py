@@ -1,4 +1,4 @@
-"""Each op in exact arithmetic gives what torch's float64 layer gives, but for the rounding of its factors."""
+"""Tests that each op of the exact engine matches torch's float64 layer, up to the rounding of its operands."""
 
 from dataclasses import replace
 
@@ -13,8 +13,8 @@ from zarathustra.scoring.legacy_exact.graph import Graph
 from zarathustra.scoring.legacy_exact.ops import BUILDERS
 from zarathustra.scoring.legacy_torch.rounds import build_official, run_module
 
-TOLERANCE = 1e-5  # of the largest output
-WIDE_TOLERANCE = 1e-4  # where 65,536 terms share 53 bits
+TOLERANCE = 1e-5  # relative to the largest output
+WIDE_TOLERANCE = 1e-4  # for sums of 65,536 terms, which share 53 bits
 
 
 def test_builders__every_op_of_the_table__has_one() -> None:

@@ -1,4 +1,4 @@
-"""The model as an evaluator's code sees it."""
+"""Tests for the model interface that a Python evaluator calls."""
 
 import numpy as np
 
@@ -21,7 +21,7 @@ def test_answer__several_outputs__come_in_the_architectures_order() -> None:
 
 
 def test_answer__several_calls_under_noise__get_the_same_noise_in_a_round() -> None:
-    """Equal samples would otherwise differ between calls, and their tie be taken for a coin."""
+    """Otherwise equal samples would get different outputs in different calls, and a tie would look unstable."""
     architecture = parse_architecture(SQUARE.replace(b"exact", b"cpu"))
     tensors = parse_parameters(square_parameters(), architecture.tensors)
     model = AskedModel(architecture, load_pinned_model(architecture, tensors, SEED), samples=99)

@@ -1,4 +1,4 @@
-"""What the model refuses to an evaluator's code: the price of a scoring job was computed without it."""
+"""Tests that the model rejects calls from a Python evaluator that the job's cost estimate does not cover."""
 
 import numpy as np
 import pytest

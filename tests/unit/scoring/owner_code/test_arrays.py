@@ -1,4 +1,4 @@
-"""Arrays between an evaluator and the model: nothing but the bytes of numbers."""
+"""Tests for the raw binary encoding of arrays between a Python evaluator and the model."""
 
 import numpy as np
 import pytest

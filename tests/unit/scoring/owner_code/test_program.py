@@ -1,4 +1,4 @@
-"""What an evaluator's return value means, and what its owner learns of a failure. Here the code runs unjailed."""
+"""Tests for a Python evaluator's return values and error messages, run here without the sandbox."""
 
 import socket
 import threading
@@ -105,7 +105,7 @@ def test_run_noisy__code_fails_on_the_guards_model_only__is_unstable() -> None:
 
 @pytest.fixture
 def link() -> Iterator[socket.socket]:
-    """The parent's end of a socket that a child serves, in a thread of this process."""
+    """Serve the child's protocol in a thread, and yield the parent's end of the socket."""
     ours, theirs = socket.socketpair()
     serving = threading.Thread(target=serve, args=(theirs.fileno(),))
     with ours, theirs:
@@ -167,7 +167,7 @@ def test_parse_result__other_length__is_a_crash(body: bytes) -> None:
 
 
 def test_run__grid__hides_what_machines_differ_by() -> None:
-    """A chaotic plant, whose state the evaluator rounds too, and a model that errs in the last bits."""
+    """Rounding to a grid keeps a chaotic simulation reproducible when the model's last bits differ."""
     source = b"""import numpy as np
 GRID = 1e-6
 def evaluate(model, rng):

@@ -1,4 +1,4 @@
-"""What the parent concludes from how a child ended, and how much it lets a child ask."""
+"""Tests for how the parent interprets the exit of a Python evaluator's process and limits its model calls."""
 
 import signal
 
@@ -20,7 +20,7 @@ CALL, NOISY_CALL, OUTPUT = bytes([Kind.CALL, 0]), bytes([Kind.CALL, 1]), bytes([
 
 
 class FakeLink(Link):
-    """A child that says what it is given, and then ends."""
+    """Fake child process that sends the given messages and then disconnects."""
 
     def __init__(self, *said: bytes) -> None:
         self.said = [encode_greeting({}), *said]

@@ -1,4 +1,4 @@
-"""Receipts: an honest one is what the chain says; whatever byte of it is changed, that is found and named."""
+"""Tests that a valid receipt matches the chain, and that a change to any byte is detected and reported."""
 
 import json
 from dataclasses import replace
@@ -17,7 +17,7 @@ PATHS = sorted(parse_receipt(RECEIPT).keys() - {"format"})
 
 
 def rewrite(path: str, change: Any) -> bytes:
-    """Return the receipt with one changed value, as its writer would have written it."""
+    """Return the receipt in canonical form, with `change` applied to the value at the dotted `path`."""
     document = json.loads(RECEIPT)
     *parents, name = path.split(".")
     place = document
@@ -28,7 +28,7 @@ def rewrite(path: str, change: Any) -> bytes:
 
 
 def alter(value: Any) -> Any:
-    """Change a value as little as its type allows."""
+    """Return a minimally different value of the same type."""
     if isinstance(value, bool):
         return not value
     return value + 1 if isinstance(value, int) else value[:-1] + chr(ord(value[-1]) ^ 1)
@@ -45,7 +45,7 @@ def test_receipt__one_value_changed__is_named(path: str) -> None:
 
 
 def test_receipt__report_is_no_text__is_kept_as_it_is() -> None:
-    """A dishonest performer may publish any bytes, and a changed receipt may hold any letters."""
+    """A dishonest performer can publish arbitrary bytes, and a tampered receipt can hold arbitrary characters."""
     evidence = replace(EVIDENCE, report=bytes(range(256)))
     claimed = parse_receipt(build_receipt(evidence))
     assert find_report(claimed) == {compute_cid(evidence.report): evidence.report}

@@ -1,4 +1,4 @@
-"""A verdict that holds passes every check; one changed part of it fails the check that is named after it."""
+"""Tests that a valid verdict passes every audit check, and that each kind of tampering fails its own check."""
 
 from dataclasses import replace
 from typing import Any

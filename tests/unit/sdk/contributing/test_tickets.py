@@ -1,4 +1,4 @@
-"""Tickets in their folder: written once, whole or not at all, for their owner alone."""
+"""Tests that ticket files are written once and atomically, and are readable only by their owner."""
 
 import json
 import os

@@ -1,4 +1,4 @@
-"""A text becomes a project for a language model, or its owner learns why not."""
+"""Tests for creating a language model project from a text file, and for the errors on unusable text."""
 
 import json
 from importlib.util import find_spec
@@ -42,7 +42,7 @@ def test_build_text_start__bytes__is_a_project_that_scores_bits_a_byte(tmp_path:
         )
     )
 
-    assert all(-5_000_000 < score < -3_500_000 for score in run.scores)  # what the frequencies of letters tell
+    assert all(-5_000_000 < score < -3_500_000 for score in run.scores)  # about the entropy of letter frequencies
     assert run.largest_difference > 0
 
 

@@ -1,4 +1,7 @@
-"""LightGBM, XGBoost and CatBoost against their own predictions. IMPORT_CASES=all adds the rarer settings."""
+"""Tests that imported LightGBM, XGBoost and CatBoost models predict the same as the originals.
+
+Set IMPORT_CASES=all to include the rarer settings.
+"""
 
 from pathlib import Path
 from typing import Any

@@ -1,4 +1,4 @@
-"""What `import_model` does for models of every library: files, outputs, ceilings and the self-check."""
+"""Tests for the library-independent parts of `import_model`: files, outputs, ceilings and the self-check."""
 
 import pickle
 import zlib
@@ -24,7 +24,7 @@ from zarathustra.sdk.importing.loading import require_library
 
 
 class Capped(DecisionTreeRegressor):
-    """Differs from its base class on few rows, in a way that the converter cannot see."""
+    """A regressor that differs from its base class on a few rows, in a way that the converter cannot see."""
 
     def predict(self, rows: Any) -> Any:
         return np.minimum(super().predict(rows), 18_000)
@@ -34,7 +34,7 @@ class Capped(DecisionTreeRegressor):
     "content, message",
     [
         (pickle.dumps(Ridge()), "pickle.*save_model"),
-        (zlib.compress(pickle.dumps(Ridge())), "pickle"),  # as joblib compresses
+        (zlib.compress(pickle.dumps(Ridge())), "pickle"),  # joblib's compressed format
         (save({"weight": np.ones(2)}), "weights without a graph"),
         (b"carat,depth\n1,2\n", "CSV"),
         (b"", "empty file"),

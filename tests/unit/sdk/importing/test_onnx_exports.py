@@ -1,4 +1,4 @@
-"""Models from real exporters, compared with their own libraries. ONNX_CASES=all adds the slow ones."""
+"""Tests that models from real ONNX exporters predict the same after import. ONNX_CASES=all adds slow cases."""
 
 import copy
 import io
@@ -103,7 +103,8 @@ def test_import_model__exported_champion__runs_in_onnx_runtime_and_imports_again
     network = export_network(*champion)
 
     np.testing.assert_allclose(InferenceSession(network).run(None, {"x": TABLE})[0], logits, atol=1e-4)
-    for exported in (network, export_pipeline(*champion, table)):  # the second takes strings, and gives probabilities
+    # The pipeline takes strings and outputs probabilities.
+    for exported in (network, export_pipeline(*champion, table)):
         again = predict(import_model(exported, project, rows=TABLE, preprocessing=table), project, TABLE)
         np.testing.assert_allclose(again - again[:, :1], logits - logits[:, :1], atol=1e-4)
 

@@ -1,4 +1,4 @@
-"""Handwritten ONNX graphs: ordinary variations of a file, missing values, and refusals."""
+"""Tests for importing handwritten ONNX graphs: common variations, missing values and unsupported models."""
 
 from collections.abc import Callable
 from contextlib import suppress

@@ -1,4 +1,4 @@
-"""Imports of published models. `python -m tools.models` fetches them and runs these tests."""
+"""Tests for importing public pretrained models. `python -m tools.models` downloads them and runs these tests."""
 
 import os
 from typing import Any

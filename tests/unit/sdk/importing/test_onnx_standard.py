@@ -1,4 +1,7 @@
-"""ONNX's own node tests: every output is right or refused. The gate runs a sample, and ONNX_CASES=all runs all."""
+"""Run ONNX's official node tests: each model must be converted correctly or rejected.
+
+A sample of the tests runs by default. Set ONNX_CASES=all to run all of them.
+"""
 
 import pkgutil
 import random
@@ -36,7 +39,11 @@ def list_cases() -> list[Case]:
 
 
 def judge(case: Case) -> set[str]:
-    """Try a case with all inputs, the float inputs and the first input as the model's. The others are constants."""
+    """Convert a case three ways and return the verdicts.
+
+    The model's inputs are in turn all of the case's inputs, its float inputs, and its first input. The rest become
+    constants.
+    """
     given, wanted = (
         [numpy_helper.to_array(one) if isinstance(one, onnx.TensorProto) else one for one in tensors]
         for tensors in case.data_sets[0]
@@ -78,7 +85,7 @@ def judge_outputs(
 
 
 def is_close(found: Array, expected: Array, case: Case) -> bool:
-    """Compare with the case's own tolerance, plus the rounding of its largest output."""
+    """Compare outputs within the case's tolerance, widened by the rounding error of its largest output."""
     numbers = expected.astype(np.float64)
     rounding = {"float16": 1e-3, "bfloat16": 1e-2}.get(expected.dtype.name, 1e-6)
     margin = case.atol + rounding * min(100, np.abs(numbers[np.isfinite(numbers)]).max(initial=0))

@@ -1,4 +1,7 @@
-"""scikit-learn's estimators and pipelines against their own predictions. IMPORT_CASES=all adds the rarer ones."""
+"""Tests that imported scikit-learn estimators and pipelines predict the same as the originals.
+
+Set IMPORT_CASES=all to include the rarer estimators.
+"""
 
 from typing import Any
 
@@ -31,7 +34,7 @@ LIGHT = {**SMALL, "n_jobs": 1, "verbose": -1}
 
 
 def pipeline(*steps: Any, scaler: Any = None, encoder: Any = None) -> Any:
-    """Return the usual preprocessing, followed by these steps. With one-hot encoding, they get a sparse matrix."""
+    """Return a pipeline of typical preprocessing and then `steps`. One-hot encoding passes them a sparse matrix."""
     numbers = make_pipeline(
         SimpleImputer(strategy="median", add_indicator=True), scaler or preprocessing.StandardScaler()
     )

@@ -1,4 +1,4 @@
-"""Every op gives the same outputs in ONNX Runtime as in the exact engine."""
+"""Tests that every exported op gives the same outputs in ONNX Runtime as in the exact engine."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""Predictions for raw rows, and the same predictions from the exported model in ONNX Runtime."""
+"""Tests for predicting on raw rows, and that the exported ONNX model gives the same predictions."""
 
 import json
 from collections.abc import Callable
@@ -189,7 +189,8 @@ def test_predict__each_format__gives_the_same_rows_in_order(
     tmp_path: Path, write: Callable[[pd.DataFrame, Path], object], rows: int
 ) -> None:
     predictor, frame = build_predictor(HOUSES), draw_houses()
-    frame.loc[0, "sold"] = pd.Timestamp("2024-02-01")  # alone, 01/02/2024 is ambiguous: training decides
+    # 01/02/2024 is ambiguous, so the training data's date order applies.
+    frame.loc[0, "sold"] = pd.Timestamp("2024-02-01")
     write(frame.head(rows), tmp_path / "rows")
     np.testing.assert_array_equal(predictor.predict(tmp_path / "rows").values, predictor.predict(frame).values[:rows])
 

@@ -1,4 +1,4 @@
-"""An operator's folder of keys: whole or empty, also when the disk is full, and with keystores of other tools."""
+"""Tests for an operator's key folder: atomic creation on a full disk, and keystores from other tools."""
 
 import json
 from pathlib import Path
@@ -18,7 +18,7 @@ PASSWORD = "password"
 
 @pytest.fixture
 def folder(tmp_path: Path) -> KeyFolder:
-    """Return a folder with a password and a signing key that names no address, as Foundry writes one."""
+    """Return a key folder with a password and a Foundry-style signing keystore, which has no address field."""
     keys = KeyFolder(tmp_path)
     write_private(keys.password_file, PASSWORD)
     save_ecdsa_keystore(keys.signing_file, EcdsaSecretKey.from_int(5), PASSWORD, cost=KeystoreCost.DEVELOPMENT)
@@ -48,6 +48,6 @@ def test_load_next_signing_key__disk_was_full__works_once_there_is_room(folder: 
 
 
 def test_create_keys__disk_was_full__leaves_an_empty_folder(tmp_path: Path) -> None:
-    with limit_files(100), pytest.raises(Invalid, match=r"^bad_setting:"):  # room for the password, and for no key
+    with limit_files(100), pytest.raises(Invalid, match=r"^bad_setting:"):  # enough for the password, but not for a key
         create_keys(tmp_path)
     assert list(tmp_path.iterdir()) == []

@@ -1,4 +1,4 @@
-"""Votes that move to another machine: none is lost, and none of another key is taken."""
+"""Tests for exporting and importing slashing-protection data: no vote is lost, and other keys' are rejected."""
 
 import json
 from pathlib import Path

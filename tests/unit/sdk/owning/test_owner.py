@@ -1,4 +1,4 @@
-"""What an owner would pay for in vain is found before anything is paid."""
+"""Tests for the checks that reject an unusable project before its owner pays to publish it."""
 
 import json
 from dataclasses import replace

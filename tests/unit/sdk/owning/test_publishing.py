@@ -1,4 +1,4 @@
-"""The journal of a project's payment: a repeated command must find the one that an interrupted command began."""
+"""Tests that rerunning `project publish` finds the payment journal of an interrupted run."""
 
 import json
 from dataclasses import replace

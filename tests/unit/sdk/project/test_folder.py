@@ -1,4 +1,4 @@
-"""The folder that `zarathustra project init` writes."""
+"""Tests for creating and loading the project folder that `zarathustra project init` writes."""
 
 from pathlib import Path
 

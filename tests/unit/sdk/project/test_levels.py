@@ -1,4 +1,4 @@
-"""The rules that `project init` writes: a reward in proportion to the gain, and a constant level."""
+"""Tests for `project init` defaults: a reward proportional to the gain, and a constant significance level."""
 
 from dataclasses import replace
 from pathlib import Path

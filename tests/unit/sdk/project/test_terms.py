@@ -1,4 +1,4 @@
-"""`terms.toml`: what is read from it, and what is said about values that the contracts would refuse."""
+"""Tests for parsing `terms.toml`, and for the errors on values that the contracts would reject."""
 
 from dataclasses import replace
 from decimal import Decimal

@@ -1,4 +1,4 @@
-"""What an operator's report tells the contributor."""
+"""Tests for extracting a submission's failure reason from an operator's report."""
 
 from zarathustra.core.outcomes import Code
 from zarathustra.core.reasons import Reason

@@ -1,4 +1,4 @@
-"""Waits for the chain: they end with the result, not with an outage of the node."""
+"""Tests that waiting for an on-chain result survives an outage of the RPC node."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""What the rounds of a few tasks tell of others: chances, and terms that fit."""
+"""Tests for estimating promotion chances and suggesting terms from the rounds of a few trial evaluations."""
 
 import numpy as np
 import pytest
@@ -15,7 +15,7 @@ ZERO = Micro(0)
 
 
 def build_run(random: np.random.Generator, shared: np.ndarray[tuple[int, int], np.dtype[np.float64]]) -> ModelRun:
-    """Return a model with a mean loss of 1: most of its errors are those that it shares with others."""
+    """Return a simulated run with a mean loss of 1, most of which comes from the errors in `shared`."""
     losses = np.rint(1e9 * (0.95 * shared + 0.05 * random.exponential(size=shared.shape))).astype(np.int64)
     scores = tuple(Micro(-round(one / 1_000)) for one in losses.mean(axis=1))
     return ModelRun(scores, losses.ravel())

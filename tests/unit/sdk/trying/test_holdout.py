@@ -1,4 +1,4 @@
-"""`score_test_set` tells an owner why a test set or baseline cannot be used."""
+"""Tests that `score_test_set` tells the owner why a test set or baseline cannot be used."""
 
 from dataclasses import replace
 

@@ -1,4 +1,4 @@
-"""An evaluator that fails, or that does not repeat itself, is found before money is paid for it."""
+"""Tests that the preflight check detects a failing or non-deterministic evaluator before the owner pays."""
 
 from collections.abc import AsyncIterator, Callable
 from contextlib import asynccontextmanager
@@ -27,14 +27,14 @@ LOSSES = np.full(64 * MIN_ROUNDS, 10**9)
 
 
 def score_by_seed(job: ScoringJob, _process: int) -> ModelRun:
-    """Score as an honest evaluator does: another number for each seed, less for other models, none for what is none."""
+    """Fake a sound evaluator: scores vary by seed, other models score lower, and invalid weights raise an error."""
     parse_parameters(job.parameters, TENSORS)
     is_initial = job.parameters == ARTEFACTS.parameters
     return ModelRun((Micro(job.seed[0] - (0 if is_initial else 5_000)),) * MIN_ROUNDS, LOSSES)
 
 
 def open_with(run: Callable[[ScoringJob, int], ModelRun]) -> OpenScorer:
-    """Return processes that score with `run`, which also gets the process's number."""
+    """Return a factory of fake scoring processes, each of which calls `run` with the job and its process number."""
     opened: list[int] = []
 
     @asynccontextmanager

@@ -1,4 +1,4 @@
-"""Noise on public rows can make the evaluator prefer a model that is worse on real rows."""
+"""Tests for detecting when noise augmentation makes the evaluator prefer a model that is worse on real rows."""
 
 from dataclasses import replace
 
@@ -15,7 +15,7 @@ ROWS = 1500
 
 
 def build_credit(noise: float, metric: str) -> Artefacts:
-    """Return a table whose label depends mostly on a one-hot column, which noise drowns."""
+    """Return a table project whose label depends mostly on a one-hot column, which the noise can drown out."""
     random = np.random.default_rng(0)
     numbers, job = random.normal(size=(ROWS, 5)), np.eye(3)[random.choice(3, ROWS, p=[0.6, 0.25, 0.15])]
     odds = 2.3 + 0.5 * numbers[:, 0] - job @ [0, 3.5, 4.5]

@@ -1,4 +1,4 @@
-"""Data that a task seldom draws and that has no score."""
+"""Tests that the project check finds rarely sampled inputs that have no valid target or score."""
 
 from typing import Any
 
@@ -53,7 +53,7 @@ def test_check__one_integer_of_a_million_has_no_target__is_named(target: str, me
 
 
 def test_check__row_without_a_target__is_named() -> None:
-    data = build_squares(rows=5_001)  # the middle one is 0
+    data = build_squares(rows=5_001)  # the middle row has x = 0
     check(data_evaluator(data, rows=5_001), data)
     with pytest.raises(Invalid, match="row=2500"):
         check(data_evaluator(data, rows=5_001, target="1/y", metric="mse"), data)

@@ -1,4 +1,4 @@
-"""What knowing a data set by heart is worth: much for rows as they are, little once the seed changes them."""
+"""Tests for estimating how much a model gains by memorizing the data set, with and without augmentation."""
 
 from dataclasses import replace
 
@@ -19,7 +19,7 @@ CLASSIFIER = architecture(
 
 
 def build_noise(augment: list[object]) -> Artefacts:
-    """Return a project whose labels follow from nothing: they can be learned by heart only."""
+    """Return a project with random labels, which a model can only memorize."""
     random = np.random.default_rng(1)
     data = save({"x": random.random((400, FEATURES), np.float32), "y": random.integers(0, 2, 400).astype(np.uint8)})
     declared = data_evaluator(data, rows=400, augment=augment, metric="accuracy", samples=25)

@@ -1,4 +1,4 @@
-"""What a trial says of scores: the outcome that the contract would give them."""
+"""Tests that a local trial maps scores to the same outcome as the contract."""
 
 from dataclasses import replace
 
@@ -57,7 +57,7 @@ def test_trial__no_scores__says_why() -> None:
 
 
 def build_run(score: int) -> ModelRun:
-    """Return a run whose rounds all have this score; a loss of 1 gives −1."""
+    """Return a run in which every round has the given score. A loss of 1 corresponds to a score of −1."""
     return ModelRun((Micro(score),) * 16, np.full(16 * 256, -score * 1_000))
 
 

@@ -1,4 +1,4 @@
-"""Changed states are seen at once, and stored together."""
+"""Tests for the aggregator's write-back table: changes are visible immediately and saved in batches."""
 
 import pytest
 
@@ -25,7 +25,7 @@ A, B = build_state("a"), build_state("b")
 
 
 class FailingTable(DictTable):
-    """A table that cannot store one task."""
+    """A table that fails to store the task named in `broken`."""
 
     broken: TaskId | None = None
 

@@ -1,4 +1,4 @@
-"""The topic that holds the aggregator's states."""
+"""Tests for the settings of the changelog topic that stores the aggregator's state."""
 
 from services.aggregator.changelog import changelog_catalogue, changelog_topic
 from zarathustra.bus.topics import Cleanup, Profile, load_catalogue

@@ -1,4 +1,4 @@
-"""Filing proofs of conflicting votes: when, on which input, and how it ends."""
+"""Tests for filing proofs of conflicting votes on chain: timing, deduplication and failures."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -30,7 +30,7 @@ FOUND = sign_conflict(TASK, CULPRIT)
 
 @dataclass
 class Scene:
-    """A filer with its chain; `sender` keeps what it filed."""
+    """A conflict filer on a fake chain. `sender` records the proofs that it files."""
 
     driver: ChainDriver
     sender: FakeSender
@@ -53,7 +53,7 @@ async def scene() -> AsyncIterator[Scene]:
         yield Scene(driver, sender, metrics, ConflictFiler(ports, metrics, takeover_blocks=TAKEOVER_BLOCKS))
 
 
-# ---- when
+# ---- timing
 
 
 async def test_file__our_turn__files_at_once_with_slot_and_header(scene: Scene) -> None:
@@ -96,7 +96,7 @@ async def test_file__task_is_settled_already__files_all_the_same(scene: Scene) -
     assert scene.sender.proven == [FOUND]
 
 
-# ---- never twice, never for another input
+# ---- no duplicates, and no proofs for another input
 
 
 async def test_file__handled_again_after_a_crash__is_sent_once(scene: Scene) -> None:

@@ -1,4 +1,4 @@
-"""Which records may only be early, and how many of one sender."""
+"""Tests for when the aggregator holds a record that may be ahead of its RPC node, and the per-sender limit."""
 
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -16,7 +16,7 @@ from zarathustra.core.types import OperatorId, Topic
 from zarathustra.operator.chain_state.view import ChainView
 from zarathustra.runtime.rate_limits.per_block import MAX_IN_BLOCK
 
-CLOCK = FakeClock()  # no test moves it
+CLOCK = FakeClock()  # no test advances it
 FIRST, SECOND, _ = (operator.operator_id for operator in OPERATORS.operators)
 
 
@@ -41,7 +41,7 @@ def patience(driver: ChainDriver) -> EarlyRecordPolicy:
 
 
 async def test_is_ahead__sender_was_waited_for_in_vain__its_next_record_waits_too(patience: EarlyRecordPolicy) -> None:
-    """An honest operator may have voted on a task that a reorganisation removed."""
+    """An honest operator may have voted on a task that a reorg removed."""
     assert not await patience.is_ahead(OLD, FIRST)
     assert await patience.is_ahead(YOUNG, FIRST)
 

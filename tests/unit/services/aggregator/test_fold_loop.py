@@ -1,4 +1,4 @@
-"""The loop around the fold: the order of effects, retries, dead letters and the timer."""
+"""Tests for the loop that drives the aggregator's state machine: effect order, retries, dead letters, timer."""
 
 import asyncio
 from collections.abc import Sequence
@@ -40,7 +40,7 @@ ALL = [READ, propose(PROPOSAL), *(AttestationAccepted(sign_attestation(VOTE, slo
 
 @dataclass
 class RecordingTable(DictTable):
-    """A table that records each write in the world's diary."""
+    """A table that logs each write to `diary`."""
 
     diary: list[str]
 
@@ -54,13 +54,13 @@ class RecordingTable(DictTable):
 
 @dataclass
 class World:
-    """The ports of the loop; each call uses up one entry of its list of failures."""
+    """Fake dependencies of the loop. Each call raises the next error from its list of failures, if any is left."""
 
     changes: Sequence[Change] = ()
     intake_failures: list[Exception] = field(default_factory=list)
     send_failures: list[Exception] = field(default_factory=list)
     task: TaskRead | None = READ
-    reads: list[int] = field(default_factory=list)  # blocks
+    reads: list[int] = field(default_factory=list)  # the blocks at which the task was read
     diary: list[str] = field(default_factory=list)
     sent: list[Record] = field(default_factory=list)
 
@@ -93,7 +93,7 @@ class World:
 
 @pytest.fixture
 async def world() -> World:
-    """A world whose loop has issued a certificate."""
+    """A test harness whose loop has already issued a certificate."""
     world = World(ALL)
     await world.loop.handle(DELIVERY)
     return world
@@ -151,7 +151,7 @@ async def test_handle__invalid_record__goes_to_the_dead_letters_untouched() -> N
 
 
 async def test_handle__flood_of_invalid_records__few_dead_letters_are_written() -> None:
-    """Each is sent and flushed before the next record: a flood of them would keep the votes waiting."""
+    """Each dead letter is flushed before the next record is handled, so a flood of them would delay the votes."""
     count = 10 * MAX_PER_SENDER
     world = World(ALL, intake_failures=[Invalid(Reason.UNKNOWN_OPERATOR, "read sender")] * count)
     for _ in range(count):
@@ -185,7 +185,7 @@ async def test_tick__only_time_passed__writes_nothing() -> None:
 
 
 async def test_tick__lost_verification__is_asked_for_again() -> None:
-    """The state was saved before its votes were verified: a crash between the fold and the verifier's answer."""
+    """Simulates a crash after the state was saved, but before its votes' signatures were verified."""
     world = World(ALL[:2])
     await world.loop.handle(DELIVERY)
     state = world.table.get(TASK.task_id)
@@ -199,7 +199,7 @@ async def test_tick__lost_verification__is_asked_for_again() -> None:
 
 
 async def test_run_timer__new_block__ticks() -> None:
-    """Otherwise a quorum without some operators would wait for their votes for ever."""
+    """Without the timer, a quorum that lacks some operators would wait for their votes forever."""
     world, stop = World(ALL[:4]), asyncio.Event()
     await world.loop.handle(DELIVERY)
     async with running_clock(FakeChain(OPERATORS, head=FIRST_BLOCK)) as driver:
@@ -320,7 +320,7 @@ async def test_tick__task_forgotten_and_reorganised_away_while_it_is_read__stays
 
 
 async def test_tick__several_tasks__are_read_together() -> None:
-    """One after the other, a thousand tasks would take longer than a block."""
+    """Reading a thousand tasks sequentially would take longer than a block."""
     world = World(ALL)
     tasks = [build_task(name=number) for number in range(5)]
     for task in tasks:
@@ -336,7 +336,7 @@ async def test_tick__several_tasks__are_read_together() -> None:
 
 
 async def test_handle__another_record_is_being_folded__waits_for_it() -> None:
-    """Both read, send and save the same state: if they interleaved, one would overwrite the state of the other."""
+    """Both records update the same state, so interleaving them would lose one update."""
     world = World(ALL)
     gate, sends = asyncio.Event(), [0]
 
@@ -362,7 +362,7 @@ async def test_handle__another_record_is_being_folded__waits_for_it() -> None:
 
 
 async def _tick_blocks(world: World, task: Task, blocks: range) -> list[int]:
-    """Tick at each block, while the chain has `task`; return the blocks at which it was read."""
+    """Tick once per block while the chain holds `task`, and return the blocks at which the task was read."""
     world.reads.clear()
     for block in blocks:
         world.task = TaskRead(task, OPERATORS, BlockNumber(block))

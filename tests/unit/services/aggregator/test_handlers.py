@@ -1,4 +1,4 @@
-"""The fold's effects: batches that name bad signatures, aggregates that verify, records in our envelope."""
+"""Tests for the aggregator's effects: batch signature verification, aggregation and publishing signed records."""
 
 import pytest
 from py_arkworks_bls12381 import G2Point
@@ -62,7 +62,7 @@ async def test_perform__good_signatures__all_are_good(interpreter: Interpreter) 
 
 
 async def test_perform__two_bad_signatures_that_cancel__both_are_named(interpreter: Interpreter) -> None:
-    """Their aggregate verifies: only the random weights reveal them."""
+    """The plain aggregate of the two verifies, so only the random weights expose them."""
     shift = G2Point.hash_to_curve(b"shift", b"tag")
     first = G2Point.from_compressed_bytes(good(0)) + shift
     second = G2Point.from_compressed_bytes(good(1)) - shift

@@ -1,4 +1,4 @@
-"""Which records the aggregator accepts, and why it refuses the others."""
+"""Tests for the aggregator's validation of incoming records, and its reasons for rejecting them."""
 
 from collections.abc import AsyncIterator
 from contextlib import suppress
@@ -37,7 +37,7 @@ from zarathustra.signing.envelope import verify_envelope
 from zarathustra.signing.keys import EcdsaSecretKey
 from zarathustra.signing.signer import EcdsaSigner
 
-CLOCK = FakeClock()  # no test moves it
+CLOCK = FakeClock()  # no test advances it
 TASK = build_task()
 PERFORMER = find_performer(TASK)
 OTHER = (PERFORMER.slot + 1) % 3
@@ -154,7 +154,7 @@ async def test_read__operator_names_many_made_up_tasks__few_wait_and_the_node_is
             await intake.read(delivery)
     assert chain.task_reads == MAX_IN_BLOCK
 
-    # Nobody else's records are refused.
+    # Other operators' records are still accepted.
     other = sign_attestation(vote_on(PROPOSAL), 1)
     assert await intake.read(deliver_message(Topic.ATTESTATIONS, other, slot=1))
 
@@ -168,7 +168,7 @@ async def test_read__operator_repeats_votes_on_many_tasks__only_the_first_few_on
         deliveries = [deliver_message(Topic.ATTESTATIONS, vote, slot=0) for vote in votes]
         for delivery in deliveries:
             await intake.read(delivery)
-    for delivery in deliveries:  # one more on each uses up the share of all tasks
+    for delivery in deliveries:  # one more vote per task exhausts the overall limit
         await intake.read(delivery)
     for delivery in deliveries:
         with pytest.raises(Invalid, match="too_many_records"):
@@ -190,7 +190,7 @@ async def test_read__sender_joined_while_our_node_was_far_behind__waits(intake: 
     chain.head_time_s = (CLOCK.now_ms() - FAR_BEHIND_MS) // 1_000 - 1
     with pytest.raises(TooEarly, match="unknown_operator"):
         await intake.read(deliver(record, time_ms=CLOCK.now_ms()))
-    with pytest.raises(Invalid, match="oversize"):  # a thousand wait in memory
+    with pytest.raises(Invalid, match="oversize"):  # up to a thousand are held in memory
         await intake.read(deliver(replace(record, value=bytes(MAX_RECORD_BYTES)), time_ms=CLOCK.now_ms()))
 
 

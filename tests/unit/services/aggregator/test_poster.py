@@ -1,4 +1,4 @@
-"""Whose turn it is to post, and how a post ends."""
+"""Tests for posting certificates on chain: taking turns among aggregators, and each possible result."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -155,7 +155,7 @@ async def test_on_certificate__settled_while_waiting__posts_nothing(
 async def test_on_certificate__rejection_of_a_past_attempt__posts_nothing(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
-    # The block that would hold the transaction begins the next attempt.
+    # The transaction would be mined in the first block of the next attempt.
     await driver.mine_to(SEED_BLOCK + ATTEMPT_BLOCKS - 1)
 
     assert await post(poster, replace(CERTIFICATE, approved=False)) == []
@@ -165,7 +165,7 @@ async def test_on_certificate__rejection_of_a_past_attempt__posts_nothing(
 async def test_on_certificate__others_send_ours_again__copies_neither_wait_nor_cost_reads(
     poster: Poster, sender: FakeSender, driver: ChainDriver
 ) -> None:
-    """Else they take all places of the loop, and no other certificate is posted until this one's turn has come."""
+    """Otherwise the copies would fill all of the loop's slots and block other certificates until our turn."""
     copy = replace(deliver_message(Topic.CERTIFICATES, CERTIFICATE, slot=US), offset=1)
     await driver.mine_to(AFTER_OURS)
     posting = asyncio.create_task(post(poster))
@@ -176,7 +176,7 @@ async def test_on_certificate__others_send_ours_again__copies_neither_wait_nor_c
     reads = driver.chain.task_reads
     assert await within(poster.on_certificate(copy)) == ()
     assert driver.chain.task_reads == reads
-    await driver.mine_to(AFTER_OURS + 2 * TAKEOVER_BLOCKS)  # by then, a reorganisation may have undone the post
+    await driver.mine_to(AFTER_OURS + 2 * TAKEOVER_BLOCKS)  # by then a reorg may have undone the post
     await within(poster.on_certificate(copy))
     assert driver.chain.task_reads > reads
 
@@ -188,7 +188,7 @@ async def test_on_certificate__conflict_that_we_found__is_filed(poster: Poster, 
 
 
 class OvertakenSender(FakeSender):
-    """A sender whose transaction is overtaken: another aggregator settles first."""
+    """Fake sender that loses the race: another aggregator settles the task first, so its transaction reverts."""
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         self.chain.close_task(TASK.task_id)

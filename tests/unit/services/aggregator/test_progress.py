@@ -1,4 +1,4 @@
-"""Which records may be acknowledged. Here a record's acknowledgement is its offset."""
+"""Tests for tracking which records the aggregator may acknowledge. Offsets stand in for acknowledgements."""
 
 from typing import Any
 

@@ -1,4 +1,4 @@
-"""The fold on Faust without Kafka: what is stored and acknowledged when, and what ends the service."""
+"""Tests for the aggregator on Faust without Kafka: when it stores and acknowledges, and which errors are fatal."""
 
 import asyncio
 from collections.abc import AsyncIterator, Awaitable, Callable, Sequence
@@ -42,19 +42,19 @@ BLOCK_S = 1.0
 
 @dataclass
 class Kafka:
-    """What Faust asks of its consumer, producer and assignor; as its agent's stream, it gives the test's records."""
+    """Fake for Faust's consumer, producer and assignor, which also feeds the test's records to the agent."""
 
     changelog: str = ""
-    is_known: bool = True  # the topics' partitions
-    unfetched: int = 0  # records in each partition
+    is_known: bool = True  # whether partition metadata is available
+    unfetched: int = 0  # unfetched records per partition
     diary: list[str] = field(default_factory=list)
-    stored: dict[bytes, bytes | None] = field(default_factory=dict)  # by key, as the changelog has it
+    stored: dict[bytes, bytes | None] = field(default_factory=dict)  # the changelog's latest value per key
     records: "asyncio.Queue[Message]" = field(default_factory=asyncio.Queue)
     owned: set[int] = field(default_factory=lambda: {HOME})
     answers: asyncio.Event = field(default_factory=asyncio.Event)
 
     def changelog_task(self, key: bytes) -> Task:
-        """Return the task of a stored state."""
+        """Return the task in the state that is stored under `key`."""
         value = self.stored[key]
         assert value is not None
         return decode_state(value).task
@@ -100,7 +100,7 @@ class Kafka:
 
 
 class OfflineApp(faust.App):
-    """Faust as it is, but for its connections: it starts the agent alone."""
+    """A real Faust app with fake connections, which starts only the agent."""
 
     def __init__(self, *args: Any, **options: Any) -> None:
         super().__init__(*args, **options)
@@ -121,7 +121,7 @@ class OfflineApp(faust.App):
     async def stop(self) -> None:
         self._working.cancel()
         (table,) = self.tables.data.values()
-        await table.data.stop()  # forgets its databases, and leaves them open
+        await table.data.stop()  # drops its databases without closing them
         self.kafka.diary.append("stopped")
 
     async def wait_until_stopped(self) -> None:
@@ -129,7 +129,7 @@ class OfflineApp(faust.App):
 
 
 class Scene:
-    """A fold that runs in the background, and the ports that it uses."""
+    """The aggregator's Faust stream with fake dependencies, to be run in the background."""
 
     def __init__(self, folder: Path, access: BusAccess = ACCESS) -> None:
         self.read = READ
@@ -166,14 +166,14 @@ class Scene:
         self.read = replace(self.read, block=BlockNumber(self.read.block + blocks))
 
     def deliver(self, offset: int = 7, **changes: Any) -> None:
-        """Let Faust deliver a record of the task."""
+        """Deliver a record for the task through Faust."""
         message = {"topic": Topic.ATTESTATIONS, "partition": HOME, "offset": offset, "key": TASK.task_id}
         message |= {"value": b"vote", "headers": [("id", b"1")], "timestamp": 12.5, "timestamp_type": 0}
         self.kafka.records.put_nowait(Message(**message | {"checksum": None} | changes))
 
 
 def play(folder: Path, act: Callable[[Scene], Awaitable[None]]) -> Scene:
-    """Run a fold in simulated time, act, and stop it. Raises what it raises."""
+    """Run the stream in simulated time, call `act`, and stop it. Errors from the stream propagate."""
 
     async def run() -> Scene:
         scene, stop = Scene(folder), asyncio.Event()
@@ -188,7 +188,7 @@ def play(folder: Path, act: Callable[[Scene], Awaitable[None]]) -> Scene:
     return simulate(run())
 
 
-# ---- what is stored and acknowledged
+# ---- storing and acknowledging
 
 
 def test_run__record_changes_a_state__is_acknowledged_once_the_state_is_stored(tmp_path: Path) -> None:
@@ -207,7 +207,7 @@ def test_run__record_changes_a_state__is_acknowledged_once_the_state_is_stored(t
 
 
 def test_run__record_is_early__it_and_those_behind_it_are_acknowledged_once_it_is_folded(tmp_path: Path) -> None:
-    """A crash before would otherwise lose it."""
+    """With an earlier acknowledgement, a crash would lose the record."""
 
     async def act(scene: Scene) -> None:
         scene.deliver(6)
@@ -307,7 +307,7 @@ def test_run__replicas_share_the_partitions_anew__nothing_is_read_or_stored_mean
 
 
 def test_run__another_replica_has_its_instance_id__goes_on_without(tmp_path: Path) -> None:
-    """Else each would take the other's place at every heartbeat, for ever."""
+    """Otherwise the two replicas would evict each other from the group on every heartbeat."""
 
     async def act(scene: Scene) -> None:
         coordinator = SimpleNamespace(_group_instance_id="same")
@@ -320,7 +320,7 @@ def test_run__another_replica_has_its_instance_id__goes_on_without(tmp_path: Pat
     play(tmp_path, act)
 
 
-# ---- what is delivered
+# ---- record delivery
 
 
 def test_run__record_of_kafka__is_delivered_as_ours(tmp_path: Path) -> None:
@@ -359,7 +359,7 @@ def test_run__partitions_are_not_known_yet__record_waits(tmp_path: Path) -> None
     play(tmp_path, act)
 
 
-# ---- what ends the service
+# ---- health checks and fatal errors
 
 
 def test_check_progress__records_wait__is_false_unless_the_fold_tries_them(tmp_path: Path) -> None:
@@ -432,7 +432,7 @@ def test_run__kafka_does_not_answer_at_the_end__ends_in_time_and_can_start_again
     play(tmp_path, act_later)
 
 
-# ---- how Faust is set up
+# ---- Faust configuration
 
 
 def test_is_recovered__faust_has_not_started_or_reads_its_changelog__is_false(tmp_path: Path) -> None:

@@ -1,4 +1,4 @@
-"""Which parameters the drop box pins, and when it looks again."""
+"""Tests for which revealed models the upload service pins, and when it retries."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass, field
@@ -24,13 +24,13 @@ PROJECT = ProjectId(1)
 
 @dataclass
 class World:
-    """A chain with reveals by block, and the store."""
+    """A fake chain with reveals by block, and an in-memory store."""
 
     reveals: list[tuple[int, str]] = field(default_factory=list)
     store: MemoryStore = field(default_factory=MemoryStore)
     is_store_up: bool = True
     head: BlockNumber = HEAD
-    project_id: ProjectId = PROJECT  # of all reveals that are read
+    project_id: ProjectId = PROJECT  # the project of every reveal
 
     def build_pinner(self) -> Pinner:
         return Pinner(
@@ -94,7 +94,7 @@ async def test_pin_revealed__block_is_replaced_or_file_is_late__looks_again() ->
 
 
 async def test_pin_revealed__store_goes_away_in_the_middle__is_pinned_in_the_next_pass() -> None:
-    """A file that cannot be asked for looks like one that is not there; its reveal is long past by then."""
+    """An unreachable store looks like a missing file, and the reveal may be too old to be scanned again."""
     world = World(store=FalteringStore())
     revealed = await world.reveal(b"revealed", block=DEPLOYED_AT)
     pinner = world.build_pinner()
@@ -135,7 +135,7 @@ async def test_pin_revealed__same_model_in_a_later_project__stays_until_that_one
 
 
 class FalteringStore(MemoryStore):
-    """A store that does not answer the first requests for a pin."""
+    """A store whose first `failures` pin requests fail."""
 
     def __init__(self, failures: int = 1) -> None:
         super().__init__()

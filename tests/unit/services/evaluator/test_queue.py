@@ -1,4 +1,4 @@
-"""The service's queue: bounded, and the same bytes are evaluated once, however that ended."""
+"""Tests that the evaluator's queue is bounded and evaluates identical requests once, whatever the outcome."""
 
 import asyncio
 from collections.abc import AsyncIterator
@@ -43,7 +43,7 @@ async def never_arrive() -> AsyncIterator[bytes]:
 
 
 class FakeEvaluate:
-    """An evaluation that returns or raises `end` when the gate is open, and counts its runs."""
+    """Fake evaluation that counts its calls, waits for `gate`, and then returns or raises `end`."""
 
     def __init__(self, end: EvaluateResult | Retry = VALID) -> None:
         self.end = end
@@ -184,7 +184,7 @@ async def test_answer__idle_clients__keep_nobody_out() -> None:
 
 
 async def test_answer__more_idle_clients_than_the_bound__others_wait_for_the_first_to_end() -> None:
-    """Idle clients come again as soon as their time is over: whoever was refused meanwhile would never get a place."""
+    """Idle clients reconnect as soon as they time out, so a client that was rejected would never get a slot."""
     queue = EvaluationQueue(FakeEvaluate(), max_waiting=0)
     idle = [asyncio.create_task(queue.answer(never_arrive())) for _ in range(MAX_ARRIVING)]
     await let_others_run()

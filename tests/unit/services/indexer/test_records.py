@@ -1,4 +1,4 @@
-"""The indexer's records: events, and checkpoints of any length."""
+"""Tests for encoding the indexer's bus records: chain events, and checkpoints of any size."""
 
 from collections.abc import Sequence
 
@@ -48,14 +48,14 @@ def test_event_record__retraction__same_key_other_id() -> None:
 
 
 def make_checkpoint(blocks: int, events: int = 0) -> Checkpoint:
-    """Return a checkpoint after so many unfinalized blocks, each with so many events."""
+    """Return a checkpoint with `blocks` unfinalized blocks of `events` events each."""
     headers = [make_header(number) for number in range(blocks + 1)]
     view = extend(jump(None, headers[0]), [make_block(header, range(events)) for header in headers[1:]]).view
     return Checkpoint(DEPLOYMENT.chain_id, DEPLOYMENT.model_submission, view)
 
 
 def store(records: Sequence[Record], state: dict[bytes, bytes]) -> None:
-    """Keep the newest value of each key, as a compacted topic does; an empty one removes it."""
+    """Apply records to `state` as a compacted topic does: the latest value wins, and an empty value deletes."""
     for record in records:
         state[record.key] = record.value
         if not record.value:
@@ -79,7 +79,7 @@ def test_checkpoint__more_events_than_one_record_holds__comes_back_from_parts_th
     assert CheckpointRecords(DEPLOYMENT.chain_id).restore(state) == newer
     assert max(record.count_bytes() for record in [*first, *second]) < 65_536
     assert len(first) == 4
-    assert len(second) == 3  # the last part, what names it, and the removal of the part that it replaces
+    assert len(second) == 3  # the new last part, the index, and the old part's tombstone
 
 
 def test_checkpoint__becomes_small_again__no_part_is_left() -> None:

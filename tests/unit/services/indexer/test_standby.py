@@ -1,4 +1,4 @@
-"""Which replica indexes, and what the others cannot do."""
+"""Tests that only one indexer replica is active, and that the others cannot publish or checkpoint."""
 
 import asyncio
 from typing import Any
@@ -28,7 +28,7 @@ from zarathustra.telemetry.metrics import Metrics
 
 
 class Fleet:
-    """Replicas on one memory bus and one chain."""
+    """Indexer replicas that share one in-memory bus and one fake chain."""
 
     def __init__(self) -> None:
         self.chain = EventChain()
@@ -47,7 +47,7 @@ class Fleet:
         return Replica(lease, sink, ChainFollower(chain or self.chain, sink, confirmations=0))
 
     async def index(self) -> None:
-        """Let a fresh replica index until nothing is new."""
+        """Run a new replica until it has caught up."""
         async with self.make_consumer() as consumer:
             await take_turns(self.make_replica(consumer))
 
@@ -129,7 +129,7 @@ async def test_replica__no_checkpoint_of_its_own__starts_from_the_deployment(rec
 
 
 class FreezingChain(EventChain):
-    """The process that reads it is frozen in one call, until `thaw` is set."""
+    """Fake chain that simulates a frozen process by blocking the named call until `thaw` is set."""
 
     def __init__(self, call: str) -> None:
         super().__init__()
@@ -161,7 +161,7 @@ async def test_replica__frozen_while_another_takes_over__neither_publishes_nor_o
         frozen = fleet.make_replica(frozen_consumer, chain)
         turns = asyncio.create_task(take_turns(frozen))
         await within(chain.reached.wait())
-        await frozen_consumer.crash()  # the broker gives the partition away; the frozen process does not notice
+        await frozen_consumer.crash()  # the partition is reassigned, unnoticed by the frozen process
         async with consumer:
             fleet.chain.mine([1])
             await take_turns(fleet.make_replica(consumer))

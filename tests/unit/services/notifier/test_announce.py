@@ -1,4 +1,4 @@
-"""Where the process that speaks to chats may connect to."""
+"""Tests for the subprocess that sends chat notifications: its SSRF guard, and splitting long messages."""
 
 from typing import Any
 

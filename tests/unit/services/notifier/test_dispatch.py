@@ -1,4 +1,4 @@
-"""From facts to channels: what is told to whom, in which order, how often, and for how long it is tried."""
+"""Tests for routing events to notification channels: recipients, order, deduplication and retries."""
 
 import asyncio
 from collections.abc import Iterator, Sequence
@@ -42,7 +42,7 @@ ALL = Rule("all", "team", NAMES)
 
 @dataclass
 class Desk:
-    """A notifier's rules and file, with a channel that takes messages or refuses them."""
+    """A notifier with one rule, an outbox file, and a fake channel that accepts or rejects messages."""
 
     folder: Path
     rule: Rule = ALL
@@ -50,13 +50,13 @@ class Desk:
     portal_url: str = "http://portal/"
     now_ms: int = NOW_MS
     is_up: bool = True
-    answer_ms: int = 0  # how long the channel takes for one
+    answer_ms: int = 0  # the channel's latency per message
     tried: int = 0
     told: list[str] = field(default_factory=list)
 
     @contextmanager
     def open(self) -> Iterator[tuple[Teller, Courier]]:
-        """Start on the same file, as after a restart."""
+        """Start the notifier on the same outbox file, as after a restart."""
         self.runtime = Runtime("notifier", now_ms=lambda: self.now_ms)
         with closing(open_file(self.folder / "outbox.sqlite")) as connection:
             outbox, rules = Outbox(connection), Rules({"team": self.channel}, {self.rule.name: self.rule})
@@ -115,7 +115,7 @@ async def test_hear__facts_that_name_a_task__reach_its_contributor(desk: Desk) -
             hear(teller, opened.fact)
             hear(teller, stalled, name=f"stalled {contributor.hex()}")
             await courier.send_due("team")
-    [text] = desk.told  # people get what is due together as one message
+    [text] = desk.told  # messages that are due together are merged
     committed, failed = text.split("; ")
     assert "is committed" in committed
     assert Reason.QUORUM_UNREACHABLE.long in failed
@@ -158,7 +158,7 @@ async def test_send__retraction_of_what_was_not_told_yet__comes_after_it(desk: D
         desk.is_up = True
         hear(teller, SETTLED, is_retracted=True)
         await courier.send_due("team")
-        assert desk.told == []  # the retraction alone would say that nothing is true, and then that it is
+        assert desk.told == []  # sending the retraction first would leave the retracted event as the last word
         desk.now_ms += HOUR_MS
         await courier.send_due("team")
         await courier.send_due("team")
@@ -184,7 +184,7 @@ async def test_send__channel_is_away__is_tried_for_a_day_and_not_at_every_turn(d
 
 
 async def test_send_due__channel_takes_its_time__each_message_is_a_turn(desk: Desk) -> None:
-    """Else a service that does not answer has the whole notifier restarted."""
+    """Otherwise a slow chat service would fail the liveness check and get the whole notifier restarted."""
     desk.answer_ms = 60_000
     desk.channel = Channel("team", Secret("https://example.org/"), Secret("whsec_"))
     with desk.open() as (teller, courier):
@@ -292,7 +292,7 @@ async def test_send_due__disk_is_full__tells_nothing_rather_than_the_same_again_
 def test_hear__two_rules_for_one_channel__the_earlier_time_counts(
     tmp_path: Path, step: int, slow: dict[str, Any], other: dict[str, Any], minutes: int
 ) -> None:
-    """NOW_MS is 22:13 UTC."""
+    """The expected delays are relative to NOW_MS, which is 22:13 UTC."""
     both = [Rule("slow", "team", NAMES, **slow), Rule("other", "team", NAMES, **other)][::step]
     rules = Rules({"team": Channel("team", Secret("json://team"))}, {rule.name: rule for rule in both})
     with closing(open_file(tmp_path / "outbox.sqlite")) as connection:

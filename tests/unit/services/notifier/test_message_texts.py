@@ -1,4 +1,4 @@
-"""What messages say, and the page that they lead to."""
+"""Tests for the text of notifications and for their links to the portal."""
 
 import pytest
 

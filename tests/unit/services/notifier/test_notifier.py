@@ -1,4 +1,4 @@
-"""What the notifier sends to the webhook, what it only logs, and the id of each notification."""
+"""Tests for which events the notifier sends to the webhook or only logs, and for notification IDs."""
 
 import dataclasses
 import io
@@ -54,7 +54,7 @@ EVENTS = {name: value for name, value in EXAMPLES.items() if isinstance(value, C
 
 @dataclass
 class Receiver:
-    """A webhook receiver that takes notifications or refuses them."""
+    """Fake webhook receiver that accepts notifications while `is_up` is set."""
 
     taken: list[Notification] = field(default_factory=list)
     is_up: bool = True
@@ -96,7 +96,7 @@ def certificate_delivery(message: Message) -> Delivery:
 
 
 async def tell(site: Site, value: ChainEvent | Retracted | Message) -> None:
-    """Give a record of the value to the handler of its topic; the handler must return no records."""
+    """Deliver an event or message to the notifier's handler, and assert that it produces no records."""
     if isinstance(value, ChainEvent | Retracted):
         assert await within(site.notifier.on_chain_event(event_delivery(value))) == ()
     else:
@@ -171,7 +171,7 @@ async def test_tell__same_record_twice__has_the_same_id() -> None:
 
 @pytest.mark.parametrize("header", [b"", b"\xff\xfe", b"a\r\nwebhook-id: b", b"x" * 10_000])
 async def test_on_certificate__copy_with_a_forged_id__is_told_once_with_the_id_of_its_content(header: bytes) -> None:
-    """The envelope does not cover headers: with a copied id, a stranger could suppress a true notification."""
+    """Headers are not signed, so an attacker could reuse an ID header to suppress a real notification."""
     site = open_site()
     stalled = TaskStalled(TASK, Attempt(0), Reason.QUORUM_UNREACHABLE.code)
     honest = certificate_delivery(stalled)
@@ -207,7 +207,8 @@ async def test_hear__time_of_the_record__is_long_ago_if_it_is_no_time(header: by
     honest = event_delivery(event_of(SETTLED))
     headers = {**honest.record.headers, Header.TIME: header}
     await notifier.on_chain_event(replace(honest, record=replace(honest.record, headers=headers)))
-    await notifier.on_certificate(certificate_delivery(TaskStalled(TASK, Attempt(0), "x")))  # not a trusted operator's
+    # Not from a trusted operator.
+    await notifier.on_certificate(certificate_delivery(TaskStalled(TASK, Attempt(0), "x")))
     assert heard == [("SubmissionSettled", time_ms)]
 
 
@@ -279,7 +280,7 @@ async def test_open_webhook__secret_is_missing_or_wrong__is_refused_and_not_show
 
 @pytest.mark.parametrize("url", ["not a url", "ftp://example.org/x", "http://", "http://[", "//example.org"])
 async def test_open_webhook__url_is_malformed__is_refused(url: str) -> None:
-    """A bad URL is reported at the start; otherwise it would look like a receiver that never answers."""
+    """A bad URL must fail at startup. Otherwise it would look like a receiver that never responds."""
     with pytest.raises(Invalid, match=r"^bad_setting:"):
         await open_it(settings_with(WEBHOOK_URL=url, WEBHOOK_SECRET=GOOD_SECRET))
 
@@ -291,7 +292,7 @@ async def open_it(settings: Settings) -> Any:
 
 @pytest.mark.parametrize(("age_ms", "told"), [(TELLING_MS - 60_000, 1), (TELLING_MS + 60_000, 0)])
 async def test_tell__record_comes_again_after_long__webhook_gets_only_what_is_new(age_ms: int, told: int) -> None:
-    """A group that was away for a week begins anew, and its receivers do not remember every id."""
+    """A consumer group that was down for a week rereads the topic, and receivers do not remember every ID."""
     site, delivery = open_site(), event_delivery(event_of(SETTLED))
     headers = {**delivery.record.headers, Header.TIME: str(now_ms() - age_ms).encode()}
     await site.notifier.on_chain_event(replace(delivery, record=replace(delivery.record, headers=headers)))

@@ -1,4 +1,4 @@
-"""When a message is due again, and for how long it is remembered."""
+"""Tests for the notifier's outbox: retry backoff, and how long sent messages are kept for deduplication."""
 
 from collections.abc import Iterator
 from contextlib import closing
@@ -107,13 +107,13 @@ def test_open_file__folder_is_missing__is_a_wrong_setting(tmp_path: Path) -> Non
 
 
 def test_outbox__four_times_as_many_wait_or_were_told__a_look_costs_the_same(tmp_path: Path) -> None:
-    """The look runs in the event loop, every two seconds, and takes a hundred at a time."""
+    """The outbox is polled on the event loop every two seconds, a hundred messages at a time, so it must be cheap."""
     few, many = (count_steps(tmp_path / f"{waiting}.sqlite", waiting) for waiting in (500, 2_000))
     assert many < 2 * few
 
 
 def count_steps(path: Path, waiting: int) -> int:
-    """Return how many hundreds of steps SQLite needs for one look at so many messages. Half of them were told."""
+    """Return the SQLite steps, in hundreds, for one poll of an outbox of `waiting` messages, half of them sent."""
     steps = 0
 
     def note_steps() -> None:

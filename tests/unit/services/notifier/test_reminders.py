@@ -1,4 +1,4 @@
-"""Competitions as people hear of them: who is reminded of what, when, and how often."""
+"""Tests for competition reminders: who receives each one, when, and how often."""
 
 from collections.abc import Iterator
 from contextlib import closing, contextmanager
@@ -43,7 +43,7 @@ class Site:
 
     @contextmanager
     def open(self) -> Iterator[None]:
-        """Start on the same file, as after a restart."""
+        """Start the notifier on the same outbox file, as after a restart."""
         channels = {name: Channel(name, Secret("json://test")) for name in PEOPLE}
         rules = {name: replace(self.rule, channel=name, contributors=frozenset([one])) for name, one in PEOPLE.items()}
         with closing(open_file(self.path)) as file:
@@ -60,7 +60,7 @@ class Site:
         self.teller.hear(notification, fact, at * 1_000)
 
     def open_competition(self) -> None:
-        """Bob registers before Alice, and Carol last."""
+        """Open a competition in which Bob, Alice and Carol register, in that order."""
         self.hear(events.ProjectCreated(PROJECT, OWNER, build_params()))
         self.hear(events.CompetitionOpened(PROJECT, bytes(32), DEADLINE, RELEASE_FROM))
         for author in (BOB, ALICE, CAROL):
@@ -70,7 +70,7 @@ class Site:
         self.hear(events.ClaimMade(PROJECT, number, author, bytes(32), Micro(gain)))
 
     def take(self, at: int) -> list[tuple[str, str]]:
-        """Move the clock, and return who gets which type of message now."""
+        """Advance the clock to `at`, and return the recipient and type of each message that is due."""
         self.now_s = at
         self.teller.remind()
         due = [(name, message) for name in PEOPLE for message in self.outbox.list_due(name, at * 1_000)]

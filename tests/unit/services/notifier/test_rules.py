@@ -1,4 +1,4 @@
-"""The file of rules: what it covers, when it tells, and what is refused."""
+"""Tests for the notifier's rules file: event matching, delivery times and validation."""
 
 from pathlib import Path
 

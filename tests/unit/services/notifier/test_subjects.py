@@ -1,4 +1,4 @@
-"""What the notifier knows of a fact that names only a task, a submission or an operator."""
+"""Tests for looking up the context of an event that names only a task, a submission or an operator."""
 
 import sqlite3
 

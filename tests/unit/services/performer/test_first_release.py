@@ -1,4 +1,4 @@
-"""Which projects attesters of release 0.1.0 cannot read."""
+"""Tests for detecting projects that attesters on release 0.1.0 cannot evaluate."""
 
 import json
 

@@ -1,4 +1,4 @@
-"""The performer works on a new format or engine only if its operator has enabled it."""
+"""Tests that the performer evaluates a new format or engine only if its operator has enabled it."""
 
 from dataclasses import replace
 from typing import Any
@@ -43,13 +43,14 @@ async def is_evaluated(artefacts: Artefacts, enabled: tuple[str, ...], *, is_old
         (HIDDEN, (), False, 0, False),
         (HIDDEN, (), False, 1, False),
         (HIDDEN, ("evaluator/2",), False, 0, True),
-        (Artefacts(evaluator=b'{"format": "evaluator/9"}'), (), False, 0, True),  # fails, and so ends its project
+        # The evaluation fails, which ends the project.
+        (Artefacts(evaluator=b'{"format": "evaluator/9"}'), (), False, 0, True),
         (FLOAT32, ("exact",), False, 0, False),
         (FLOAT32, (), False, 1, False),
         (FLOAT32, ("float32",), True, 0, True),
         (OPEN, ("float32", "evaluator/2"), False, 1, False),
         (OPEN, ("float32", "architecture/2"), True, 0, True),
-        (Artefacts(architecture=b'{"engine": "float32-large"}'), (), False, 0, False),  # not even a failing verdict
+        (Artefacts(architecture=b'{"engine": "float32-large"}'), (), False, 0, False),  # not even a failure is proposed
         (Artefacts(architecture=b'{"engine": []}'), (), False, 0, True),
         (Artefacts(), (), True, 0, False),
         (Artefacts(), ("exact",), True, 0, True),

@@ -1,4 +1,4 @@
-"""The keeper: whose turn it is, what is left to do, and that no failure stops it."""
+"""Tests for the keeper, which sends routine transactions: turn-taking, due work, and recovery from failures."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -44,7 +44,7 @@ SWEEP_BLOCKS = 20
 
 @dataclass
 class Site:
-    """One operator's keeper, running."""
+    """One operator's running keeper, with its fake sender and metrics."""
 
     keeper: Keeper
     sender: FakeSender
@@ -78,7 +78,7 @@ class Scene:
         return self.sites[-1]
 
     def get_in_turn(self) -> OperatorKeys:
-        """Return the operator that has the turn at the next block."""
+        """Return the operator whose turn it is at the next block."""
         operators = self.chain.operators.operators
         chosen = turn_of(operators, BlockNumber(self.chain.head + 1), self.chain.turn_blocks).operator_id
         return next(keys for keys in KEYS if keys.operator_id == chosen)
@@ -95,7 +95,7 @@ class Scene:
         return place
 
     def put_project(self, project: StoredProject) -> None:
-        """Store the one project."""
+        """Store `project` as the chain's only project."""
         self.chain.project_count = 1
         self.chain.projects[PROJECT] = project
 
@@ -167,7 +167,7 @@ async def test_keep__turn_moves_on__next_operator_acts_at_once(scene: Scene) -> 
     assert site.sender.advanced == [PROJECT]
 
 
-# ---- what is left to do
+# ---- due work
 
 
 async def test_keep__nothing_to_do__sends_nothing_and_forgets_the_project(scene: Scene) -> None:
@@ -269,7 +269,7 @@ async def test_sweep__done__repeats_after_its_interval(scene: Scene) -> None:
 
 
 async def test_sweep__many_tasks_and_projects_where_nothing_is_due__few_are_read_again(scene: Scene) -> None:
-    """Strangers decide how many there are."""
+    """Untrusted users control the number of tasks and projects, so idle ones must be cheap."""
     scene.chain.project_count = 50
     for number in range(50):
         await open_task(scene.chain, MemoryStore(), number=number)
@@ -305,7 +305,7 @@ async def test_sweep__owner_withholds_its_baseline__nobody_pays_for_its_end_unti
 
 
 class SilentStore(MemoryStore):
-    """A node that searches on for files that nobody has."""
+    """Store that searches forever for missing files, as Kubo does."""
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
         await asyncio.Event().wait()
@@ -331,7 +331,7 @@ def test_sweep__files_of_many_baselines_never_come__other_projects_wait_for_a_fe
 
 
 async def test_sweep__task_is_overdue_and_every_operator_keeps__one_expires_it(scene: Scene) -> None:
-    """They sweep in the same block, in which the deadline is long past."""
+    """All keepers sweep in the same block, long after the deadline."""
     await scene.open_overdue_task()
     sites = [await scene.start(keys) for keys in reversed(scene.list_by_rank())]
     await scene.driver.mine(1 + len(KEYS) * RANK_BLOCKS)
@@ -352,13 +352,13 @@ async def test_sweep__task_is_overdue_and_others_come_first__expired_later_by_ra
 async def test_sweep__task_reaches_its_deadline__is_expired_in_that_block_and_not_before(
     scene: Scene, blocks: int, is_expired: bool
 ) -> None:
-    """No attempt has this block."""
+    """The deadline block belongs to no attempt."""
     task = await open_task(scene.chain, MemoryStore())
     scene.chain.put_task(replace(task, deadline=BlockNumber(scene.chain.head + blocks)))
     site = await scene.start(STRANGER)
     await scene.driver.mine()
     assert site.sender.expired == [task.task_id] * is_expired
-    assert count(site.metrics, "keeper_failures_total", reason="reverted") == 0  # no transaction is tried in vain
+    assert count(site.metrics, "keeper_failures_total", reason="reverted") == 0  # no transaction was tried too early
 
 
 async def test_sweep__expired_task__its_project_is_advanced(scene: Scene) -> None:
@@ -424,12 +424,12 @@ async def test_sweep__too_few_would_stay__no_seal(scene: Scene) -> None:
 async def test_renew_set__set_changed_since_the_sweep__sealed_only_if_enough_stay(
     scene: Scene, *, is_jailed: bool
 ) -> None:
-    """Else no task would open before somebody joins."""
+    """Sealing too small a set would stop tasks from opening until another operator joins."""
     scene.chain.min_operators = len(KEYS)
     scene.chain.coming = (FIRST, HALVED, THIRD)
     site = await scene.start(scene.list_by_rank()[1], sweep_blocks=100)
     await scene.driver.mine()
-    assert site.sender.seals == 0  # who is in turn comes first
+    assert site.sender.seals == 0  # it waits for the operator whose turn it is
     if is_jailed:
         scene.chain.coming = (HALVED, THIRD)
     await scene.driver.mine(len(KEYS))
@@ -446,19 +446,19 @@ async def test_sweep__set_is_as_sealed__no_seal(scene: Scene) -> None:
 
 
 def let_end(status: ProjectStatus, *, grace: int = 0, **changes: Any) -> Callable[[Scene], None]:
-    """Return what stores a project that can be closed, or its escrow credited, three blocks later."""
+    """Return a setup function that stores a project that can be closed, or refunded, three blocks later."""
     return lambda scene: scene.put_project(
         replace(build_stored_project(status, open_until=scene.chain.head + 3 - grace, pool_free=7), **changes)
     )
 
 
-# The transaction that is due three blocks later, and why.
+# For each cause: the transaction that falls due three blocks later, and the setup function.
 DUE: dict[str, tuple[str, Callable[[Scene], object]]] = {
     "reward can no longer be disputed": ("release", lambda scene: scene.withhold(until=scene.chain.head + 3)),
     "project takes no more commits": ("closeProject", let_end(ProjectStatus.OPEN)),
     "suspended project takes no more": ("closeProject", let_end(ProjectStatus.SUSPENDED)),
     "owner is absent for the grace": ("withdrawEscrow", let_end(ProjectStatus.CLOSED, grace=ESCROW_GRACE_BLOCKS)),
-    # Before that, the project must not count as one where nothing is left to do.
+    # Until then, the keeper must not treat the project as finished.
     "as much is left in the pool as in the budget": (
         "withdrawEscrow",
         let_end(ProjectStatus.CLOSED, grace=ESCROW_GRACE_BLOCKS, budget_free=Wei(7)),
@@ -490,7 +490,7 @@ async def test_sweep__something_is_due_and_every_operator_keeps__one_sends_it(sc
 
 
 async def test_sweep__one_release_fails__the_others_are_released(scene: Scene) -> None:
-    """The chain was reorganised after it was read: the contract knows a later block."""
+    """Simulates a reorg after the keeper's read, so that the contract has a later release block."""
     scene.withhold(until=scene.chain.head + 1, project_id=ProjectId(1))
     scene.chain.refused_calls.add(("release", ProjectId(1)))
     scene.withhold(until=scene.chain.head + 1, project_id=ProjectId(2))

@@ -1,4 +1,4 @@
-"""The performer during a whole task: when it proposes, what, how often, and when it stops."""
+"""Tests for the performer over a task's lifetime: when and what it proposes, and when it stops."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable, Coroutine, Sequence
@@ -70,7 +70,7 @@ FEE = Wei(100)
 
 @dataclass
 class Site:
-    """One operator's performer, and what it acts on."""
+    """One operator's performer, with its IPFS node, producer and metrics."""
 
     keys: OperatorKeys
     performer: Performer
@@ -82,7 +82,7 @@ class Site:
 
 @dataclass
 class Scene:
-    """A chain, a store that all performers read, and the performers of this test."""
+    """Test harness with a fake chain, a shared store, a fake evaluator and the running performers."""
 
     chain: FakeChain
     driver: ChainDriver
@@ -99,7 +99,7 @@ class Scene:
         owns: Callable[[ProjectId], bool] = lambda _project_id: True,
         places: Places | None = None,
     ) -> Site:
-        """Open a performer. `owns`: the projects of this replica."""
+        """Create a performer for an operator. `owns` says which projects are assigned to this replica."""
         metrics, producer = Metrics("performer"), RecordingProducer()
         node = MemoryStore(source=self.artefacts)
         pinned: list[bool] = []
@@ -130,7 +130,7 @@ class Scene:
         return Site(keys, Performer(ports, metrics, places), metrics, node, producer, pinned)
 
     def start(self, work: Coroutine[Any, Any, Any]) -> "asyncio.Task[Any]":
-        """Run `work` in the background, at most until the scene closes."""
+        """Run `work` in the background until it finishes or the test ends."""
         self.running.append(asyncio.create_task(work))
         return self.running[-1]
 
@@ -140,7 +140,7 @@ class Scene:
     def find_site(
         self, task: Task, attempt: int = 0, *, floors: FeeFloors = NO_FLOORS, places: Places | None = None
     ) -> Site:
-        """Open a site of the attempt's performer. The chain must have the seed block."""
+        """Create the performer that is selected for the given attempt. The seed block must already be mined."""
         chosen = self.chain.get_performer(task, attempt)
         keys = next(keys for keys in KEYS if keys.operator_id == chosen.operator_id)
         return self.open_site(keys, floors, places=places)
@@ -154,7 +154,7 @@ class Scene:
         places: Places | None = None,
         **changes: Any,
     ) -> tuple[Task, Site]:
-        """Open a task whose seed is known, and a site of the attempt's performer."""
+        """Open a task, mine until its seed is known, and return it with the performer of the given attempt."""
         task = await self.open_task(artefacts, **changes)
         await self.mine_to_seed(task)
         return task, self.find_site(task, attempt, floors=floors, places=places)
@@ -170,7 +170,7 @@ class Scene:
         await until(lambda: len(site.producer.records) == 1)
 
     async def open_everywhere(self) -> tuple[Task, list[Site]]:
-        """Open a task that every operator follows."""
+        """Open a task and start every operator's performer on it."""
         task = await self.open_task()
         sites = [self.open_site(keys) for keys in KEYS]
         for site in sites:
@@ -178,7 +178,7 @@ class Scene:
         return task, sites
 
     def pay(self, token: Address, fee: Wei) -> None:
-        """Let the project pay that fee for each evaluation."""
+        """Set the token and the amount of the project's evaluation fee."""
         self.chain.projects[ProjectId(1)] = replace(build_stored_project(), token=token, fee=fee)
 
     async def mine_to_seed(self, task: Task) -> None:
@@ -218,7 +218,7 @@ def is_pinned(node: MemoryStore, cid: Cid) -> bool:
 
 
 def list_proposals(site: Site) -> list[EvaluationProposed]:
-    """Return the proposals that the site sent, opened as every reader opens them."""
+    """Return the proposals that the performer sent, verified and decoded as a consumer would."""
     proposals: list[EvaluationProposed] = []
     for record in site.producer.records:
         sender, message = read_message(deliver(record), DOMAIN)
@@ -253,7 +253,7 @@ def opening_of(task: Task) -> TaskOpened:
     )
 
 
-# ---- what it proposes
+# ---- contents of a proposal
 
 
 async def test_perform__own_attempt__proposes_a_signed_evaluation_with_its_report(scene: Scene) -> None:
@@ -303,7 +303,7 @@ async def test_release_pins__node_is_away__is_asked_again_after_a_day(
 
 
 async def test_perform__artefacts_name_a_base_and_a_data_set__pins_those_too(scene: Scene) -> None:
-    """An owner who unpins them must not be able to take the contributors' work for nothing."""
+    """Otherwise an owner could unpin these files and take the contributors' work without paying."""
     cids = await scene.files.add(b"base"), await scene.files.add(b"rows")
     named = Artefacts(architecture=freeze(SQUARE, b"base", "h"), evaluator=data_evaluator(b"rows"))
     _, site = await scene.propose(named)
@@ -322,7 +322,7 @@ async def test_perform__challenger_cannot_become_champion__is_kept_for_the_votes
 async def test_perform__store_has_little_room__pins_nothing_and_proposes(
     scene: Scene, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Else the pins of strangers' projects leave no room for anybody's task."""
+    """Otherwise pins for untrusted projects could fill the store and block every task."""
 
     async def refuse(_length: int, *, is_pinned: bool) -> None:
         raise Retry(Reason.STORE_FULL, "node has no room")
@@ -340,7 +340,7 @@ async def test_perform__wrong_challenger__proposes_invalid_with_the_reason(scene
     await until(lambda: count(site.metrics, "evaluations_total", code="INVALID", reason="bad_header") == 1)
 
 
-# ---- what it evaluates when it is asked
+# ---- evaluating on request
 
 
 async def test_execute__own_attempt__evaluates_what_it_proposes_and_sends_nothing(scene: Scene) -> None:
@@ -360,7 +360,7 @@ async def test_execute__not_ours_too_early_or_final__is_refused(scene: Scene) ->
     with pytest.raises(Invalid, match="wrong_performer"):
         await site.performer.execute(task.task_id)
     await scene.driver.mine_to(task.deadline)
-    with pytest.raises(Invalid, match="wrong_performer"):  # nobody performs any more
+    with pytest.raises(Invalid, match="wrong_performer"):  # past the deadline there is no performer
         await site.performer.execute(task.task_id)
     scene.chain.put_task(replace(task, status=TaskStatus.SETTLED))
     await scene.driver.mine()
@@ -368,7 +368,7 @@ async def test_execute__not_ours_too_early_or_final__is_refused(scene: Scene) ->
         await site.performer.execute(task.task_id)
 
 
-# ---- when it proposes
+# ---- timing of proposals
 
 
 async def test_perform__task_without_votes__each_performer_proposes_once_in_each_of_its_attempts(scene: Scene) -> None:
@@ -439,7 +439,7 @@ async def test_perform__seed_block_is_reorganised__proposes_again_for_the_new_se
 
 
 async def test_perform__opening_block_is_reorganised_while_it_waits__proposes_for_the_new_input(scene: Scene) -> None:
-    """Another branch may open the same task with another champion; the task read before the wait is then outdated."""
+    """After a reorg the same task may have another champion, so the copy read before the wait is stale."""
     task, sites = await scene.open_everywhere()
     await let_others_run()
     champion = await scene.files.add(make_model(100_000))
@@ -457,11 +457,11 @@ async def test_perform__task_comes_twice__is_followed_once(scene: Scene) -> None
     assert len(site.producer.records) == 1
 
 
-# ---- what it evaluates early, last, or no longer
+# ---- evaluation priorities
 
 
 async def follow_slowly(scene: Scene, site: Site, task: Task) -> list[Priority]:
-    """Follow a task with an evaluator that does not answer; return the priorities of the requests that wait there."""
+    """Follow a task while the evaluator is blocked, and return the priorities of the queued requests."""
     scene.evaluator.gate = asyncio.Event()
     scene.start(site.performer.perform(task.task_id))
     await let_others_run()
@@ -523,7 +523,7 @@ async def test_perform__earlier_task_expired__inexact_project_comes_last_and_is_
     assert min(waiting) is expected
 
 
-# ---- what pays too little
+# ---- minimum fees
 
 
 @pytest.mark.parametrize(
@@ -572,7 +572,7 @@ async def test_perform__first_performer_leaves_its_attempt_out__the_next_one_pro
     assert (list_attempts(first), list_attempts(second)) == ([], [1])
 
 
-# ---- when it stops
+# ---- stopping
 
 
 @pytest.mark.parametrize("status", [TaskStatus.SETTLED, TaskStatus.EXPIRED])
@@ -597,7 +597,7 @@ async def test_perform__deadline_passes__ends(scene: Scene) -> None:
 
 
 async def test_perform__task_is_unknown__raises_retry(scene: Scene) -> None:
-    """Our node may be behind the indexer's node: the record is put back, and dead-lettered in the end."""
+    """Our node may lag behind the indexer's node, so the record is retried, and eventually dead-lettered."""
     site = scene.open_site(KEYS[0])
     with pytest.raises(Retry, match=r"^unknown_task:"):
         await within(site.performer.perform(TaskId(b"\x77" * 32)))
@@ -629,7 +629,7 @@ async def test_perform__node_or_bus_becomes_unreachable__raises_retry_and_the_pr
     await scene.let_propose(site, task)
 
 
-# ---- what cannot be fetched
+# ---- unavailable artefacts
 
 
 async def test_perform__store_is_unreachable__tries_again_each_block(scene: Scene) -> None:
@@ -685,7 +685,7 @@ async def test_perform__challenger_stays_unavailable__proposes_unavailable_from_
 
 
 async def test_perform__search_for_the_challenger_ends_late__proposes_unavailable_at_once(scene: Scene) -> None:
-    """A file that comes a little at a time takes minutes to be given up."""
+    """A file that is served slowly takes minutes to time out."""
     task, site = await scene.open_attempt(attempt_blocks=20)
     cid, ended = task.input.challenger_cid, asyncio.Event()
     scene.artefacts.missing.add(cid)
@@ -699,7 +699,7 @@ async def test_perform__search_for_the_challenger_ends_late__proposes_unavailabl
 
 
 async def test_perform__challenger_vanishes_before_it_is_pinned__is_not_proposed(scene: Scene) -> None:
-    """A contributor must not serve only the performer: what the performer cannot serve, others cannot check."""
+    """If a contributor serves the model only to the performer, attesters need the performer's copy to check it."""
     task, site = await scene.open_attempt(attempt_blocks=20)
     scene.evaluator.on_evaluated = lambda: scene.artefacts.missing.add(task.input.challenger_cid)
     scene.start(site.performer.perform(task.task_id))
@@ -797,7 +797,7 @@ async def test_sweep__two_replicas__each_task_is_evaluated_by_the_owner_of_its_p
     replicas = [scene.open_site(keys, owns=owns) for keys in KEYS for owns in halves]
     for site in replicas:
         scene.start(site.performer.sweep(asyncio.Event(), every_seconds=0))
-        for task in tasks:  # also a record that was put back: its retry may come to another replica
+        for task in tasks:  # a requeued record may be retried on another replica
             scene.start(site.performer.on_chain_event(deliver(event_of(opening_of(task)))))
     await until(lambda: sum(len(site.producer.records) for site in replicas) >= len(tasks) + 1)
     await scene.driver.mine(2)
@@ -806,7 +806,7 @@ async def test_sweep__two_replicas__each_task_is_evaluated_by_the_owner_of_its_p
 
 
 def put_foreign_tasks(scene: Scene, task: Task, count: int, *, fee: Wei = FEE, owners: int = 1) -> list[Task]:
-    """Open tasks like `task` in as many projects, of other accounts."""
+    """Open `count` copies of `task`, each in its own project, spread over `owners` other accounts."""
     project = replace(build_stored_project(), token=COIN, fee=fee)
     tasks = []
     for number in range(1_000, 1_000 + count):
@@ -817,7 +817,7 @@ def put_foreign_tasks(scene: Scene, task: Task, count: int, *, fee: Wei = FEE, o
 
 
 async def test_sweep__one_owner_has_more_tasks_than_its_share__others_are_still_followed(scene: Scene) -> None:
-    """Also when the bus brings more tasks: strangers decide how many they open."""
+    """The limit also applies to tasks that arrive on the bus, since untrusted users can open any number."""
     first = await scene.open_task(number=1)
     tasks = put_foreign_tasks(scene, first, MAX_FOLLOWED_OF_OWNER + 40)
     scene.chain.close_task(first.task_id)
@@ -846,7 +846,7 @@ async def test_sweep__many_accounts_hold_all_places__who_pays_more_is_evaluated(
 
 
 async def test_sweep__owners_withhold_their_files__others_get_their_places(scene: Scene) -> None:
-    """Though they promise more: nobody is paid for a task that nobody can evaluate."""
+    """A task with withheld files loses its slot despite a higher fee, because it can never pay that fee."""
     scene.pay(COIN, FEE)
     honest, site = await scene.open_attempt(floors=FeeFloors({COIN: Wei(1)}), places=Places(limit=1, share=1))
     performer = scene.chain.get_performer(honest, 0)
@@ -897,7 +897,7 @@ async def test_perform__nothing_happens_to_many_tasks__they_are_not_read_at_ever
 
 
 async def test_on_chain_event__task_stays_open__record_is_done_and_the_task_is_followed(scene: Scene) -> None:
-    """Otherwise as many open tasks as records may be in flight keep all later records waiting."""
+    """Otherwise open tasks would use up the limit on in-flight records and block all later records."""
     task, site = await scene.open_attempt()
     assert await within(site.performer.on_chain_event(deliver(event_of(opening_of(task))))) == ()
     await until(lambda: len(site.producer.records) == 1)

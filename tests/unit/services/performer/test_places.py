@@ -1,4 +1,4 @@
-"""Who gets a place when many want one."""
+"""Tests for how the performer allocates its limited task slots, by owner and by fee."""
 
 from services.performer.places import Origin, Places
 from zarathustra.core.types import Address, BlockNumber, ProjectId, TaskId
@@ -46,7 +46,7 @@ def test_lower__task_pays_nobody__every_other_one_can_have_its_place() -> None:
     places = Places(limit=1, share=1)
     with places.hold(TASKS[0], build_origin(ALICE, price=9), stay):
         places.lower(TASKS[0])
-        places.lower(TASKS[1])  # has no place
+        places.lower(TASKS[1])  # this task holds no slot
         assert places.has_room(BOB, price=0.1)
         assert len(places) == 1
     assert len(places) == 0

@@ -1,4 +1,4 @@
-"""The performer's settings that are checked beyond their type."""
+"""Tests for the validation of the performer's settings beyond their types."""
 
 import pytest
 
@@ -17,7 +17,7 @@ from zarathustra.runtime.settings import load_settings
     ids=["no key", "key alone", "both"],
 )
 def test_settings__keepers_key_without_its_password__is_refused(given: dict[str, str], is_told: bool) -> None:
-    with pytest.raises(Invalid) as caught:  # also because all required settings are missing
+    with pytest.raises(Invalid) as caught:  # always raises, as required settings are missing
         load_settings(Settings, given)
     assert ("KEEPER_KEY_FILE needs KEEPER_KEY_PASSWORD" in str(caught.value)) is is_told
 

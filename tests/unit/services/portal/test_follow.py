@@ -1,4 +1,4 @@
-"""The follower over the memory bus: what it takes, in which order, and what it leaves out."""
+"""Tests for the portal's bus follower: which records it stores, in which order, and which it skips."""
 
 from collections.abc import AsyncIterator, Mapping
 from dataclasses import dataclass, replace
@@ -31,7 +31,7 @@ SUBMISSION = enter(1, 1, Outcome.IMPROVED, 700_000)
 
 @dataclass
 class Scene:
-    """A bus, a database, and a follower that reads one into the other. `now_ms` is also the time of new records."""
+    """A bus, a database and a follower that connects them. `now_ms` is also the timestamp of new records."""
 
     database: Database
     now_ms: int = 0
@@ -51,7 +51,7 @@ class Scene:
         self.chain.records.clear()
 
     def abstain(self, signer: EcdsaSigner) -> None:
-        """Publish an abstention from submission 1's task."""
+        """Publish an abstention on submission 1's task."""
         message = Abstained(find_task(1, 1), Attempt(0), ZERO32, signer.operator_id, "unavailable")
         self.broker.append(build_record(Topic.ATTESTATIONS, message, signer=signer, time_ms=self.now_ms))
 

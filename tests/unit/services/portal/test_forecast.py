@@ -1,4 +1,4 @@
-"""Numbers that are derived from how operators worked so far."""
+"""Tests for the portal's estimates of waiting time, which are based on past evaluations."""
 
 from services.portal.projection.reads.conduct import count_lateness
 from services.portal.projection.reads.forecast import forecast

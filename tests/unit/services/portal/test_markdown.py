@@ -1,4 +1,4 @@
-"""Owners' descriptions: untrusted Markdown, and the column formulas that version 0.2.0 wrote."""
+"""Tests for rendering project descriptions: untrusted Markdown, and the column formulas written by 0.2.0."""
 
 import re
 

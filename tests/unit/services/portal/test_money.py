@@ -1,4 +1,4 @@
-"""What a project has left, and what a contributor lost, by the events of the market."""
+"""Tests for deriving a project's remaining funds and a contributor's losses from market events."""
 
 from collections.abc import Sequence
 from dataclasses import replace

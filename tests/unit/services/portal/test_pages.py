@@ -1,4 +1,4 @@
-"""Formatting of numbers and times, and the layout of the score plot."""
+"""Tests for the portal's formatting of numbers and times, and for the layout of the score plot."""
 
 import hashlib
 import re
@@ -72,7 +72,7 @@ def test_show_seconds__long_and_short__has_two_units() -> None:
 def test_build_plot__champion_changes__steps_up_where_it_settled() -> None:
     plot = build_plot([BASELINE, WINNER], [], START + timedelta(hours=2), width=1_000, height=300)
     first, second = plot.champions
-    assert second.y < first.y  # SVG counts from the top
+    assert second.y < first.y  # SVG's y axis points down
     assert plot.line == f"M{first.x} {first.y}H{second.x}V{second.y}H{1_000 - plot.right}"
 
 
@@ -132,4 +132,4 @@ def test_pages__commands__exist() -> None:
     assert commands
     for command in commands:
         group, name = command.split()
-        assert name in getattr(cli.commands[group], "commands", {name})  # `verify` has no commands of its own
+        assert name in getattr(cli.commands[group], "commands", {name})  # `verify` has no subcommands

@@ -1,4 +1,4 @@
-"""The data previews of the Data tab."""
+"""Tests for the data previews on a project's Data tab."""
 
 from io import BytesIO
 

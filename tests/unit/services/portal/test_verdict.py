@@ -1,4 +1,4 @@
-"""Pictures and words that say what a verdict decided."""
+"""Tests for the chart and the text that explain a verdict in the portal."""
 
 from dataclasses import replace
 from xml.etree import ElementTree
@@ -33,7 +33,7 @@ def test_verdict__any_gain__lies_in_the_picture_between_its_limits(gain: int) ->
     one = replace(CHAMPION, champion_score=0, challenger_score=gain, gain_lower_bound=gain - 20)
     picture = build_verdict(one, STAGE.project.terms, width=360)  # type: ignore[union-attr]
     assert 0 < picture.low.at <= picture.middle <= picture.high.at < 360
-    assert 45 < picture.loses.at < picture.champion < picture.wins.at < 360 - 45  # the words beside them fit
+    assert 45 < picture.loses.at < picture.champion < picture.wins.at < 360 - 45  # leaves space for the labels
     assert (picture.low.at >= picture.wins.at) == (gain - 20 >= 100)
     assert (picture.high.at < picture.loses.at) == (gain + 20 < -1_000)
 
@@ -65,7 +65,7 @@ def test_invite__project_that_pays__says_what_to_beat_and_what_it_brings() -> No
 
 def test_badge__hostile_title__is_a_picture_with_text() -> None:
     about = About('</text><script>alert("x")</script>', "", "", (), {}, "")
-    picture = ElementTree.fromstring(draw_badge(replace(build_project(), about=about)))  # noqa: S314  (our own)
+    picture = ElementTree.fromstring(draw_badge(replace(build_project(), about=about)))  # noqa: S314  (our own output)
     texts = [one.text for one in picture.iter("{http://www.w3.org/2000/svg}text")]
     assert texts == ['</text><script>alert("x")</scri…', "score 0.9907", "prize 2 ETH"]
 

@@ -1,4 +1,4 @@
-"""What a client may ask of the store: an option in a form that it does not know is refused, never guessed."""
+"""Tests that the embedded store parses query options strictly, and rejects unknown forms."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -14,7 +14,7 @@ from zarathustra.core.reasons import Reason
 
 @dataclass
 class Request:
-    """The part of a request that has its options."""
+    """Fake HTTP request with only a query string."""
 
     query: dict[str, str]
 

@@ -1,4 +1,4 @@
-"""The store service: when it is ready, and how long it keeps what is not pinned."""
+"""Tests for the store service's readiness check, and for how long it keeps unpinned blocks."""
 
 import asyncio
 from dataclasses import dataclass
@@ -13,7 +13,7 @@ from zarathustra.store.space import Space
 
 @dataclass
 class FakeSpace:
-    """The part of the space that the watch sees; it stops the service after one look."""
+    """Fake `Space` for `watch_space`, which stops the service after the first check."""
 
     is_full: bool
     stop: asyncio.Event
@@ -29,7 +29,7 @@ class FakeSpace:
 async def test_watch_space__room_left__decides_readiness(is_full: bool, waiting: dict[str, str]) -> None:
     runtime = Runtime("store")
     runtime.health.wait_for("space", "starting")
-    # The thread that reads the disk only sets a flag: the event has no waiters before it returns.
+    # Setting `stop` from the disk-reading thread is safe here, because nothing waits on the event yet.
     await watch_space(cast(Space, FakeSpace(is_full, runtime.stop)), runtime)
     assert runtime.health.get_waiting() == waiting
 

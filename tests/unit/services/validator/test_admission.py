@@ -1,4 +1,4 @@
-"""What a sender may cost: each bound is met exactly, and counts again when its time is over."""
+"""Tests that the validator's per-sender limits are exact and reset on time, and for its decision cache."""
 
 from contextlib import ExitStack
 from dataclasses import replace
@@ -23,7 +23,7 @@ def test_decisions__proposal_comes_again__gets_its_answer_a_few_times() -> None:
     decisions = Decisions()
     assert decisions.find_answer(EVALUATION) is None
     with decisions.deciding(EVALUATION) as answer:
-        assert decisions.find_answer(EVALUATION) == ()  # the first one is not answered yet
+        assert decisions.find_answer(EVALUATION) == ()  # the first request is still being decided
         assert answer.give(ANSWER) == ANSWER
     answers = [decisions.find_answer(EVALUATION) for _ in range(MAX_REPEATS + 1)]
     assert answers == [(ANSWER,)] * MAX_REPEATS + [()]
@@ -49,7 +49,7 @@ def test_decisions__more_than_the_bound__only_the_oldest_is_forgotten() -> None:
 
 
 def test_decisions__forgotten_while_it_is_made__leaves_the_later_one_alone() -> None:
-    """The same proposal may be decided a second time after that; the end of the first must not open it again."""
+    """An evicted proposal may be decided again, and finishing the first decision must not discard the second."""
     decisions = Decisions()
     with decisions.deciding(EVALUATION), decisions.deciding(EVALUATION) as later:
         later.give(ANSWER)

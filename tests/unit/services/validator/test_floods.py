@@ -1,4 +1,4 @@
-"""The validator behind its loop while others send far more than they should: the honest proposal gets its vote."""
+"""Tests that the validator still votes on an honest proposal while other operators flood the bus."""
 
 import asyncio
 from collections.abc import AsyncIterator, Callable
@@ -39,7 +39,7 @@ SETTINGS = ConsumerLoopSettings(group=GROUP, fetch_timeout_s=0.005, drain_grace_
 
 @dataclass
 class Line:
-    """A validator's loop on a broker in memory."""
+    """A validator with its consumer loop on an in-memory broker."""
 
     scene: Scene
     site: Site
@@ -54,7 +54,7 @@ class Line:
         return len(self.broker.get_deliveries(topic))
 
     async def handle_all(self) -> None:
-        """Wait until every record so far is handled or put back."""
+        """Wait until every record sent so far has been handled or requeued."""
         source, end = Partition(Topic.EVALUATIONS, 0), self.count(Topic.EVALUATIONS)
         await until(lambda: self.broker.get_committed(GROUP).get(source) == end)
 
@@ -97,7 +97,7 @@ def another_operator(evaluation: Evaluation) -> OperatorKeys:
 
 
 def forge_early(evaluation: Evaluation, report: Cid, number: int) -> Record:
-    """A record of the next attempt by an operator that does not perform it."""
+    """Return a proposal for the next attempt from an operator that is not its performer."""
     villain = another_operator(evaluation)
     changes = {"attempt": Attempt(1), "performer": villain.operator_id, "gain_lower_bound": Micro(number)}
     return seal(replace(evaluation, **changes), report)
@@ -118,7 +118,7 @@ def forge_as_stranger(evaluation: Evaluation, report: Cid, number: int) -> Recor
 
 
 def forge_own_attempt(evaluation: Evaluation, report: Cid, number: int) -> Record:
-    """Another evaluation by the attempt's own performer."""
+    """Return a different evaluation, signed by the attempt's real performer."""
     return seal(replace(evaluation, gain_lower_bound=Micro(number)), report)
 
 
@@ -141,7 +141,7 @@ async def test_flood__hundreds_of_false_records_a_block__honest_proposal_is_vote
             assert [vote.approved for vote in line.votes] == [True]
         await line.scene.driver.mine()
     assert line.scene.chain.head <= attempt_end(task, Attempt(0))
-    # What the flood leaves is bounded: dead letters per sender and minute, put-back records per sender and block.
+    # The flood's effects are bounded: dead letters per sender and minute, and requeued records per sender and block.
     assert line.count(DEAD) <= 2 * MAX_PER_SENDER
     assert line.count(RETRY) < FLOOD
 
@@ -201,12 +201,13 @@ async def test_flood__operator_invents_tasks__node_is_asked_for_a_few_in_each_bl
     honest, report = await line.scene.evaluate(task)
     for _ in range(2):
         reads = line.scene.chain.task_reads
-        for number in range(FLOOD):  # one by one: of records in flight together, each would be read
+        for number in range(FLOOD):  # sequential, since concurrent records would each cause a read
             with pytest.raises((Invalid, Retry)):
                 await line.site.validator.on_evaluation(deliver(forge_unknown_task(honest, report, number)))
         assert line.scene.chain.task_reads - reads == MAX_IN_BLOCK
         await line.scene.driver.mine()
-    assert len(await line.site.validator.on_evaluation(deliver(seal(honest, report)))) == 1  # others are not refused
+    # Other operators are unaffected.
+    assert len(await line.site.validator.on_evaluation(deliver(seal(honest, report)))) == 1
 
 
 async def test_early__our_node_is_behind__is_put_back_and_voted_on_later(line: Line) -> None:

@@ -1,4 +1,4 @@
-"""Evaluation proofs: who is counted as valid, wrong or missing, and whom nobody can get counted."""
+"""Tests for counting evaluation proofs as valid, wrong or missing, and that no operator can be framed."""
 
 from collections.abc import AsyncIterator
 from dataclasses import replace
@@ -50,8 +50,8 @@ def find_counts(site: Site, keys: OperatorKeys = OTHER) -> dict[str, float]:
         (Artefacts(), 100_000, "own", "valid"),
         (Artefacts(), 0, "copied", "wrong"),
         (FLOAT32, 0, "none", "missing"),
-        (Artefacts(), 0, "none", "optional"),  # as from release 0.2.0
-        (FLOAT32, 100_000, "none", "optional"),  # which rejects what it does not know
+        (Artefacts(), 0, "none", "optional"),  # like a vote from release 0.2.0
+        (FLOAT32, 100_000, "none", "optional"),  # that release rejects engines it does not know
     ],
 )
 async def test_on_attestation__own_copied_or_no_proof__is_counted_once(

@@ -1,4 +1,4 @@
-"""Validators of one operator that vote through one signer: they share the work, and the operator votes once."""
+"""Tests that validator replicas with one shared signer split the work, and that the operator votes once."""
 
 import asyncio
 from collections import Counter
@@ -33,7 +33,7 @@ EVALUATION_S = 1.0
 
 @dataclass
 class SlowEvaluator(ModelEvaluator):
-    """Evaluates one request at a time."""
+    """Fake evaluator that handles one request at a time, each taking `EVALUATION_S`."""
 
     place: asyncio.Lock = field(default_factory=asyncio.Lock)
 
@@ -45,9 +45,9 @@ class SlowEvaluator(ModelEvaluator):
 
 @dataclass(frozen=True)
 class Done:
-    """What became of TASKS proposals."""
+    """The result of a run: evaluations per replica, votes per task and the elapsed time."""
 
-    evaluations: list[int]  # of each replica
+    evaluations: list[int]  # count per replica
     votes: Counter[TaskId]
     seconds: float
 
@@ -86,7 +86,7 @@ async def work_off(vote_log: Path, replicas: int) -> Done:
 
 @asynccontextmanager
 async def run_loop(broker: MemoryBroker, validator: Validator) -> AsyncIterator[None]:
-    """Run a member of the group within the block."""
+    """Run a validator as a member of the consumer group for the duration of the block."""
     route = Route(validator.on_evaluation, no_lane, has_foreign_writers=True)
     settings, stop = ConsumerLoopSettings(group=GROUP), asyncio.Event()
     async with broker.consumer(group=GROUP, topics=list_topics([Topic.EVALUATIONS], GROUP)) as consumer:

@@ -1,4 +1,4 @@
-"""A validator signs its votes itself or asks a signer: never both, never neither."""
+"""Tests that a validator's settings name either a local voting key or a remote signer, but not both."""
 
 from collections.abc import Mapping
 from pathlib import Path

@@ -1,4 +1,4 @@
-"""The validator, one proposal at a time: which proposals get a vote, which vote, and what the validator waits for."""
+"""Tests for how the validator handles a single proposal: approve, reject, abstain, ignore or retry."""
 
 import asyncio
 import sqlite3
@@ -54,7 +54,7 @@ async def site(scene: Scene) -> Site:
 
 
 async def refuse(scene: Scene, site: Site, record: Record) -> Reason:
-    """Return the reason why the proposal gets no vote."""
+    """Deliver a proposal that must get no vote, and return the reason."""
     with pytest.raises(Invalid) as caught:
         await within(site.validator.on_evaluation(deliver(record)))
     assert count_votes(site) == 0
@@ -73,7 +73,7 @@ def count_votes(site: Site) -> int:
 
 
 def count_recorded(scene: Scene) -> int:
-    """Count the rows of the vote logs: every vote that could prove a fault of the operator. Close the logs."""
+    """Close the slashing-protection databases and count their rows, each of which is a slashable vote."""
     rows = 0
     for log, path in scene.logs:
         log.close()
@@ -115,7 +115,7 @@ async def test_vote__correct_evaluation_of_a_wrong_model__is_approved(scene: Sce
     assert (await scene.vote(site, await scene.propose(task))).approved
 
 
-# ---- abstain on what another honest machine or release may find
+# ---- abstain when another honest machine or release could get a different result
 
 
 @pytest.mark.parametrize(
@@ -186,7 +186,7 @@ async def abstain(scene: Scene, site: Site, proposal: Record) -> str:
 # ---- reject
 
 
-# One more than the tolerance: means that end in .5 are rounded to even, which can hide a difference of 1.
+# The drift has a margin of 1, because means that end in .5 are rounded to even, which can hide a difference of 1.
 @pytest.mark.parametrize("drift", [-TOLERANCE - 2, TOLERANCE + 2, 100_000])
 async def test_vote__beyond_the_tolerance__is_rejected(scene: Scene, drift: int, task: Task, site: Site) -> None:
     evaluation, report = await scene.evaluate(task, drift=drift)
@@ -249,7 +249,7 @@ async def test_check__performer_joined_a_later_set__is_refused(scene: Scene, tas
 
 
 async def test_check__we_joined_a_later_set__is_refused(scene: Scene) -> None:
-    """The set version of the task counts, not the latest one."""
+    """Membership is checked against the task's operator set, and not the latest set."""
     task = await scene.open_task()
     scene.chain.seal(seal_operators(*KEYS, STRANGER, version=2))
     assert await refuse(scene, scene.open_site(STRANGER), await scene.propose(task)) is Reason.UNKNOWN_OPERATOR
@@ -304,7 +304,7 @@ async def test_check__proposal_is_forged_in_one_point__is_refused(scene: Scene, 
 
 
 async def test_check__seed_block_was_reorganised__is_refused(scene: Scene, task: Task, site: Site) -> None:
-    """A vote on another seed's input could slash an honest operator."""
+    """A vote on an input with another seed could get an honest operator slashed."""
     record = await scene.propose(task)
     await scene.driver.reorganise(CONFIRMATIONS + 1, mined=CONFIRMATIONS + 1)
     reason = await refuse(scene, site, record)
@@ -340,11 +340,11 @@ async def test_check__next_attempt_by_another_operator__is_refused_at_once(scene
     assert await refuse(scene, site, record) is Reason.WRONG_PERFORMER
 
 
-# ---- what is tried again
+# ---- retries
 
 
 async def put_back_many(scene: Scene, site: Site, task: Task, *, attempt: int = 0) -> Reason:
-    """Propose different evaluations of one attempt until the sender's share is used; the reason of the next one."""
+    """Send distinct proposals for one attempt up to the sender's rate limit, and return the next one's error reason."""
     evaluation, report = await scene.evaluate(task, attempt=attempt)
     for number in range(MAX_IN_BLOCK):
         with pytest.raises(Retry):
@@ -360,7 +360,7 @@ async def test_check__next_performer_sends_many_early_proposals__the_rest_is_ref
 
 
 async def test_check__node_is_out__costs_no_sender_its_share(scene: Scene, task: Task, site: Site) -> None:
-    """Otherwise honest proposals would be lost with it."""
+    """Otherwise an outage of our RPC node would cause honest proposals to be dropped."""
     await scene.vote(site, await scene.propose(task))
     await scene.driver.mine()
     scene.chain.is_reachable = False
@@ -368,7 +368,7 @@ async def test_check__node_is_out__costs_no_sender_its_share(scene: Scene, task:
 
 
 async def test_check__task_is_unknown_here__is_tried_again(scene: Scene, task: Task, site: Site) -> None:
-    """Our node may be behind the performer's node."""
+    """Our node may lag behind the performer's node."""
     record = await scene.propose(task)
     scene.chain.remove_task(task.task_id)
     with pytest.raises(Retry, match=r"^unknown_task:"):
@@ -394,7 +394,7 @@ async def test_check__seed_is_not_deep_enough_here__waits_for_it(scene: Scene) -
 
 
 async def test_check__our_branch_changes_while_we_wait_for_the_seed__new_input_is_approved(scene: Scene) -> None:
-    """The task is read before the wait; what was read may belong to a branch that no longer exists."""
+    """The task is read before the wait, so that copy may belong to a branch that was reorged away."""
     task = await open_task(scene.chain, scene.files)
     await scene.driver.mine_to(task.seed_block)
     theirs = change_input(task, champion_cid=await scene.files.add(make_model(100_000)))
@@ -435,7 +435,7 @@ async def test_decide__evaluator_is_busy__comes_back_when_there_is_room(scene: S
     assert site.artefacts.fetched.count(task.input.champion_cid) == 1
 
 
-# ---- nobody finished
+# ---- UNFINISHED
 
 
 def fail() -> None:
@@ -453,7 +453,7 @@ async def test_decide__performer_did_not_finish_but_we_do__abstains(scene: Scene
 
 
 async def test_decide__contracts_do_not_know_unfinished__abstains(scene: Scene) -> None:
-    """As those of the first release: a certificate of it would revert."""
+    """The contracts of release 0.1.0 would revert on a certificate with the code UNFINISHED."""
     task, site = await scene.open_task(), scene.open_site(takes_unfinished=False)
     assert isinstance(await scene.vote(site, await scene.propose(task, code=Code.UNFINISHED)), Abstained)
     assert (await scene.vote(site, await scene.propose(await scene.open_task()))).approved
@@ -463,7 +463,7 @@ async def test_decide__contracts_do_not_know_unfinished__abstains(scene: Scene) 
 
 
 async def abstain_at_the_end(scene: Scene, site: Site, task: Task, record: Record, *, attempt: int = 0) -> Abstained:
-    """Mine to the attempt's last block; check that the answer does not come earlier."""
+    """Assert that the validator abstains in the attempt's last block and no earlier, and return the abstention."""
     handling = scene.start(site, record)
     await scene.driver.mine_to(attempt_end(task, Attempt(attempt)) - 1)
     assert not handling.done()
@@ -520,7 +520,7 @@ async def test_decide__artefact_comes_late__is_still_approved(scene: Scene, name
 
 
 async def test_decide__attempt_began_by_a_rejection__abstains_at_its_own_end(scene: Scene) -> None:
-    """The attempt's end by time, read before our node saw the rejection, no longer counts."""
+    """A rejection moves the attempt's end earlier, so the end that was computed before it is stale."""
     task, site = await scene.open_task(), scene.open_site()
     record = await scene.propose(task, attempt=1)
     site.artefacts.is_reachable = False
@@ -545,7 +545,7 @@ async def test_decide__both_cannot_fetch_the_challenger__approves_from_the_middl
     await until(lambda: task.input.challenger_cid in site.artefacts.measured)
     middle = (attempt_begin(task, Attempt(0)) + attempt_end(task, Attempt(0)) + 1) // 2
     await scene.driver.mine_to(middle - 1)
-    await until(lambda: site.artefacts.measured.count(task.input.challenger_cid) > 1)  # looked for at each block
+    await until(lambda: site.artefacts.measured.count(task.input.challenger_cid) > 1)  # retried at each block
     assert not handling.done()
     await scene.driver.mine()
     assert (await within(handling)).approved
@@ -619,7 +619,7 @@ async def test_vote__own_evaluation_changes_after_a_restart__signs_no_second_vot
     record = await scene.propose(task, drift=1_000)
     assert not (await scene.vote(site, record)).approved
     again = scene.restart(site)
-    again.evaluator.drift = 1_000  # now the evaluations agree
+    again.evaluator.drift = 1_000  # this time the evaluations agree
     with pytest.raises(Invalid, match=r"^already_voted:"):
         await scene.vote(again, record)
 
@@ -653,7 +653,7 @@ async def test_vote__next_attempt__gets_a_new_vote(scene: Scene, task: Task, sit
     assert count_recorded(scene) == 2
 
 
-# ---- questions
+# ---- validation on request
 
 
 async def test_judge__right_evaluation__is_approved_and_nothing_is_signed(scene: Scene, task: Task, site: Site) -> None:
@@ -662,7 +662,7 @@ async def test_judge__right_evaluation__is_approved_and_nothing_is_signed(scene:
     log, _ = scene.logs[-1]
     assert log.find(evaluation.task_id, evaluation.attempt, evaluation.input_hash) is None
     wrong, other_report = await scene.evaluate(task, drift=1_000)
-    message = await scene.vote(site, seal(wrong, other_report))  # the question did not take the decision
+    message = await scene.vote(site, seal(wrong, other_report))  # the request's decision was not cached
     assert not message.approved
 
 

@@ -1,4 +1,4 @@
-"""The seal on the committed ABI: only changes that could change the bytecode break it."""
+"""Tests that the committed ABI's source fingerprint changes only with edits that can affect the bytecode."""
 
 import shutil
 import subprocess

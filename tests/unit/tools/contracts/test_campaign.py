@@ -1,4 +1,4 @@
-"""The report of the invariants' histories: its sums, and the goals that were not reached."""
+"""Tests for the report on an invariant fuzzing campaign: its totals, and the goals that it missed."""
 
 import pytest
 

@@ -1,4 +1,4 @@
-"""Coverage of the contracts: what is read of LCOV, the limit, and the lines that are named."""
+"""Tests for the contract coverage tool: LCOV parsing, the threshold and the list of uncovered lines."""
 
 from pathlib import Path
 

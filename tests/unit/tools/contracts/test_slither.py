@@ -1,4 +1,4 @@
-"""slither over the contracts: what is switched off, what it is given, and how it fails."""
+"""Tests for the Slither wrapper: disabled detectors, the build info that it passes, and its failures."""
 
 import json
 from pathlib import Path
@@ -13,7 +13,7 @@ from tools.contracts.solidity import CONTRACTS, parse_sources
 def test_configuration__each_switched_off_detector__has_a_reason() -> None:
     configuration = json.loads((CONTRACTS / "slither.config.json").read_text())
     assert configuration["detectors_to_exclude"].split(",") == sorted(SWITCHED_OFF)
-    assert configuration["filter_paths"] == "node_modules"  # and no file of ours
+    assert configuration["filter_paths"] == "node_modules"  # none of our own files is filtered
 
 
 def test_answers__each_comment_in_src__gives_a_reason() -> None:

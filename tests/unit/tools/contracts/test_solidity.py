@@ -1,4 +1,4 @@
-"""What solc is asked about the contracts: the same settings as forge's, and every file."""
+"""Tests that the input for solc has the same settings as Forge, and includes every source file."""
 
 import tomllib
 from pathlib import Path

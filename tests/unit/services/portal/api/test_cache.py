@@ -1,4 +1,4 @@
-"""Equal questions share one answer, until something changes."""
+"""Tests for the portal's response cache: identical requests share one result until the data changes."""
 
 import asyncio
 
@@ -11,7 +11,7 @@ from tests.kit.waiting import let_others_run
 
 
 class Library:
-    """Counts how often it is asked; answers when the door is open."""
+    """Fake data source that counts its calls and blocks until `door` is set. The third call fails."""
 
     def __init__(self) -> None:
         self.asked = 0

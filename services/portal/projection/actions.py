@@ -227,5 +227,5 @@ def build_withdrawal(balance: Balance) -> Action:
 
 
 def _build(kind: ActionKind, project: Project, text: str, command: str, **values: Any) -> Action:
-    names = {"project_id": project.project_id, "project_title": get_title(project)}
+    names: dict[str, Any] = {"project_id": project.project_id, "project_title": get_title(project)}
     return Action(kind, text, command, project.token, project.unit, **names, **values)

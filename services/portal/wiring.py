@@ -15,7 +15,7 @@ from services.portal.api.endpoints import ENDPOINTS, build_api, build_health
 from services.portal.api.feed import Feed
 from services.portal.api.responses import Bodies, build_middlewares, take_turns
 from services.portal.api.restaking import RestakingReader
-from services.portal.artefacts import FileKeeper, build_finders
+from services.portal.artefacts import FileKeeper, Find, build_finders
 from services.portal.derived.runner import Runner
 from services.portal.downloads import Downloads
 from services.portal.handlers import Pages
@@ -99,7 +99,7 @@ def build_portal(
         feed.announce()
 
     follower = Follower(consumer, database, deployment, runtime, announce=announce)
-    finders = {**build_finders(artefacts, rpc), USAGE: partial(fetch_usage, artefacts)}
+    finders: dict[str, Find] = {**build_finders(artefacts, rpc), USAGE: partial(fetch_usage, artefacts)}
     keeper = FileKeeper(database, finders, runtime, announce=announce)
     agreement = Agreement(database, deployment, rpc, runtime)
     health = build_health(runtime, deployment.chain_id, follower.count_behind, agreement)

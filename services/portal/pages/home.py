@@ -87,8 +87,9 @@ async def find_mentions(connection: AsyncConnection, asked: Question) -> dict[st
     """Load the projects, submissions, operators and accounts that a transaction hash, task id or CID refers to."""
     text = asked.options["text"].strip()
     file, digits = _parse_file(text), text[-64:].lower()
+    users: Sequence[Project] = ()
     if file is None:
-        mentions, users = await search.search_hash(connection, bytes.fromhex(digits)), []
+        mentions = await search.search_hash(connection, bytes.fromhex(digits))
     else:
         mentions, users = await search.search_cid(connection, file), await search.search_project_files(connection, file)
     named = await search.read_projects(connection, [one.project_id for one in mentions if one.project_id])

@@ -83,7 +83,7 @@ def main() -> int:
 
 
 def give_coins(address: str, directory: Path | None, console: Console) -> int:
-    """Fund an account. Return the exit status."""
+    """Send test ETH to an address on a running local network, and return the exit status."""
     try:
         console.print(asyncio.run(fund(address, directory)), highlight=False)
     except (ChainError, ValueError) as error:
@@ -120,7 +120,7 @@ async def demo(directory: Path, console: Console, *, chain_name: str, monitoring
 
 
 async def up(directory: Path, console: Console, *, chain_name: str, monitoring: bool, is_separate: bool = False) -> int:
-    """Keep a network running until stopped."""
+    """Start a local network, and keep it running until the user stops it."""
     progress = Progress(console)
     specs = partial(build_specs, collect_blocks=JOINING_BLOCKS)
     if is_separate:

@@ -54,7 +54,10 @@ def main() -> int:
 
 
 async def audit(rpc_url: str, access: BusAccess, deployment_file: Path) -> dict[str, bool]:
-    """Return each check and whether it passes. Unlike in a chaos run, every task must settle in its first attempt."""
+    """Compare the contract events with the Kafka records, and return whether each named check passes.
+
+    Unlike in a chaos run, every evaluation task must settle in its first attempt.
+    """
     async with HttpRpc([rpc_url]) as rpc:
         events = await fetch_events(rpc, load_record(deployment_file).deployment)
     records = await read_records(access, events)
@@ -62,7 +65,10 @@ async def audit(rpc_url: str, access: BusAccess, deployment_file: Path) -> dict[
 
 
 async def read_records(access: BusAccess, events: Sequence[ChainEvent]) -> list[object]:
-    """Return the decoded records of the shared topics. Gives the indexer a minute to publish all `events`."""
+    """Read and decode the records of the Kafka topics that all operators share.
+
+    Gives the indexer a minute to publish all `events`.
+    """
     for _ in range(CATCH_UP_READS):
         deliveries = [delivery for topic in TOPICS for delivery in await read_topic(access, topic)]
         records: list[object] = [
@@ -75,7 +81,7 @@ async def read_records(access: BusAccess, events: Sequence[ChainEvent]) -> list[
 
 
 async def count_dead_letters(access: BusAccess, events: Sequence[ChainEvent]) -> Counter[str]:
-    """Count the dead letters of all registered operators' services, by reason."""
+    """Count the records in the dead-letter queues of all registered operators' services, by reason code."""
     operators = [event.fact.operator for event in events if isinstance(event.fact, OperatorRegistered)]
     topics = [group_topics(group_name(service, one)).dead_letters for service in GROUPS for one in operators]
     missing = await fetch_missing_topics(access, topics)
@@ -86,7 +92,10 @@ async def count_dead_letters(access: BusAccess, events: Sequence[ChainEvent]) ->
 def check_history(
     events: Sequence[ChainEvent], records: Sequence[object], dead_letters: Mapping[str, int]
 ) -> dict[str, bool]:
-    """Return the checks that must pass after any outage."""
+    """Check that no submission or record was lost or duplicated, and return whether each named check passes.
+
+    These invariants hold after any outage. For example, each revealed submission is settled exactly once.
+    """
     facts = [event.fact for event in events]
     settled = Counter((fact.project_id, fact.index) for fact in facts if isinstance(fact, SubmissionSettled))
     revealed = {(fact.project_id, fact.index) for fact in facts if isinstance(fact, SubmissionRevealed)}
@@ -115,7 +124,10 @@ def check_history(
 
 
 def check_votes(events: Sequence[ChainEvent], records: Sequence[object]) -> dict[str, bool]:
-    """Return the checks that detect a lost vote. They assume honest operators, and outages shorter than an attempt."""
+    """Check that Kafka lost no operator's vote, and return whether each named check passes.
+
+    The checks assume honest operators, and outages shorter than one attempt at an evaluation.
+    """
     settled = [event.fact for event in events if isinstance(event.fact, TaskSubmitted)]
     votes = {(one.task_id, one.attempt, one.operator) for one in records if isinstance(one, AttestationSigned)}
     voters = Counter((task_id, attempt) for task_id, attempt, _ in votes)

@@ -105,7 +105,7 @@ async def offer_token(
 async def register_operators(
     chain: DevelopmentChain, rpc: Rpc, network: Network, operators: Sequence[OperatorKeys]
 ) -> None:
-    """Register each operator with its stake and BLS proof of possession, then seal the operator set."""
+    """Register each operator with its stake and BLS key, then snapshot (seal) the operator set on chain."""
     backend = load_backend(FAST)
     for keys in operators:
         for address in (keys.owner_address, Address(keys.operator_id), keys.keeper_address):

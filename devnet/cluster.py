@@ -26,7 +26,7 @@ class Cluster:
     release: str
 
     async def fetch_config(self, name: str) -> Mapping[str, str]:
-        """Return the files in a ConfigMap of the release; none if it does not exist."""
+        """Return the files in one of the Helm release's ConfigMaps, or no files if the ConfigMap does not exist."""
         async with self.session.get(f"{self._path('ConfigMap')}/{self.release}-{name}") as response:
             if response.status == 404:
                 return {}
@@ -34,7 +34,7 @@ class Cluster:
             return dict((await response.json())["data"])
 
     async def write(self, kind: Literal["ConfigMap", "Secret"], name: str, files: Mapping[str, Path]) -> None:
-        """Create an object that holds files, or replace it."""
+        """Create or replace a Kubernetes ConfigMap or Secret with the contents of these files."""
         full_name = f"{self.release}-{name}"
         body = {
             "apiVersion": "v1",
@@ -67,5 +67,5 @@ async def in_cluster(release: str) -> AsyncIterator[Cluster]:
 
 
 def read_files(folder: Path) -> dict[str, Path]:
-    """Return an account's development key files, by the names that production keys have in a Secret."""
+    """Return an account's development key files, keyed by the file names that a production Secret uses."""
     return {path.name.removeprefix(DEVELOPMENT_PREFIX): path for path in sorted(folder.iterdir())}

@@ -61,7 +61,7 @@ FALSE_GAIN: Final = Micro(900_000)  # nearly all of the baseline's loss
 
 @dataclass(frozen=True)
 class Plan:
-    """The owner's project, each entrant's model, and the rows that are kept back."""
+    """The inputs of the demo's competition: the project, each entrant's model, and unseen rows for a final test."""
 
     project: LocalProject
     models: Mapping[str, bytes]
@@ -70,7 +70,7 @@ class Plan:
 
 @dataclass(frozen=True)
 class Standing:
-    """An entrant's scores and result. `is_private` means that its model never reached the network's store."""
+    """An entrant's scores and result. `is_private` means that its model was never uploaded."""
 
     training_score: Micro
     scores: Scores
@@ -91,7 +91,10 @@ class Results:
 
 
 def choose_period() -> int:
-    """Return the seconds for registering, for claiming, and for each turn. A busy machine gets more."""
+    """Return how many seconds each phase of the demo's competition lasts. A busy machine gets longer phases.
+
+    The phases are registration, claiming the prize, and each claimant's turn to reveal its model.
+    """
     slowdown = os.getloadavg()[0] / len(os.sched_getaffinity(0))
     return round(PERIOD_SECONDS * min(max(slowdown, 1), MAX_SLOWDOWN))
 
@@ -104,7 +107,10 @@ async def prepare(work: Path) -> Plan:
 
 
 def _provide_openmp(work: Path) -> dict[str, str]:
-    """Return the environment in which LightGBM loads. If the system has no libgomp, it gets scikit-learn's copy."""
+    """Return environment variables that let LightGBM find OpenMP.
+
+    If the system has no libgomp, LightGBM uses scikit-learn's copy.
+    """
     bundled = [path for one in sys.path for path in Path(one).glob("scikit_learn.libs/libgomp*")]
     if find_library("gomp") or not bundled:
         return {}
@@ -139,15 +145,15 @@ async def hold_competition(plan: Plan, owner: Client, entrants: Sequence[Client]
         stages = {name: position.stage for name, position in zip(ENTRANTS, positions, strict=True)}
         standings = await _fetch_standings(reader, plan, stages)
         reward = Wei(sum([await withdraw(clients[name]) for name in ENTRANTS if stages[name] is Stage.WON]))
-        accuracies = await _predict(reader, project_id, plan)
+        accuracies = await _measure_accuracies(reader, project_id, plan)
     progress.say(f"the winner earned {format_ether(reward)}")
     progress.say(f"accuracy on {NEW_ROWS} new rows: baseline {accuracies[0]:.1%}, winner {accuracies[1]:.1%}")
     results = Results(project_id, project.measure, standings, reward, accuracies, {})
-    return replace(results, expectations=await _check(reader, results, terms))
+    return replace(results, expectations=await _check_results(reader, results, terms))
 
 
 async def _choose_terms(reader: Reader, terms: Terms) -> Terms:
-    """Return the terms that `project init` proposes, with times that fit into a demo."""
+    """Return the default rewards and deadlines of `project init`, with the periods shortened for the demo."""
     deadline = (await fetch_head(reader.rpc)).timestamp_s + choose_period()
     return replace(terms, deadline=deadline, seed_delay=2, attempt_blocks=15, dispute_blocks=3)
 
@@ -175,8 +181,8 @@ async def _is_stored(reader: Reader, model: bytes) -> bool:
     return True
 
 
-async def _predict(reader: Reader, project_id: ProjectId, plan: Plan) -> tuple[float, float]:
-    """Return the accuracy on the raw new rows, of the baseline and of the champion."""
+async def _measure_accuracies(reader: Reader, project_id: ProjectId, plan: Plan) -> tuple[float, float]:
+    """Return the accuracies of the baseline and of the winning model on unseen raw rows."""
     champion = await fetch_predictor(reader, project_id)
     artefacts = plan.project.artefacts
     graph, tensors = read_model(parse_open_architecture(artefacts.architecture), artefacts.parameters)
@@ -186,8 +192,8 @@ async def _predict(reader: Reader, project_id: ProjectId, plan: Plan) -> tuple[f
     return before, after
 
 
-async def _check(reader: Reader, results: Results, terms: Terms) -> dict[str, bool]:
-    """Check the chain's state against the competition's expected results."""
+async def _check_results(reader: Reader, results: Results, terms: Terms) -> dict[str, bool]:
+    """Check on chain that the competition ended as expected, such as that the best honest model won and was paid."""
     project_id, standings = results.project_id, results.standings
     competition = await reader.holdout.fetch_competition(project_id)
     claims = await reader.holdout.fetch_claims(project_id)

@@ -125,7 +125,10 @@ async def publish_example(owner: Client, network: Network, *, attempt_blocks: in
 
 
 async def find_submission(contributor: Client, project_id: ProjectId) -> SubmissionIndex | None:
-    """Return the submission that an earlier run revealed, if any. An unrevealed commitment is left to expire."""
+    """Return the submission that an earlier run of this script committed and revealed, if any.
+
+    An unrevealed commitment is left to expire.
+    """
     market = contributor.reader.market
     for index in map(SubmissionIndex, range(1, (await market.fetch_stored_project(project_id)).submission_count)):
         submission = await market.fetch_submission(project_id, index)
@@ -147,7 +150,10 @@ async def submit_model(contributor: Client, project_id: ProjectId) -> Submission
 
 
 async def collect_reward(contributor: Client, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Wait for the verdict and the end of its dispute window, and withdraw. Exits if the model did not win."""
+    """Wait until the model is scored and the result can no longer be disputed, then withdraw the reward.
+
+    Exits if the model did not win.
+    """
     market = contributor.reader.market
     submission = await Extender(contributor, project_id, index).wait_for_outcome()
     if submission.outcome is not Outcome.IMPROVED:
@@ -172,7 +178,10 @@ async def open_account(network: Network, role: str) -> AsyncIterator[Client]:
 
 
 def derive_key(role: str) -> EcdsaSecretKey:
-    """Return the key of a role. It is public, like anvil's own keys: never use it on another chain."""
+    """Return the private key of one of the script's accounts (`role`).
+
+    It is public, like anvil's own keys: never use it on another chain.
+    """
     return EcdsaSecretKey(hashlib.sha256(f"Zarathustra test network: {role}".encode()).digest())
 
 

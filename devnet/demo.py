@@ -97,7 +97,7 @@ class Outcomes:
 
 
 async def run_demo(devnet: Devnet, progress: Progress, planning: Awaitable[Plan]) -> Outcomes:
-    """Run all steps of the demo once. `planning` gives the competition's project and models."""
+    """Run all steps of the demo once. `planning` yields the competition's project and models."""
     work = devnet.directory / "work"
     artefacts = load_artefacts(drop_box=devnet.drop_box_url)
     trained, worse = work / "trained.safetensors", work / "worse.safetensors"
@@ -164,7 +164,7 @@ async def pay_and_check(
     *,
     competition: Results,
 ) -> Outcomes:
-    """Withdraw all credits, then check the chain's state against the expected results."""
+    """Withdraw what the contracts owe each account, then check that the chain's state is as the demo expects."""
     first, second, third = contributors
     reader = first.reader
     with progress.step("The reward's dispute window ends, a keeper releases it"):
@@ -213,7 +213,7 @@ async def pay_and_check(
 
 
 def was_overtaken(events: Sequence[ChainEvent], project_id: ProjectId, index: SubmissionIndex) -> bool:
-    """Return whether a submission was committed before its project's only promotion."""
+    """Return whether a submission was committed before another model became its project's champion."""
     facts = [event.fact for event in events if event.project_id == project_id]
     before = takewhile(lambda fact: not isinstance(fact, ModelImproved), facts)
     return any(isinstance(fact, SubmissionCommitted) and fact.index == index for fact in before)
@@ -222,7 +222,7 @@ def was_overtaken(events: Sequence[ChainEvent], project_id: ProjectId, index: Su
 async def shows_outcomes(
     portal_url: str, project_id: ProjectId, submissions: Mapping[SubmissionIndex, Submission]
 ) -> bool:
-    """Return whether the portal shows these outcomes within PORTAL_SECONDS."""
+    """Poll the web portal's API, and return whether it shows these submissions' outcomes within PORTAL_SECONDS."""
     expected = {index: submission.outcome.name for index, submission in submissions.items()}
     address = f"{portal_url}/v1/projects/{project_id}/submissions"
     async with aiohttp.ClientSession(raise_for_status=True) as session:
@@ -237,7 +237,7 @@ async def shows_outcomes(
 
 
 async def wait_for_release(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Wait until a submission's reward is no longer withheld."""
+    """Wait until a submission's reward is released, which happens once its result can no longer be disputed."""
     while (await reader.market.fetch_withheld(project_id, index)).status is not RewardStatus.NONE:
         await asyncio.sleep(POLL_SECONDS)
 
@@ -254,7 +254,10 @@ async def fetch_reports(reader: Reader, events: Sequence[ChainEvent]) -> dict[st
 
 
 def expect_liars_failed(devnet: Devnet, outcomes: Outcomes) -> None:
-    """Expect that the lying attester was outvoted, the lying performer rejected, and a later attempt settled."""
+    """Return the demo's checks that its dishonest operators had no effect on the result.
+
+    The false vote must have been outvoted, the false score rejected, and the task settled in a later attempt.
+    """
     task_id = outcomes.submissions[WORSE].task_id
     rejected = [event.fact for event in outcomes.events if isinstance(event.fact, TaskRejected)]
     settled = [event.fact for event in outcomes.events if isinstance(event.fact, TaskSubmitted)]
@@ -287,26 +290,29 @@ async def claim_and_withdraw_fees(devnet: Devnet) -> dict[int, Wei]:
 
 
 async def submit(client: Client, project_id: ProjectId, parameters: Path) -> SubmissionIndex:
-    """Commit to a weights file, upload it to the upload service, and reveal it."""
+    """Submit a weights file: commit to its hash on chain, upload the file, and reveal its CID."""
     entry = await enter(client, project_id, parameters)
     await entry.reveal()
     return entry.index
 
 
 async def enter(client: Client, project_id: ProjectId, parameters: Path) -> "Entry":
-    """Commit to a weights file."""
+    """Start a submission by committing to a weights file on chain. The file stays private until the reveal."""
     cid = await sdk_contributor.prepare_parameters(client, project_id, read_parameters(parameters))
     return await enter_cid(client, project_id, cid, parameters)
 
 
 async def enter_copy(client: Client, project_id: ProjectId, *, of: SubmissionIndex) -> "Entry":
-    """Commit to the weights that another contributor revealed."""
+    """Start a submission that copies another contributor's already public weights."""
     revealed = await client.reader.market.fetch_submission(project_id, of)
     return await enter_cid(client, project_id, Cid(revealed.parameters_cid))
 
 
 async def enter_cid(client: Client, project_id: ProjectId, cid: Cid, parameters: Path | None = None) -> "Entry":
-    """Commit to a CID. `parameters` is the file to upload, unless the store already has it."""
+    """Start a submission by committing to the CID of its weights on chain.
+
+    `parameters` is the file to upload, unless the store already has it.
+    """
     ticket = await sdk_contributor.draw_ticket(client, project_id, cid)
     return Entry(client, ticket, await sdk_contributor.commit(client, ticket), parameters)
 
@@ -321,7 +327,10 @@ class Entry:
     parameters: Path | None
 
     async def reveal(self) -> None:
-        """Wait for the submission's turn, and reveal it. Until then, nobody can copy the model."""
+        """Wait until the submission is first in the project's queue, then reveal its model.
+
+        Until then, nobody can copy the model.
+        """
         await sdk_contributor.reveal(self.client, self.ticket, self.index, self.parameters)
 
 

@@ -16,7 +16,7 @@ INITIAL_SEED = 2  # the seed of `initial.safetensors`; fixed, so that demo runs 
 
 
 def load_artefacts(folder: Path = FOLDER, *, drop_box: str = "") -> Artefacts:
-    """Load the project's artefacts, and write the upload service's URL (`drop_box`) into the metadata."""
+    """Load the example project's files, and write the upload service's URL (`drop_box`) into its metadata."""
     artefacts = sdk_folder.load_artefacts(folder)
     metadata = {**json.loads(artefacts.metadata), "dropBox": drop_box}
     return replace(artefacts, metadata=json.dumps(metadata).encode())

@@ -185,7 +185,7 @@ async def run_devnet(
 
 
 def _build_network_file(rpc_url: str, ipfs_url: str, record: DeploymentRecord) -> NetworkFile:
-    """Return the network file. It chooses the address on which the upload service will listen."""
+    """Build the network file, which tells clients how to connect. Also picks the upload service's address."""
     return NetworkFile(
         (rpc_url,),
         ipfs_url,
@@ -210,7 +210,10 @@ def start_store(supervisor: Supervisor, directory: Path) -> str:
 def build_specs(
     devnet: Devnet, misbehaviour: Misbehaviour = Misbehaviour(), *, collect_blocks: int = 0
 ) -> list[ProcessSpec]:
-    """Return the default services. `collect_blocks` is how long the aggregator waits for more votes after a quorum."""
+    """Return the process specifications of the default services.
+
+    `collect_blocks` is how long the aggregator waits for more votes after a quorum.
+    """
     build = SpecBuilder(devnet)
     specs = [
         build.indexer(),
@@ -281,7 +284,7 @@ class SpecBuilder:
         return self.service(
             f"performer-{keys.number}",
             "services.performer" if lie_submission is None else "devnet.liars.performer",
-            **self._operator(keys),
+            **self._operator_settings(keys),
             KEEPER_KEY_FILE=str(keys.keeper_file),
             KEEPER_KEY_PASSWORD_FILE=str(keys.password_file),
             SWEEP_SECONDS="5",
@@ -293,16 +296,16 @@ class SpecBuilder:
         return self.service(
             f"validator-{keys.number}",
             "devnet.liars.validator" if is_lying else "services.validator",
-            **self._operator(keys),
-            **_name_voting_key(keys),
+            **self._operator_settings(keys),
+            **_voting_key_settings(keys),
         )
 
     def signer(self, keys: OperatorKeys, listen: str) -> ProcessSpec:
         return self.service(
             f"signer-{keys.number}",
             "services.signer",
-            **_name_signing_key(keys),
-            **_name_voting_key(keys),
+            **_signing_key_settings(keys),
+            **_voting_key_settings(keys),
             SIGNER_LISTEN=listen,
         )
 
@@ -310,21 +313,21 @@ class SpecBuilder:
         return self.service(
             f"aggregator-{keys.number}",
             "services.aggregator",
-            **self._operator(keys),
+            **self._operator_settings(keys),
             DATA_DIR=str(keys.directory / "aggregator"),
             TAKEOVER_BLOCKS="0",  # the network has no other aggregator to wait for
             COLLECT_BLOCKS=str(collect_blocks),
         )
 
-    def _operator(self, keys: OperatorKeys) -> dict[str, str]:
-        return {**_name_signing_key(keys), "POLL_SECONDS": "0.2", "RETRY_DELAY_MS": "200"}
+    def _operator_settings(self, keys: OperatorKeys) -> dict[str, str]:
+        return {**_signing_key_settings(keys), "POLL_SECONDS": "0.2", "RETRY_DELAY_MS": "200"}
 
 
-def _name_signing_key(keys: OperatorKeys) -> dict[str, str]:
+def _signing_key_settings(keys: OperatorKeys) -> dict[str, str]:
     return {"OPERATOR_KEY_FILE": str(keys.signing_file), "OPERATOR_KEY_PASSWORD_FILE": str(keys.password_file)}
 
 
-def _name_voting_key(keys: OperatorKeys) -> dict[str, str]:
+def _voting_key_settings(keys: OperatorKeys) -> dict[str, str]:
     return {
         "BLS_KEY_FILE": str(keys.voting_file),
         "BLS_KEY_PASSWORD_FILE": str(keys.password_file),

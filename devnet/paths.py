@@ -14,13 +14,13 @@ ROOT: Final = Path(__file__).resolve().parents[1]
 _IS_CHECKOUT: Final = (ROOT / "pyproject.toml").is_file()
 
 
-def _find_own_folder(variable: str, default: str) -> Path:
+def _find_xdg_folder(variable: str, default: str) -> Path:
     return Path(os.environ.get(variable) or Path.home() / default) / "zarathustra"
 
 
 # CACHE holds downloaded programs, and RUNS has a folder for each run.
-CACHE: Final = ROOT / ".cache" if _IS_CHECKOUT else _find_own_folder("XDG_CACHE_HOME", ".cache")
-RUNS: Final = ROOT / ".devnet" if _IS_CHECKOUT else _find_own_folder("XDG_STATE_HOME", ".local/state") / "devnet"
+CACHE: Final = ROOT / ".cache" if _IS_CHECKOUT else _find_xdg_folder("XDG_CACHE_HOME", ".cache")
+RUNS: Final = ROOT / ".devnet" if _IS_CHECKOUT else _find_xdg_folder("XDG_STATE_HOME", ".local/state") / "devnet"
 
 
 @contextmanager

@@ -1,4 +1,7 @@
-"""Gives each operator its own evaluator, as on a real network. A shared one hides results that differ by process."""
+"""Gives each operator its own evaluator service (the process that scores models), as on a real network.
+
+A shared evaluator would hide results that differ from one process to another.
+"""
 
 from collections.abc import Callable
 from dataclasses import replace

@@ -22,10 +22,10 @@ STORIES = {0: "the owner's baseline", 1: "trained", 2: "worse; its first perform
 
 def print_closing(console: Console, outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: MemoryPeak) -> None:
     """Print the tables of the run, and where logs, reports and summary are."""
-    console.print(_build_submissions(outcomes))
-    console.print(_build_competition(outcomes.competition))
-    console.print(_build_gas(outcomes))
-    console.print(_build_times(progress, devnet, peak))
+    console.print(_build_submission_table(outcomes))
+    console.print(_build_competition_table(outcomes.competition))
+    console.print(_build_gas_table(outcomes))
+    console.print(_build_timing_table(progress, devnet, peak))
     console.print(build_expectations("Read back from the chain", outcomes.expectations))
     for name in ("logs", "reports", "summary.json"):
         console.print(f"{name:<13} {devnet.directory / name}", highlight=False, soft_wrap=True)
@@ -74,7 +74,7 @@ def write_summary(outcomes: Outcomes, progress: Progress, devnet: Devnet, peak: 
     return path
 
 
-def _build_submissions(outcomes: Outcomes) -> Table:
+def _build_submission_table(outcomes: Outcomes) -> Table:
     table = Table(title="f(x) = x² (scores: R² on fresh data; blocks: from reveal to settlement, a second each)")
     table.add_column("#")
     table.add_column("what")  # the only column that wraps, so that the table fits in 80 characters
@@ -94,7 +94,7 @@ def _build_submissions(outcomes: Outcomes) -> Table:
     return table
 
 
-def _build_competition(results: Results) -> Table:
+def _build_competition_table(results: Results) -> Table:
     measure = results.measure
     baseline = measure.to_value(next(iter(results.standings.values())).scores.champion_score)
     table = Table(title=f"Competition ({measure.name}; the linear baseline has {baseline:.3f} on the test set)")
@@ -126,7 +126,7 @@ def count_blocks(outcomes: Outcomes, index: SubmissionIndex) -> int:
     return max(blocks) - min(blocks)
 
 
-def _build_gas(outcomes: Outcomes) -> Table:
+def _build_gas_table(outcomes: Outcomes) -> Table:
     table = Table(title="Gas of each transaction")
     table.add_column("function")
     for name in ("count", "least", "most"):
@@ -136,7 +136,7 @@ def _build_gas(outcomes: Outcomes) -> Table:
     return table
 
 
-def _build_times(progress: Progress, devnet: Devnet, peak: MemoryPeak) -> Table:
+def _build_timing_table(progress: Progress, devnet: Devnet, peak: MemoryPeak) -> Table:
     table = Table(title="Times and memory")
     table.add_column("stage")
     table.add_column("", justify="right")

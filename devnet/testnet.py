@@ -100,9 +100,9 @@ async def require_contracts(rpc: Rpc, deployment_file: Path) -> None:
 
 async def found_network(parts: Parts, rpc: Rpc, directory: Path) -> None:
     """Deploy the contracts, register operators with new keys, create the Kafka topics, and write the files."""
-    _remove_leftovers(directory)
+    _remove_leftover_keys(directory)
     chain = Anvil()  # never started; used only for its RPC calls
-    operators = [create_operator_keys(number, directory / f"operator-{number}") for number in _numbers(parts)]
+    operators = [create_operator_keys(number, directory / f"operator-{number}") for number in _operator_numbers(parts)]
     administrator = create_administrator_key(directory / "administrator")
     await chain.end_setup(rpc)  # otherwise each block that is mined on demand advances the clock by a second
     async with in_a_hurry(chain, rpc):
@@ -121,13 +121,13 @@ async def publish(cluster: Cluster, parts: Parts, directory: Path) -> None:
 
     No service starts without that ConfigMap, so the Secrets of an interrupted run can safely be replaced.
     """
-    for name in ("administrator", *(f"operator-{number}" for number in _numbers(parts))):
+    for name in ("administrator", *(f"operator-{number}" for number in _operator_numbers(parts))):
         await cluster.write("Secret", name, read_files(directory / name))
     await cluster.write("ConfigMap", "deployment", {file: directory / file for file in (DEPLOYMENT, "network.json")})
 
 
 async def wait_until_answered(ask: Callable[[], Awaitable[object]]) -> None:
-    """Call `ask` until it no longer raises Retry or OSError."""
+    """Wait for a service to come up, by calling `ask` until it no longer raises Retry or OSError."""
     logged = ""
     while True:
         try:
@@ -140,13 +140,13 @@ async def wait_until_answered(ask: Callable[[], Awaitable[object]]) -> None:
             return
 
 
-def _remove_leftovers(directory: Path) -> None:
+def _remove_leftover_keys(directory: Path) -> None:
     """Remove the keys of a run that was interrupted: no service has seen them."""
     for leftover in (*directory.glob("operator-*"), directory / "administrator"):
         shutil.rmtree(leftover, ignore_errors=True)
 
 
-def _numbers(parts: Parts) -> range:
+def _operator_numbers(parts: Parts) -> range:
     return range(1, parts.operators + 1)
 
 

@@ -36,7 +36,7 @@ class DevelopmentToken:
     faucet: Token
 
     async def give(self, address: Address, amount: Wei) -> None:
-        """Pay `amount` to `address`."""
+        """Transfer `amount` of the development token to `address`."""
         await self.faucet.transfer(address, amount)
 
 

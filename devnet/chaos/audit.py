@@ -18,7 +18,7 @@ from zarathustra.core.facts.events import ChainEvent, TaskExpired, TaskRejected,
 
 @dataclass(frozen=True)
 class History:
-    """The record of a run, from the chain, Kafka and the logs."""
+    """The data that a chaos test collects from the chain, Kafka and the logs, to check it afterwards."""
 
     entries: Sequence[Entry]
     events: Sequence[ChainEvent]  # from the chain
@@ -29,7 +29,7 @@ class History:
 
 @dataclass(frozen=True)
 class Verdict:
-    """The checks of a run with their results, and informational counts."""
+    """The pass or fail result of each check of a chaos test, and statistics for the report."""
 
     expectations: Sequence[Expectation]
     notes: Mapping[str, str] = field(default_factory=dict)
@@ -40,7 +40,7 @@ async def read_history(devnet: Devnet, entries: Sequence[Entry]) -> History:
     access = BusAccess(devnet.broker.bootstrap_servers)
     events = await fetch_events(devnet.rpc, devnet.network.deployment)
     records, dead_letters = await read_records(access, events), await count_dead_letters(access, events)
-    return History(entries, events, records, dead_letters, _count_posts(devnet))
+    return History(entries, events, records, dead_letters, _count_posted_certificates(devnet))
 
 
 def judge(history: History) -> Verdict:
@@ -53,10 +53,10 @@ def judge(history: History) -> Verdict:
         "both replicas of one aggregator had the lease to post": len(replicas) == 2,
     }
     facts = [event.fact for event in history.events]
-    return Verdict([Expectation(text, is_met) for text, is_met in checks.items()], _note(history, facts))
+    return Verdict([Expectation(text, is_met) for text, is_met in checks.items()], _collect_statistics(history, facts))
 
 
-def _note(history: History, facts: Sequence[object]) -> Mapping[str, str]:
+def _collect_statistics(history: History, facts: Sequence[object]) -> Mapping[str, str]:
     attempts = Counter(type(fact).__name__ for fact in facts if isinstance(fact, TaskRejected | TaskExpired))
     return {
         "submissions with another outcome": ", ".join(
@@ -69,8 +69,8 @@ def _note(history: History, facts: Sequence[object]) -> Mapping[str, str]:
     }
 
 
-def _count_posts(devnet: Devnet) -> Mapping[str, int]:
-    """Count, for each aggregator that had the lease, the certificates that it saw mined."""
+def _count_posted_certificates(devnet: Devnet) -> Mapping[str, int]:
+    """Count the certificates that each aggregator posted on chain, from its log. Skips replicas that never led."""
     counts = {}
     for process in devnet.supervisor.processes:
         if process.spec.name.startswith("aggregator"):

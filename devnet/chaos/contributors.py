@@ -2,7 +2,7 @@
 
 Each contributor has its own project. Its first submission is a trained model, which becomes the champion. Worse models
 and copies of the champion follow, one at a time. Contributors use the same client as `submission submit` and add no
-retries, so an error after the ticket is saved fails the run.
+retries, so an error after the submission is saved to disk fails the run.
 """
 
 import asyncio
@@ -74,7 +74,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
     tickets = TicketFolder(devnet.directory / f"tickets-{project_id}")
     async with open_account(devnet) as client:
         while await pace.wait():
-            parameters, expected = _choose(client, project_id, trained, len(entries))
+            parameters, expected = _choose_submission(client, project_id, trained, len(entries))
             started = time.monotonic()
             try:
                 entered = await enter(client, tickets, project_id, parameters)
@@ -88,7 +88,7 @@ async def contribute(devnet: Devnet, project_id: ProjectId, trained: bytes, pace
     return entries
 
 
-def _choose(client: Client, project_id: ProjectId, trained: bytes, count: int) -> tuple[bytes, Outcome]:
+def _choose_submission(client: Client, project_id: ProjectId, trained: bytes, count: int) -> tuple[bytes, Outcome]:
     """Return the weights of the next submission, and its expected outcome."""
     if count == 0:
         return trained, Outcome.IMPROVED

@@ -1,8 +1,8 @@
 """The faults that a chaos run injects. They start one after another, and can overlap.
 
-Every service is killed with SIGKILL. Each lease holder is frozen for longer than its Kafka session: its replica must
-take over, and whatever it does after resuming must have no effect. The broker is killed, restarted cleanly and frozen,
-and the RPC node is frozen.
+Every service is killed with SIGKILL. Each leader (the active one of a service's replicas) is frozen for longer than its
+Kafka session: a standby must take over, and whatever the old leader does after resuming must have no effect. The broker
+is killed, restarted cleanly and frozen, and the RPC node is frozen.
 """
 
 import asyncio
@@ -35,7 +35,7 @@ class Fault:
 
 
 @dataclass(frozen=True)
-class _Move:
+class _PlannedFault:
     """A planned fault. `strike` injects it, waits for its end, and returns the services that must recover."""
 
     kind: str
@@ -50,37 +50,39 @@ async def strike_all(devnet: Devnet, seconds: float) -> list[Fault]:
     async with asyncio.TaskGroup() as group:
         striking = []
         for move in moves:
-            striking.append(group.create_task(_strike(devnet, move, time.monotonic() - started)))
+            striking.append(group.create_task(_inject_fault(devnet, move, time.monotonic() - started)))
             await asyncio.sleep(seconds / len(moves))
     return [task.result() for task in striking]
 
 
-def plan_moves(devnet: Devnet) -> list[_Move]:
+def plan_moves(devnet: Devnet) -> list[_PlannedFault]:
     """Return all faults in order. Freezes and broker outages are spread evenly among the service kills."""
-    striker = _Striker(devnet)
-    kills = [_Move("killed", name, striker.kill(name)) for name in striker.names]
-    others = [_Move("frozen", f"holder of the {role}'s lease", striker.freeze(name, role)) for name, role in LEASES]
+    striker = _FaultInjector(devnet)
+    kills = [_PlannedFault("killed", name, striker.kill(name)) for name in striker.names]
+    others = [
+        _PlannedFault("frozen", f"holder of the {role}'s lease", striker.freeze(name, role)) for name, role in LEASES
+    ]
     others += [
-        _Move("killed", "Kafka", striker.kill_broker),
-        _Move("frozen", "chain node", striker.freeze_node),
-        _Move("restarted", "Kafka", striker.restart_broker),
-        _Move("frozen", "Kafka", striker.freeze_broker),
+        _PlannedFault("killed", "Kafka", striker.kill_broker),
+        _PlannedFault("frozen", "chain node", striker.freeze_node),
+        _PlannedFault("restarted", "Kafka", striker.restart_broker),
+        _PlannedFault("frozen", "Kafka", striker.freeze_broker),
     ]
     gap = len(kills) // len(others)
-    moves: list[_Move] = []
+    moves: list[_PlannedFault] = []
     for place, other in enumerate(others):
         moves += [other, *kills[place * gap : (place + 1) * gap]]
     return moves + kills[len(others) * gap :]
 
 
-async def _strike(devnet: Devnet, move: _Move, at_s: float) -> Fault:
+async def _inject_fault(devnet: Devnet, move: _PlannedFault, at_s: float) -> Fault:
     hit = await move.strike()
     ended = time.monotonic()
     await devnet.supervisor.wait_until_ready(hit, timeout_s=BACK_S)
     return Fault(move.kind, move.target, at_s, time.monotonic() - ended)
 
 
-class _Striker:
+class _FaultInjector:
     """Fault injector for the services, the Kafka broker and the RPC node."""
 
     def __init__(self, devnet: Devnet) -> None:
@@ -97,7 +99,7 @@ class _Striker:
 
     def freeze(self, name: str, role: str) -> Callable[[], Coroutine[Any, Any, Sequence[str]]]:
         async def strike() -> Sequence[str]:
-            holder = await self._find_holder(name, role)
+            holder = await self._find_leader(name, role)
             self._devnet.supervisor.send(holder, signal.SIGSTOP)
             await asyncio.sleep(FREEZE_S)
             self._devnet.supervisor.send(holder, signal.SIGCONT)
@@ -119,15 +121,15 @@ class _Striker:
 
     async def freeze_broker(self) -> Sequence[str]:
         async with self._broker:
-            await _freeze(self._devnet.broker.pid, FREEZE_S)
+            await _freeze_process(self._devnet.broker.pid, FREEZE_S)
         return self.names
 
     async def freeze_node(self) -> Sequence[str]:
-        await _freeze(self._devnet.chain.pid, NODE_OUTAGE_S)
+        await _freeze_process(self._devnet.chain.pid, NODE_OUTAGE_S)
         return self.names
 
-    async def _find_holder(self, name: str, role: str) -> str:
-        """Return the name of the replica that holds the lease, or of the first replica during a handover."""
+    async def _find_leader(self, name: str, role: str) -> str:
+        """Return the name of a service's active replica (the leader), or of its first replica during a failover."""
         urls = {process.spec.name: process.spec.ready_url for process in self._devnet.supervisor.processes}
         async with aiohttp.ClientSession() as session:
             try:
@@ -138,7 +140,7 @@ class _Striker:
         return name + REPLICA if roles.get(role) == "active" else name
 
 
-async def _freeze(pid: int | None, seconds: float) -> None:
+async def _freeze_process(pid: int | None, seconds: float) -> None:
     if pid is None:
         raise RuntimeError("the process to freeze is not running")
     os.kill(pid, signal.SIGSTOP)

@@ -71,12 +71,12 @@ async def run_chaos(devnet: Devnet, progress: Progress, load: Load) -> Report:
 
 def print_report(console: Console, report: Report, load: Load) -> None:
     """Print the injected faults, the submission statistics and the checks."""
-    console.print(_build_faults(report.faults))
-    console.print(_build_load(report, load))
+    console.print(_build_fault_table(report.faults))
+    console.print(_build_submission_table(report, load))
     console.print(build_expectations("Read back from chain, bus and logs", report.verdict.expectations))
 
 
-def _build_faults(faults: Sequence[Fault]) -> Table:
+def _build_fault_table(faults: Sequence[Fault]) -> Table:
     table = Table(title="Injected faults")
     table.add_column("")
     table.add_column("what")
@@ -87,7 +87,7 @@ def _build_faults(faults: Sequence[Fault]) -> Table:
     return table
 
 
-def _build_load(report: Report, load: Load) -> Table:
+def _build_submission_table(report: Report, load: Load) -> Table:
     seconds = sorted(entry.seconds for entry in report.entries)
     table = Table(title="Submissions")
     table.add_column("")

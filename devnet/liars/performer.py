@@ -1,4 +1,4 @@
-"""A dishonest performer that reports a perfect score for one chosen submission.
+"""A dishonest performer (the operator that scores a model first), which reports a perfect score for one submission.
 
 For example, `LIE_SUBMISSION=2 python -m devnet.liars.performer` lies in the first attempt of submission 2 of project 1.
 """
@@ -28,12 +28,12 @@ class LiarSettings(Settings):
 
 
 async def start(settings: LiarSettings, runtime: Runtime) -> None:
-    """Run the production performer with a falsified assessment."""
+    """Run the production performer service, but with falsified scores."""
     await run_role(ROLE, settings, runtime, distort=lambda honest: build_lie(honest, settings.lie_submission, 1))
 
 
 def build_lie(honest: Assess, lie_submission: int, project_id: int | None = None) -> Assess:
-    """Wrap an assessment so that it lies in a submission's first attempt.
+    """Wrap the scoring function so that it reports a false score in a submission's first attempt.
 
     Without `project_id`, it lies in every project.
     """

@@ -14,12 +14,12 @@ OFFSET = 100_000  # far beyond any tolerance
 
 
 async def start(settings: Settings, runtime: Runtime) -> None:
-    """Run the production validator with a falsified assessment."""
+    """Run the production validator service, but with falsified scores."""
     await run_role(ROLE, settings, runtime, distort=build_lie)
 
 
 def build_lie(honest: Assess) -> Assess:
-    """Wrap an assessment so that it reports a wrong champion score."""
+    """Wrap the scoring function so that it reports a wrong score for the champion (the best model so far)."""
 
     async def assess(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:
         truth = await honest(task, seed, gives_up_on_challenger=gives_up_on_challenger)

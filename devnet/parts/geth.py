@@ -94,16 +94,16 @@ class Geth(DevelopmentChain):
     async def start(self) -> None:
         """Start a new chain on a free port and return once it listens."""
         binary = find_geth()
-        data = await asyncio.to_thread(self._prepare, binary)
+        data = await asyncio.to_thread(self._init_genesis, binary)
         command, environment = _build_command(binary, data), _clean_environment(os.environ)
         try:
             async with self._starting(command, deadline_s=START_DEADLINE_S, environment=environment):
                 self.port = await self._wait_for_port(_LISTENING)
         except BaseException:
-            shutil.rmtree(self._data, ignore_errors=True)
+            shutil.rmtree(self._data_dir, ignore_errors=True)
             raise
         if self._block_time_s is not None:
-            self._ticking = asyncio.create_task(self._tick(self._block_time_s))
+            self._ticking = asyncio.create_task(self._mine_periodically(self._block_time_s))
 
     async def stop(self) -> None:
         """Shut geth down cleanly and delete its data. Does nothing if it is not running."""
@@ -112,7 +112,7 @@ class Geth(DevelopmentChain):
             await asyncio.gather(self._ticking, return_exceptions=True)
             self._ticking = None
         await super().stop()
-        shutil.rmtree(self._data, ignore_errors=True)
+        shutil.rmtree(self._data_dir, ignore_errors=True)
 
     async def fund(self, rpc: Rpc, address: Address, amount: Wei) -> None:
         """Top up the balance of `address` to `amount`, with a transfer from the faucet."""
@@ -134,23 +134,23 @@ class Geth(DevelopmentChain):
         """Do nothing, because geth's clock cannot be set back."""
 
     @property
-    def _data(self) -> Path:
+    def _data_dir(self) -> Path:
         return self.log_file.parent / "geth-data"
 
-    def _prepare(self, binary: Path) -> Path:
+    def _init_genesis(self, binary: Path) -> Path:
         """Initialize the genesis block, and return the data directory."""
         self.log_file.parent.mkdir(parents=True, exist_ok=True)
         self.log_file.write_bytes(b"")
-        shutil.rmtree(self._data, ignore_errors=True)
+        shutil.rmtree(self._data_dir, ignore_errors=True)
         dumped = json.loads(_run_geth(binary, "--dev", "dumpgenesis"))
         genesis = build_genesis(dumped, chain_id=self.chain_id, faucet=compute_address(self._faucet))
-        self._data.mkdir()
-        file = self._data / "genesis.json"
+        self._data_dir.mkdir()
+        file = self._data_dir / "genesis.json"
         file.write_text(json.dumps(genesis))
-        _run_geth(binary, "init", "--datadir", str(self._data), str(file))
-        return self._data
+        _run_geth(binary, "init", "--datadir", str(self._data_dir), str(file))
+        return self._data_dir
 
-    async def _tick(self, block_time_s: float) -> None:
+    async def _mine_periodically(self, block_time_s: float) -> None:
         """Mine a block each `block_time_s`."""
         async with HttpRpc([self.url]) as rpc:
             while True:
@@ -160,7 +160,7 @@ class Geth(DevelopmentChain):
 
 
 def build_genesis(dumped: Mapping[str, Any], *, chain_id: int, faucet: Address) -> dict[str, Any]:
-    """Return the genesis of the development mode with our chain id, account and gas limit, and the rules of FORKS."""
+    """Return geth's development genesis with our chain id, faucet account and gas limit, and the forks in FORKS."""
     config = {name: value for name, value in dumped["config"].items() if not name.endswith("Time") or name in FORKS}
     blobs = config["blobSchedule"]
     return {

@@ -120,7 +120,7 @@ class KafkaBroker(Program):
         command = self._build_command(jars)
         self._write_configuration()
         if not (self._data_dir / "log" / "meta.properties").exists():
-            await self._format(command)
+            await self._format_storage(command)
 
         command += ["kafka.Kafka", str(self._properties)]
         async with self._starting(command, deadline_s=START_DEADLINE_S):
@@ -149,7 +149,7 @@ class KafkaBroker(Program):
         self._properties.write_text(properties + self._extra_properties, encoding="utf-8")
         (self._data_dir / "log4j2.properties").write_text(LOG4J_PROPERTIES, encoding="utf-8")
 
-    async def _format(self, command: Sequence[str]) -> None:
+    async def _format_storage(self, command: Sequence[str]) -> None:
         cluster_id = base64.urlsafe_b64encode(uuid.uuid4().bytes).decode().rstrip("=")
         arguments = ["format", "--standalone", f"--cluster-id={cluster_id}", "-c", str(self._properties)]
         for user, password in self._passwords.items():
@@ -164,13 +164,13 @@ class KafkaBroker(Program):
             if self.pid is None:
                 raise KafkaSetupError(f"the broker ended while starting:\n{self.read_log_tail()}")
             with suppress(Retry, OSError):
-                await _connect("127.0.0.1", self.port)  # first, because aiokafka logs each failure as an error
+                await _probe_port("127.0.0.1", self.port)  # first, because aiokafka logs each failure as an error
                 if await fetch_broker_count(BusAccess(self.bootstrap_servers)) > 0:
                     return
             await asyncio.sleep(READY_POLL_S)
 
 
-async def _connect(host: str, port: int) -> None:
+async def _probe_port(host: str, port: int) -> None:
     """Connect and close. Raises OSError if nothing listens."""
     _, writer = await asyncio.open_connection(host, port)
     writer.close()

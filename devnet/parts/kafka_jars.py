@@ -47,7 +47,7 @@ class LockedJar:
 
 
 def read_lock(lock_file: Path = LOCK_FILE) -> list[LockedJar]:
-    """Return the jars of the lock file. Raises KeyError when one has no sha256."""
+    """Return the jars of the lock file. Raises KeyError if a jar has no sha256."""
     entries = tomllib.loads(lock_file.read_text(encoding="utf-8"))["dependencies"]
     return [LockedJar(e["groupId"], e["artifactId"], e["version"], e["sha256"]) for e in entries]
 

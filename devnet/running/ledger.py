@@ -40,7 +40,7 @@ async def fetch_events(rpc: Rpc, deployment: Deployment) -> list[ChainEvent]:
 
 async def fetch_gas(rpc: Rpc, deployment: Deployment) -> list[GasUse]:
     """Return the gas of each contract function, over all transactions since the deployment."""
-    names = _name_selectors()
+    names = _map_selectors_to_names()
     head = parse_quantity(await rpc.call("eth_blockNumber"))
     used: dict[str, list[int]] = {}
     for number in range(deployment.deployed_at, head + 1):
@@ -49,12 +49,12 @@ async def fetch_gas(rpc: Rpc, deployment: Deployment) -> list[GasUse]:
             [Call("eth_getBlockByNumber", (block, True)), Call("eth_getBlockReceipts", (block,))]
         )
         for transaction, receipt in zip(full["transactions"], receipts, strict=True):
-            name = _name_transaction(transaction, names)
+            name = _find_called_function(transaction, names)
             used.setdefault(name, []).append(parse_quantity(receipt["gasUsed"]))
     return [GasUse(name, len(gas), min(gas), max(gas)) for name, gas in sorted(used.items())]
 
 
-def _name_selectors() -> Mapping[bytes, str]:
+def _map_selectors_to_names() -> Mapping[bytes, str]:
     return {
         entry.selector: f"{contract.name}.{name}"
         for contract in (load_token_abi(), *map(load_abi, CONTRACTS))
@@ -62,7 +62,7 @@ def _name_selectors() -> Mapping[bytes, str]:
     }
 
 
-def _name_transaction(transaction: Mapping[str, str], names: Mapping[bytes, str]) -> str:
+def _find_called_function(transaction: Mapping[str, str], names: Mapping[bytes, str]) -> str:
     if not transaction.get("to"):
         return "(deployment)"
     return names.get(parse_data(transaction["input"])[:4], "(transfer)")

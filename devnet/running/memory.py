@@ -26,12 +26,12 @@ class MemoryPeak:
 
 @asynccontextmanager
 async def sample_memory() -> AsyncIterator[MemoryPeak]:
-    """Sample this process and all its descendants until the block ends."""
+    """Track the peak memory use of this process and its descendants while the `with` block runs."""
     peak = MemoryPeak()
 
     async def sample() -> None:
         while True:
-            await asyncio.to_thread(_note, peak)
+            await asyncio.to_thread(_update_peak, peak)
             await asyncio.sleep(SAMPLE_SECONDS)
 
     sampler = asyncio.create_task(sample())
@@ -42,7 +42,7 @@ async def sample_memory() -> AsyncIterator[MemoryPeak]:
         await asyncio.gather(sampler, return_exceptions=True)
 
 
-def _note(peak: MemoryPeak) -> None:
+def _update_peak(peak: MemoryPeak) -> None:
     me = psutil.Process()
     pss = rss = count = 0
     for process in (me, *me.children(recursive=True)):

@@ -85,7 +85,7 @@ class Supervisor:
             os.kill(pid, sent)
 
     async def wait_until_ready(self, names: Sequence[str], *, timeout_s: float) -> None:
-        """Return once all the named services are ready. Raises ProcessError with the log of one that is not."""
+        """Return once all the named services are ready. Raises ProcessError with the log of a service that fails."""
         deadline = time.monotonic() + timeout_s
         async with aiohttp.ClientSession(timeout=aiohttp.ClientTimeout(total=2)) as session:
             for name in names:

@@ -25,24 +25,24 @@ class Progress:
     def step(self, name: str) -> Iterator[None]:
         """Show `name` while the step runs. Steps may run at the same time."""
         started = time.monotonic()
-        self._show(*self._running, name)
+        self._show_spinner(*self._running, name)
         if not self.console.is_terminal:
-            self._tell(f"  {name} …")
+            self._print_status(f"  {name} …")
         try:
             yield
         except BaseException:
-            self._tell(f"[red]✘ {name}[/]")
+            self._print_status(f"[red]✘ {name}[/]")
             raise
         finally:
-            self._show(*(running for running in self._running if running != name))
+            self._show_spinner(*(running for running in self._running if running != name))
         self.seconds[name] = time.monotonic() - started
-        self._tell(f"[green]✔[/] {name} [dim]({self.seconds[name]:.1f} s)[/]")
+        self._print_status(f"[green]✔[/] {name} [dim]({self.seconds[name]:.1f} s)[/]")
 
     def say(self, text: str) -> None:
         """Print a message without wrapping it, so that commands in it can be copied."""
         self.console.print(f"{self._elapsed}   {text}", highlight=False, soft_wrap=True)
 
-    def _tell(self, text: str) -> None:
+    def _print_status(self, text: str) -> None:
         """Print a step's status line, wrapped to the terminal's width."""
         line = Table.grid(padding=(0, 1))
         line.add_row(self._elapsed, text)
@@ -52,7 +52,7 @@ class Progress:
     def _elapsed(self) -> str:
         return f"[dim]{time.monotonic() - self._started:6.1f} s[/]"
 
-    def _show(self, *running: str) -> None:
+    def _show_spinner(self, *running: str) -> None:
         """Show the spinner with the names of the steps that run now."""
         self._running = list(running)
         if not running:

@@ -13,12 +13,12 @@ with preserve_recursion_limit():
 
 
 def encode_list(fields: Sequence[Any]) -> bytes:
-    """Deprecated: use `rlp.encode`."""
+    """RLP-encode a list. Deprecated: use `rlp.encode`."""
     return bytes(rlp.encode(list(fields)))
 
 
 def LocalAccount(secret_key: bytes) -> Any:  # noqa: N802
-    """Deprecated: use `eth_account.Account.from_key`."""
+    """Create an Ethereum account from a secret key. Deprecated: use `eth_account.Account.from_key`."""
     return Account.from_key(secret_key)
 
 

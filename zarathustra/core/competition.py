@@ -70,7 +70,11 @@ NO_COMPETITION: Final = Competition(Phase.NONE, ZERO32, ZERO32, 0, 0, 0, 0, 0, 0
 
 
 class Periods(NamedTuple):
-    """A competition's periods in seconds: from deadline to earliest release, for claims, and per claimant's turn."""
+    """The lengths of a competition's phases, in seconds.
+
+    They are the wait from the deadline until the test set can be published, the period in which entrants claim the
+    prize, and the time that each claimant has to reveal its model.
+    """
 
     release_delay: int
     claim_time: int
@@ -78,7 +82,7 @@ class Periods(NamedTuple):
 
 
 class Registration(NamedTuple):
-    """The time at which a commitment was registered, and the number of its claim. Each is zero if absent."""
+    """When an entrant registered a model's hash, and the number of the prize claim made with it. Zero if absent."""
 
     registered_at: int
     number: int
@@ -86,7 +90,10 @@ class Registration(NamedTuple):
 
 @dataclass(frozen=True)
 class Claim:
-    """An entrant's bonded claim that its model beats the baseline by at least `gain`. `bond` is the remaining bond."""
+    """An entrant's claim, backed by a deposit (bond), that its model beats the baseline by at least `gain`.
+
+    `bond` is the remaining bond.
+    """
 
     author: Address
     bond: Wei

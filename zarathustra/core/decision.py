@@ -1,4 +1,4 @@
-"""Decides how an attester responds to a performer's proposal: ignore it, approve, reject or abstain."""
+"""Decides how an operator votes on the scores that another operator proposed: ignore, approve, reject or abstain."""
 
 from dataclasses import dataclass
 from enum import StrEnum
@@ -39,7 +39,7 @@ APPROVAL = Decision(Answer.APPROVE)
 def check_proposal(
     evaluation: Evaluation, task: Task, operators: OperatorSet, *, seed: Seed, block: BlockNumber
 ) -> None:
-    """Raise Invalid unless the task is open and the proposal has the current attempt, performer and input.
+    """Raise Invalid unless proposed scores are for an open task, with its current attempt, performer and input.
 
     A proposal that fails this check gets no vote, not even a rejection. A certificate for the wrong performer or input
     could not be posted anyway. And if a reorg of the seed block later made that input correct, the slashing-protection
@@ -56,7 +56,7 @@ def check_proposal(
 
 
 def check_duty(evaluation: Evaluation, task: Task, operators: OperatorSet, *, seed: Seed) -> None:
-    """Raise Invalid unless the proposal comes from its attempt's performer and has the task's input hash."""
+    """Raise Invalid unless proposed scores come from the operator chosen to evaluate, and are for the task's input."""
     performer = performer_of(operators.operators, seed, evaluation.attempt)
     if performer.operator_id != evaluation.performer:
         raise Invalid(Reason.WRONG_PERFORMER, "not this attempt's performer", sent=evaluation.performer.hex())

@@ -158,7 +158,7 @@ def consent_digest(domain: Domain, owner: Address, key_hash: bytes) -> Digest:
 
 
 def entry_digest(domain: Domain, committed: bytes, payer: Address) -> Digest:
-    """Return the digest that a contributor signs (ECDSA) to let `payer` submit its commitment to ModelSubmission."""
+    """Return the EIP-712 digest with which a contributor lets `payer` commit a submission on its behalf."""
     return _typed_data_digest(domain, hash_struct(ENTRY_TYPE, committed, payer))
 
 
@@ -218,12 +218,18 @@ def input_root(task: TaskId, *, terms: bytes, champion: bytes, challenger: bytes
 
 
 def input_root_with_data(root: bytes, data: bytes) -> bytes:
-    """Return the input root of a task whose project has a gate contract that sets the evaluation data."""
+    """Extend a task's input hash (`root`) with the digest of a data set that the project's gate chose.
+
+    A gate is a contract, chosen by the project owner, that supplies the evaluation data.
+    """
     return hash_struct(INPUT_WITH_DATA_TYPE, root, data)
 
 
 def terms_hash(params: ProjectParams) -> bytes:
-    """Return the hash of the terms that all tasks of a project share. It also identifies the baseline model."""
+    """Return the hash of a project's files and evaluation settings, which all its tasks share.
+
+    It also identifies the baseline model.
+    """
     cids = map(cid_hash, (params.architecture_cid, params.parameters_cid, params.evaluator_cid))
     return hash_struct(TERMS_TYPE, *cids, params.rounds, params.alpha_ppm, params.tolerance)
 
@@ -236,7 +242,7 @@ def input_hash(root: bytes, task_seed: Seed) -> bytes:
 
 
 def seed(prev_randao: bytes, chain_id: int, model_submission: Address, task: TaskId) -> Seed:
-    """Return a task's seed, derived from the PREVRANDAO of its seed block (32 bytes)."""
+    """Return the random seed of a task's test data, derived from the PREVRANDAO of its seed block (32 bytes)."""
     return Seed(hash_struct(SEED_TYPE, prev_randao, chain_id, model_submission, task))
 
 
@@ -248,7 +254,10 @@ def commitment(
     parameters_cid: Cid,
     salt: bytes,
 ) -> bytes:
-    """Return the commitment to a submission. It includes the contributor's address, so a copy cannot be revealed."""
+    """Return the hash that a contributor posts in the commit step of commit-reveal.
+
+    It includes the contributor's address, so a copy cannot be revealed.
+    """
     place = (chain_id, model_submission, project_id)
     return hash_struct(COMMITMENT_TYPE, *place, contributor, cid_hash(parameters_cid), salt)
 

@@ -37,12 +37,12 @@ class Stage(StrEnum):
 
     @property
     def is_bond_at_risk(self) -> bool:
-        """Whether the entrant loses its bond unless its client acts in time."""
+        """Whether the entrant loses its deposit (bond) unless its client acts in time."""
         return self in (Stage.CLAIMED, Stage.YOUR_TURN, Stage.REVEALING)
 
 
 def find_stage_without_claim(competition: Competition, *, has_registered: bool, has_unregistered: bool) -> Stage:
-    """Return the stage of an entrant that has made no claim, based on whether its models are registered."""
+    """Return the competition stage of an entrant that has not claimed the prize, from its registered models."""
     if competition.phase is Phase.REGISTRATION:
         return Stage.UNREGISTERED if has_unregistered else Stage.REGISTERED
     if not has_registered:
@@ -55,7 +55,10 @@ def find_stage_without_claim(competition: Competition, *, has_registered: bool, 
 
 
 def find_stage_of_claim(competition: Competition, number: int, claim: Claim, *, is_unrevealed: bool) -> Stage:
-    """Return the stage of an entrant that has made a claim. `is_unrevealed` means that its submission is hidden."""
+    """Return the competition stage of an entrant that has claimed the prize.
+
+    `is_unrevealed` means that the entrant has not revealed its model yet.
+    """
     if claim.status is ClaimStatus.STANDING and not competition.phase.is_over:
         if competition.best != number or competition.phase is Phase.CLAIMS:
             return Stage.CLAIMED
@@ -70,6 +73,6 @@ def find_stage_of_claim(competition: Competition, number: int, claim: Claim, *, 
 
 
 def count_better_claims(claims: Sequence[Claim], gain: Micro, registered_at: int) -> int:
-    """Return how many standing claims would get their turn before a claim of this gain."""
+    """Return how many pending prize claims would be verified before a new claim of this gain over the baseline."""
     standing = (claim for claim in claims if claim.status is ClaimStatus.STANDING)
     return sum((claim.gain, -claim.registered_at) > (gain, -registered_at) for claim in standing)

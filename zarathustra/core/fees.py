@@ -12,7 +12,9 @@ MAX_FEE = 2**96 - 1  # the largest fee that the contract stores
 
 @dataclass(frozen=True)
 class FeeFloors:
-    """The minimum fee per token, in the token's smallest unit. The zero address stands for ETH.
+    """The minimum evaluation fee that an operator accepts in each token, in the token's smallest unit.
+
+    The zero address stands for ETH.
 
     Tokens that are not listed have no minimum.
     """

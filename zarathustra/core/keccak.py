@@ -4,5 +4,5 @@ from sha3 import keccak_256
 
 
 def keccak(data: bytes) -> bytes:
-    """Return the 32 bytes of the hash."""
+    """Return the 32-byte Keccak-256 hash."""
     return bytes(keccak_256(data).digest())

@@ -31,7 +31,7 @@ MAX_PROJECT = ProjectId(256 * PROJECTS_OF_MARKET - 1)
 
 
 def market_of(project_id: ProjectId) -> int:
-    """Return the number of a project's market."""
+    """Return the number of the market (ModelSubmission contract) that holds a project, which its id encodes."""
     return project_id // PROJECTS_OF_MARKET
 
 
@@ -57,7 +57,7 @@ class SubmissionStatus(IntEnum):
 
 
 class Need(IntEnum):
-    """The condition that a project's next submission is waiting for before its task can open.
+    """The condition that a project's next submission is waiting for before its evaluation can start.
 
     Append-only, shared with `contracts/src/types`.
     """

@@ -101,7 +101,7 @@ class Scores:
 
     @classmethod
     def of(cls, evaluation: Evaluation) -> "Scores":
-        """Return the scores that `evaluation` claims."""
+        """Extract the scores that the operator reported in `evaluation`."""
         return cls(
             evaluation.code,
             evaluation.champion_score,
@@ -111,7 +111,10 @@ class Scores:
 
 
 def scores_agree(ours: Scores, theirs: Scores, tolerance: int) -> bool:
-    """Return whether an attester that computed `ours` may approve `theirs` (`docs/protocol.md`, "Agreement")."""
+    """Return whether another operator's scores match ours closely enough to approve them.
+
+    The rule is in `docs/protocol.md`, under "Agreement".
+    """
     bounds = [ours.gain_lower_bound] if ours.other_bound is None else [ours.gain_lower_bound, ours.other_bound]
     nearest = min(abs(bound - theirs.gain_lower_bound) for bound in bounds)
     return (
@@ -175,7 +178,9 @@ def compute_gain(
 def gain_lower_bound(
     *, champion: Sequence[Micro], challenger: Sequence[Micro], k: int, alpha_ppm: Ppm, quantum: Micro = Micro(0)
 ) -> Micro:
-    """Return the Student-t lower bound of the mean paired difference of round scores at level α_k, rounded down.
+    """Return the Student-t lower confidence bound of the mean difference of two models' round scores.
+
+    The differences are paired, the significance level is α_k (see `compute_gain`), and the result is rounded down.
 
     The standard deviation is taken to be at least `quantum`, because rounds that happen to be equal prove nothing.
     """
@@ -183,7 +188,10 @@ def gain_lower_bound(
 
 
 def jackknife_lower_bound(champion: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
-    """Return the Student-t lower bound of the gain at LEVEL, from two models' jackknife pseudo-values."""
+    """Return the Student-t lower confidence bound of a model's improvement, from jackknife pseudo-values.
+
+    The significance level is LEVEL.
+    """
     return _compute_student_bound(champion, challenger, LEVEL, Micro(0))
 
 

@@ -73,7 +73,7 @@ class Task:
 
 @dataclass(frozen=True)
 class Operator:
-    """A member of a sealed operator set, with its slot, stake and BLS public key."""
+    """A member of an operator set, with its index in the set (slot), stake and BLS public key."""
 
     slot: Slot
     operator_id: OperatorId
@@ -88,7 +88,10 @@ class Operator:
 
 @dataclass(frozen=True)
 class OperatorSet:
-    """One sealed version of the operator set, in slot order. It is immutable, so it can be cached forever."""
+    """An on-chain snapshot of the operators and their stakes, in slot order.
+
+    It is immutable, so it can be cached forever.
+    """
 
     version: SetVersion
     operators: tuple[Operator, ...]
@@ -115,7 +118,10 @@ class OperatorSet:
 
 
 def effective_attempt(task: Task, block: BlockNumber) -> Attempt | None:
-    """Return the attempt that is current at `block`, or None before the seed block and from the deadline on."""
+    """Return the number of the attempt (time slot for one operator to evaluate) that is running at `block`.
+
+    Returns None before the task's seed block, and from its deadline on.
+    """
     if block < task.seed_block or block >= task.deadline:
         return None
     elapsed = max(0, block - task.attempt_start) // task.attempt_blocks
@@ -123,7 +129,10 @@ def effective_attempt(task: Task, block: BlockNumber) -> Attempt | None:
 
 
 def is_next_attempt(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
-    """Return whether `attempt` is the next one to start at `block`. Before the seed block, that is the first one."""
+    """Return whether `attempt` is the task's next evaluation attempt to start, as of `block`.
+
+    Before the seed block, the next attempt is the task's first.
+    """
     effective = effective_attempt(task, block)
     if effective is None:
         return block < task.seed_block and attempt == task.attempt
@@ -142,17 +151,20 @@ def attempt_end(task: Task, attempt: Attempt) -> BlockNumber:
 
 
 def is_half_over(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
-    """Return whether half of the attempt has passed, after which a missing challenger counts as UNAVAILABLE."""
+    """Return whether half of the attempt's blocks have passed.
+
+    From then on, a submitted model that cannot be downloaded counts as UNAVAILABLE.
+    """
     return 2 * block >= attempt_begin(task, attempt) + attempt_end(task, attempt)
 
 
 def is_last_time(task: Task, block: BlockNumber) -> bool:
-    """Return whether the task is within one attempt of its deadline, when operators may report UNFINISHED."""
+    """Return whether the task's deadline is at most one attempt away, so operators may report it as UNFINISHED."""
     return block >= task.deadline - task.attempt_blocks
 
 
 def compute_length(task: Task) -> int:
-    """Return the number of blocks from a task's seed block to its deadline."""
+    """Return how many blocks an evaluation task can last, from the block that seeds it to its deadline."""
     return max(1, task.deadline - task.seed_block)
 
 
@@ -165,7 +177,7 @@ def next_look(final_since: BlockNumber, head: BlockNumber) -> BlockNumber:
 
 
 def performer_of(operators: Sequence[Operator], seed: Seed, attempt: Attempt) -> Operator:
-    """Return the performer of an attempt: the operator at index (seed + attempt) mod n."""
+    """Return the operator that evaluates first in an attempt (the performer): index (seed + attempt) mod n."""
     return operators[(int.from_bytes(seed, "big") + attempt) % len(operators)]
 
 

@@ -31,7 +31,10 @@ class Turn:
 
     @property
     def must_reveal_first(self) -> bool:
-        """Whether to reveal before uploading, because the reveal might come too late or not open a task."""
+        """Whether to send the reveal transaction before uploading the model.
+
+        This is the case if the reveal might otherwise miss its deadline, or might not start an evaluation.
+        """
         return not self.is_task_certain or (self.blocks_left is not None and self.blocks_left <= LAST_BLOCKS)
 
 
@@ -46,7 +49,7 @@ class Action(Enum):
 
 
 class Plan(Enum):
-    """The choice between revealing a model and giving it up, when its turn comes."""
+    """A contributor's choice between revealing a model and giving it up, once it is first in the queue."""
 
     REVEAL = auto()
     FORFEIT = auto()  # one fee, and the model stays private
@@ -65,7 +68,9 @@ def choose_action(turn: Turn) -> Action:
 
 
 def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, owner_pays_misses: bool) -> Plan:
-    """Decide whether to reveal a model after the champion changed, from its local `outcome` and `chance` to win.
+    """Decide whether to reveal or give up a committed model after another model became the champion.
+
+    The decision uses the `outcome` of a local evaluation, and the model's `chance` to win.
 
     An evaluator failure says nothing about the model. On contracts without `forfeit`, both a missed reveal and a worse
     model cost the whole bond. The cheapest exit is then to reveal the CID without the file, for one fee, or with the
@@ -79,5 +84,8 @@ def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, ow
 
 
 def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei) -> int:
-    """Return how many extra evaluation tasks a contributor will prepay. By default they cost at most the bond."""
+    """Return the most evaluation retries that a contributor prepays, at one fee each.
+
+    Unless the contributor requests a number, their total cost is at most the submission's deposit (`bond`).
+    """
     return bond // fee if requested is None else requested

@@ -61,7 +61,10 @@ def validate_range(name: str, value: int, low: int, high: int) -> None:
 
 @dataclass(frozen=True)
 class Evaluation:
-    """A performer's evaluation result for one attempt. It mirrors the EIP-712 struct in `docs/protocol.md`."""
+    """The result of scoring a submission, as one operator proposes it for the others to vote on.
+
+    It mirrors the EIP-712 struct in `docs/protocol.md`.
+    """
 
     task_id: TaskId
     attempt: Attempt

@@ -36,7 +36,7 @@ def apply(state: TaskState, change: Change) -> tuple[TaskState, tuple[Effect, ..
             return _apply_attestation(state, attestation)
         case AbstentionAccepted(abstention):
             mark = (abstention.attempt, abstention.operator)
-            is_current = _is_attempt_of_interest(state, abstention.attempt)
+            is_current = _is_current_or_next_attempt(state, abstention.attempt)
             return replace(state, abstained=state.abstained | {mark}) if is_current else state, ()
         case SignaturesVerified():
             return _apply_verification(state, change)
@@ -48,15 +48,18 @@ def _apply_task(state: TaskState, read: TaskRead) -> TaskState:
     final_since = None if is_open else read.block if state.final_since is None else state.final_since
     moved = replace(state, task=read.task, operators=read.operators, block=read.block, final_since=final_since)
     if read.operators.version != state.operators.version:
-        moved = replace(moved, ballots=_move_ballots(state.ballots, read.operators))
+        moved = replace(moved, ballots=_migrate_ballots(state.ballots, read.operators))
 
     # Only abstentions in the current or a later attempt matter; older ones would waste memory.
     kept = frozenset(mark for mark in state.abstained if mark[0] >= current_attempt(moved))
     return replace(moved, abstained=kept)
 
 
-def _move_ballots(ballots: Mapping[Vote, Ballot], operators: OperatorSet) -> dict[Vote, Ballot]:
-    """Carry ballots over to a new operator set after a reorg: drop non-members and mark the rest unverified."""
+def _migrate_ballots(ballots: Mapping[Vote, Ballot], operators: OperatorSet) -> dict[Vote, Ballot]:
+    """Adapt the collected votes to a new operator set after a reorg.
+
+    Signatures of non-members are dropped, and the rest are marked unverified.
+    """
     members = {operator.operator_id for operator in operators.operators}
     return {
         vote: Ballot({id_: HeldSignature(held.signature) for id_, held in ballot.signatures.items() if id_ in members})
@@ -67,7 +70,7 @@ def _move_ballots(ballots: Mapping[Vote, Ballot], operators: OperatorSet) -> dic
 def _apply_evaluation(state: TaskState, proposal: EvaluationProposed) -> TaskState:
     evaluation = proposal.evaluation
     key = (evaluation.attempt, evaluation_hash(evaluation))
-    if key in state.evaluations or not _is_begun_or_next(state, evaluation.attempt):
+    if key in state.evaluations or not _is_started_or_next_attempt(state, evaluation.attempt):
         return state
 
     evaluations = {**state.evaluations, key: proposal}
@@ -76,7 +79,10 @@ def _apply_evaluation(state: TaskState, proposal: EvaluationProposed) -> TaskSta
 
 
 def _choose_evaluations(keys: Iterable[tuple[Attempt, bytes]]) -> list[tuple[Attempt, bytes]]:
-    """Choose which evaluations to keep, regardless of arrival order: the lowest hashes of the latest attempts."""
+    """Choose which proposed evaluations to keep in memory: those with the lowest hashes in the latest attempts.
+
+    The choice does not depend on the order in which they arrived.
+    """
     by_attempt: dict[Attempt, list[tuple[Attempt, bytes]]] = {}
     for key in sorted(keys):
         by_attempt.setdefault(key[0], []).append(key)
@@ -87,7 +93,7 @@ def _choose_evaluations(keys: Iterable[tuple[Attempt, bytes]]) -> list[tuple[Att
 def _apply_attestation(state: TaskState, attestation: AttestationSigned) -> tuple[TaskState, tuple[Effect, ...]]:
     vote = Vote(attestation.task_id, attestation.attempt, attestation.evaluation_hash, attestation.approved)
     operator = attestation.operator
-    if not _is_begun_or_next(state, vote.attempt) or state.operators.find(operator) is None:
+    if not _is_started_or_next_attempt(state, vote.attempt) or state.operators.find(operator) is None:
         return state, ()
 
     ballot = state.ballots.get(vote, Ballot({}))
@@ -106,13 +112,13 @@ def _drop_oldest_votes(ballots: Mapping[Vote, Ballot], operator: OperatorId) -> 
     votes = sorted((vote for vote, ballot in ballots.items() if operator in ballot.signatures), key=vote_order)
     dropped = set(votes[:-MAX_VOTES_PER_OPERATOR])
     return {
-        vote: _without(ballot, operator) if vote in dropped else ballot
+        vote: _without_signature(ballot, operator) if vote in dropped else ballot
         for vote, ballot in ballots.items()
         if vote not in dropped or len(ballot.signatures) > 1
     }
 
 
-def _without(ballot: Ballot, operator: OperatorId) -> Ballot:
+def _without_signature(ballot: Ballot, operator: OperatorId) -> Ballot:
     return replace(ballot, signatures={id_: held for id_, held in ballot.signatures.items() if id_ != operator})
 
 
@@ -130,9 +136,9 @@ def _apply_verification(state: TaskState, verified: SignaturesVerified) -> tuple
     return replace(state, ballots=ballots), blamed
 
 
-def _is_begun_or_next(state: TaskState, attempt: Attempt) -> bool:
+def _is_started_or_next_attempt(state: TaskState, attempt: Attempt) -> bool:
     return attempt <= current_attempt(state) + MAX_ATTEMPTS_AHEAD
 
 
-def _is_attempt_of_interest(state: TaskState, attempt: Attempt) -> bool:
-    return attempt >= current_attempt(state) and _is_begun_or_next(state, attempt)
+def _is_current_or_next_attempt(state: TaskState, attempt: Attempt) -> bool:
+    return attempt >= current_attempt(state) and _is_started_or_next_attempt(state, attempt)

@@ -11,7 +11,9 @@ from zarathustra.core.vote import Vote
 
 @dataclass(frozen=True)
 class TaskRead:
-    """A task as read from the operator's RPC node at `block`. This also tells the reducer the current block.
+    """Reducer input: an evaluation task's on-chain state, as read from the operator's RPC node at `block`.
+
+    This also tells the reducer the current block.
 
     Status NONE means that the node no longer knows the task.
     """
@@ -27,21 +29,24 @@ class TaskRead:
 
 @dataclass(frozen=True)
 class EvaluationAccepted:
-    """A proposal from the attempt's performer, with a verified signature and input hash."""
+    """Reducer input: scores proposed by the operator chosen to evaluate, with a verified signature and input hash."""
 
     proposal: EvaluationProposed
 
 
 @dataclass(frozen=True)
 class AttestationAccepted:
-    """An authenticated attestation from a member of the task's operator set. Its BLS signature is unverified."""
+    """Reducer input: an authenticated vote from a member of the task's operator set.
+
+    Its BLS signature is unverified.
+    """
 
     attestation: AttestationSigned
 
 
 @dataclass(frozen=True)
 class AbstentionAccepted:
-    """An authenticated abstention from a member of the task's operator set."""
+    """Reducer input: an authenticated notice that a member of the task's operator set cannot vote."""
 
     abstention: Abstained
 

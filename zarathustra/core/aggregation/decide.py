@@ -23,13 +23,13 @@ from zarathustra.core.vote import Vote
 
 
 def decide(state: TaskState, rules: Rules) -> tuple[TaskState, tuple[Effect, ...]]:
-    """Return the updated state and the effects that are due.
+    """Decide the aggregator's next actions for a task, and return them with the updated state.
 
     Stops at the first batch of signatures to verify. The reducer decides again when it receives the result.
     """
     effects: list[Effect] = []
     ballots = dict(state.ballots)
-    for tally in _tally(state):
+    for tally in _tally_ballots(state):
         ballot, effect = _decide_ballot(state, tally, rules)
         ballots[tally.vote] = ballot
         if effect is not None:
@@ -45,7 +45,7 @@ def decide(state: TaskState, rules: Rules) -> tuple[TaskState, tuple[Effect, ...
 
 @dataclass(frozen=True)
 class _Tally:
-    """A ballot with its signers' stakes and keys, excluding conflicting operators and invalid signatures."""
+    """The signers of one vote with their stakes and keys, excluding double voters and invalid signatures."""
 
     vote: Vote
     ballot: Ballot
@@ -54,13 +54,17 @@ class _Tally:
     unverified: tuple[Operator, ...]
 
 
-def _tally(state: TaskState) -> Iterator[_Tally]:
-    """Yield the ballots that could be certified now, in a fixed order."""
+def _tally_ballots(state: TaskState) -> Iterator[_Tally]:
+    """Yield the tally of each vote for which a quorum certificate could be issued now, in a fixed order."""
     conflicting = find_conflicting(state)
     for vote in sorted(state.ballots, key=vote_order):
         ballot = state.ballots[vote]
         proposal = state.evaluations.get((vote.attempt, vote.evaluation_hash))
-        if proposal is None or not may_certify(state.task, vote, state.block) or _is_collecting(state, vote, ballot):
+        if (
+            proposal is None
+            or not may_certify(state.task, vote, state.block)
+            or _awaits_more_votes(state, vote, ballot)
+        ):
             continue
         is_approval = _needs_quorum(vote, proposal)
         if not decides(state, state.operators.sum_stakes(ballot.signatures), is_approval=is_approval):
@@ -74,40 +78,40 @@ def _tally(state: TaskState) -> Iterator[_Tally]:
             vote,
             ballot,
             proposal,
-            good=tuple(_with_standing(members, ballot, Standing.GOOD)),
-            unverified=tuple(_with_standing(members, ballot, Standing.UNVERIFIED)),
+            good=tuple(_with_verification_status(members, ballot, Standing.GOOD)),
+            unverified=tuple(_with_verification_status(members, ballot, Standing.UNVERIFIED)),
         )
 
 
-def _is_collecting(state: TaskState, vote: Vote, ballot: Ballot) -> bool:
-    """Return whether a ballot that has a quorum is still waiting for additional votes."""
+def _awaits_more_votes(state: TaskState, vote: Vote, ballot: Ballot) -> bool:
+    """Return whether the aggregator is still waiting for more signatures on a vote that already has a quorum."""
     return state.block < (ballot.collect_until or 0) and bool(find_silent(state, vote.attempt))
 
 
 def _decide_ballot(state: TaskState, tally: _Tally, rules: Rules) -> tuple[Ballot, Effect | None]:
-    """Return the next step of one ballot: verify its signatures, wait for more votes, or issue its certificate."""
+    """Return the next step for one vote: verify its signatures, wait for more, or issue its quorum certificate."""
     ballot = tally.ballot
     if ballot.issued_at is not None and state.block < ballot.issued_at + rules.reissue_blocks:
         return ballot, None
-    if not _is_decisive(state, tally, (*tally.good, *tally.unverified)):
+    if not _has_deciding_stake(state, tally, (*tally.good, *tally.unverified)):
         return ballot, None
-    if not _is_decisive(state, tally, tally.good):
-        return ballot, _verify(tally)
+    if not _has_deciding_stake(state, tally, tally.good):
+        return ballot, _request_verification(tally)
 
     if ballot.issued_at is None and ballot.collect_until is None:
         latest = BlockNumber(_last_useful_block(state, tally.vote) - POSTING_BLOCKS)
         collect_until = min(BlockNumber(state.block + rules.collect_blocks), latest)
         ballot = replace(ballot, collect_until=collect_until)
-        if _is_collecting(state, tally.vote, ballot):
+        if _awaits_more_votes(state, tally.vote, ballot):
             return ballot, None
     if tally.unverified:
-        return ballot, _verify(tally)
+        return ballot, _request_verification(tally)
 
     issue = IssueCertificate(tally.vote, tally.proposal, state.operators.version, _build_signers(tally.good, ballot))
     return replace(ballot, issued_at=state.block, collect_until=None), issue
 
 
-def _verify(tally: _Tally) -> VerifySignatures:
+def _request_verification(tally: _Tally) -> VerifySignatures:
     return VerifySignatures(tally.vote, _build_signers(tally.unverified, tally.ballot))
 
 
@@ -123,7 +127,7 @@ def _build_signers(operators: Iterable[Operator], ballot: Ballot) -> tuple[Attes
     )
 
 
-def _is_decisive(state: TaskState, tally: _Tally, operators: Iterable[Operator]) -> bool:
+def _has_deciding_stake(state: TaskState, tally: _Tally, operators: Iterable[Operator]) -> bool:
     stake = Wei(sum(operator.stake for operator in operators))
     return decides(state, stake, is_approval=_needs_quorum(tally.vote, tally.proposal))
 
@@ -137,5 +141,5 @@ def _last_useful_block(state: TaskState, vote: Vote) -> BlockNumber:
     return BlockNumber(state.task.deadline - 1) if vote.approved else attempt_end(state.task, vote.attempt)
 
 
-def _with_standing(operators: Iterable[Operator], ballot: Ballot, standing: Standing) -> Iterator[Operator]:
+def _with_verification_status(operators: Iterable[Operator], ballot: Ballot, standing: Standing) -> Iterator[Operator]:
     return (op for op in operators if ballot.signatures[op.operator_id].standing is standing)

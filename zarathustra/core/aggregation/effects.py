@@ -49,7 +49,7 @@ class IssueCertificate:
 
 @dataclass(frozen=True)
 class ReportStall:
-    """Effect: report that an attempt ended without a certificate or can no longer reach a quorum."""
+    """Effect: report that the voting on an evaluation ended without a quorum, or can no longer reach one."""
 
     task_id: TaskId
     attempt: Attempt

@@ -17,7 +17,7 @@ def fold(state: TaskState | None, change: Change, rules: Rules) -> Transition:
     A state is created by the `TaskRead` of an open task. Any other change for an unknown or evicted task is dropped.
     """
     if state is None:
-        return _begin(change, rules)
+        return _create_task_state(change, rules)
     if change == TaskRead(state.task, state.operators, state.block):
         return Transition(state)  # the same read precedes every vote in a block; nothing to do
 
@@ -33,7 +33,7 @@ def fold(state: TaskState | None, change: Change, rules: Rules) -> Transition:
     return Transition(proven, blamed + effects + proofs)
 
 
-def _begin(change: Change, rules: Rules) -> Transition:
+def _create_task_state(change: Change, rules: Rules) -> Transition:
     if not isinstance(change, TaskRead) or change.task.status is not TaskStatus.OPEN:
         return Transition(None)
     state = TaskState(

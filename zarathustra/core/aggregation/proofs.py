@@ -19,7 +19,7 @@ from zarathustra.core.vote import Vote
 
 
 @dataclass(frozen=True)
-class _Cast:
+class _SignedVote:
     """One operator's signature over one vote, with the vote's evaluation."""
 
     vote: Vote
@@ -28,7 +28,10 @@ class _Cast:
 
 
 def prove(state: TaskState) -> tuple[TaskState, tuple[Effect, ...]]:
-    """Return reports of provable conflicts. Stops at the first unverified signature and asks to verify it."""
+    """Return slashing reports for operators that provably cast conflicting votes.
+
+    Stops at the first unverified signature and asks to verify it.
+    """
     if state.task.status is TaskStatus.NONE:
         return state, ()  # the task is not on chain, so nothing can be proven
     if len(state.ballots) < 2:  # the common case: all operators agree
@@ -45,9 +48,11 @@ def prove(state: TaskState) -> tuple[TaskState, tuple[Effect, ...]]:
                 continue
             unverified = [cast for cast in (first, second) if cast.held.standing is Standing.UNVERIFIED]
             if unverified:
-                return state, (*reports, _verify(operator, unverified[0]))
+                return state, (*reports, _request_verification(operator, unverified[0]))
             state = replace(state, reported=state.reported | {mark})
-            reports.append(ReportConflict(ConflictFound(operator.operator_id, _publish(first), _publish(second))))
+            reports.append(
+                ReportConflict(ConflictFound(operator.operator_id, _to_evidence(first), _to_evidence(second)))
+            )
     return state, tuple(reports)
 
 
@@ -59,25 +64,27 @@ def is_punishable(found: ConflictFound, input_hash: bytes) -> bool:
     return found.first.evaluation.input_hash == input_hash == found.second.evaluation.input_hash
 
 
-def _list_conflicts(state: TaskState, operator: Operator) -> Iterator[tuple[_Cast, _Cast]]:
+def _list_conflicts(state: TaskState, operator: Operator) -> Iterator[tuple[_SignedVote, _SignedVote]]:
     """Yield the pairs of an operator's votes that the contract treats as conflicting, in a fixed order."""
     return (
-        (first, second) for first, second in combinations(_list_cast(state, operator), 2) if _conflict(first, second)
+        (first, second)
+        for first, second in combinations(_list_signed_votes(state, operator), 2)
+        if _are_conflicting(first, second)
     )
 
 
-def _list_cast(state: TaskState, operator: Operator) -> list[_Cast]:
+def _list_signed_votes(state: TaskState, operator: Operator) -> list[_SignedVote]:
     """Return the operator's votes on known evaluations, except those whose signature proved invalid."""
     found = []
     for vote in sorted(state.ballots, key=vote_order):
         held = state.ballots[vote].signatures.get(operator.operator_id)
         proposal = state.evaluations.get((vote.attempt, vote.evaluation_hash))
         if held is not None and proposal is not None and held.standing is not Standing.BAD:
-            found.append(_Cast(vote, proposal.evaluation, held))
+            found.append(_SignedVote(vote, proposal.evaluation, held))
     return found
 
 
-def _conflict(first: _Cast, second: _Cast) -> bool:
+def _are_conflicting(first: _SignedVote, second: _SignedVote) -> bool:
     if first.vote.attempt != second.vote.attempt or first.evaluation.input_hash != second.evaluation.input_hash:
         return False
     if first.vote.evaluation_hash == second.vote.evaluation_hash:
@@ -85,10 +92,10 @@ def _conflict(first: _Cast, second: _Cast) -> bool:
     return first.vote.approved and second.vote.approved
 
 
-def _verify(operator: Operator, cast: _Cast) -> VerifySignatures:
+def _request_verification(operator: Operator, cast: _SignedVote) -> VerifySignatures:
     signer = Attester(operator.operator_id, operator.slot, operator.public_key, cast.held.signature)
     return VerifySignatures(cast.vote, (signer,))
 
 
-def _publish(cast: _Cast) -> CastVote:
+def _to_evidence(cast: _SignedVote) -> CastVote:
     return CastVote(cast.evaluation, cast.vote.approved, cast.held.signature)

@@ -30,7 +30,9 @@ class Rules:
 
 
 def may_certify(task: Task, vote: Vote, block: BlockNumber) -> bool:
-    """Return whether the task's status and timing let AttestationCenter accept a certificate for `vote` at `block`.
+    """Return whether the AttestationCenter contract would accept a quorum certificate for `vote` at `block`.
+
+    Only the task's status and timing are checked.
 
     An approval is valid for any attempt that has begun, a rejection only for the current attempt.
     """

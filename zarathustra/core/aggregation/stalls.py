@@ -1,4 +1,4 @@
-"""Detects stalled attempts: those that ended without a certificate or can no longer reach a quorum."""
+"""Detects stalled voting: attempts at an evaluation that ended without a quorum, or can no longer reach one."""
 
 from collections.abc import Iterator, Set
 
@@ -10,7 +10,7 @@ from zarathustra.core.types import Attempt, OperatorId, Wei
 
 
 def find_stalled(state: TaskState) -> Iterator[Attempt]:
-    """Yield the known attempts that ended without a certificate or can no longer reach a quorum."""
+    """Yield a task's attempts (voting periods) that ended without a certificate or can no longer reach a quorum."""
     issued = {vote.attempt for vote, ballot in state.ballots.items() if ballot.issued_at is not None}
     seen = {vote.attempt for vote in state.ballots} | {attempt for attempt, _ in state.evaluations}
     effective = effective_attempt(state.task, state.block)

@@ -60,7 +60,7 @@ class View:
 
     def __post_init__(self) -> None:
         for parent, child in zip(self.blocks, self.blocks[1:], strict=False):
-            if not _may_follow(child.header, parent.header):
+            if not _may_descend_from(child.header, parent.header):
                 raise ValueError(f"block {child.header.number} does not follow block {parent.header.number}")
 
     @property
@@ -73,7 +73,7 @@ class View:
 
 
 class Transition(NamedTuple):
-    """The view after a change, and the records to publish, in order."""
+    """The result of a step in following the chain: the new window of blocks, and the records to publish in order."""
 
     view: View
     records: tuple[TimedRecord, ...] = ()
@@ -99,7 +99,7 @@ class Checkpoint:
 
 
 def extend(view: View, blocks: Iterable[Block]) -> Transition:
-    """Append new blocks to the view, and return their events for publishing.
+    """Append new blocks to the follower's window of recent blocks, and return their events for publishing.
 
     Stops at the first block that is not a child of the previous one. That indicates a reorg, so call `retreat` next.
     """
@@ -109,11 +109,13 @@ def extend(view: View, blocks: Iterable[Block]) -> Transition:
             break
         kept.append(block)
         records += [TimedRecord(event, block.header.timestamp_s) for event in block.events]
-    return Transition(_prune(kept), tuple(records))
+    return Transition(_prune_view(kept), tuple(records))
 
 
 def retreat(view: View, newest: Header) -> Transition:
-    """Roll the view back to `newest`, its last block that is still canonical, and retract the later events.
+    """Handle a reorg: roll the window of recent blocks back to `newest`, and retract the later events.
+
+    `newest` is the last block of the view that is still canonical.
 
     Raises ValueError if that block is not in the view.
     """
@@ -126,7 +128,7 @@ def retreat(view: View, newest: Header) -> Transition:
 
 
 def finalize(view: View, final: Header) -> View:
-    """Advance the view's anchor to its newest finalized block, and drop the older blocks.
+    """Drop the blocks before the newest finalized one from the follower's window of recent blocks (the view).
 
     The view must be canonical, so call `retreat` first. A finalized block that contradicts the view is ignored.
     """
@@ -137,7 +139,9 @@ def finalize(view: View, final: Header) -> View:
 
 
 def jump(view: View | None, final: Header) -> View:
-    """Start a new view at a finalized block, once all records up to that block have been published.
+    """Skip ahead: start a new window of recent blocks at a finalized block.
+
+    All records up to that block must have been published.
 
     Raises ValueError if the block is not above the tip.
     """
@@ -146,8 +150,8 @@ def jump(view: View | None, final: Header) -> View:
     return View((Block(final),))
 
 
-def _prune(blocks: Sequence[Block]) -> View:
-    """Build a view without old blocks that have no events, and with at most MAX_EVENTS events."""
+def _prune_view(blocks: Sequence[Block]) -> View:
+    """Build a window of recent blocks that omits old blocks without events, and holds at most MAX_EVENTS events."""
     recent = max(len(blocks) - RECENT_BLOCKS, 1)
     kept = [blocks[0], *(block for block in blocks[1:recent] if block.events), *blocks[recent:]]
     anchor, count = 0, sum(len(block.events) for block in kept[1:])
@@ -161,7 +165,7 @@ def _is_child(header: Header, parent: Header) -> bool:
     return header.number == parent.number + 1 and header.parent_hash == parent.block_hash
 
 
-def _may_follow(header: Header, earlier: Header) -> bool:
+def _may_descend_from(header: Header, earlier: Header) -> bool:
     """Return whether `header` can be a descendant of `earlier`, allowing for pruned blocks in between."""
     return header.number > earlier.number + 1 or _is_child(header, earlier)
 

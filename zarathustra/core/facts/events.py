@@ -191,7 +191,7 @@ class PerformerGuilty:
 
 @dataclass(frozen=True)
 class TaskUnfinished:
-    """Event: too much stake failed to finish the evaluation for an approval to be possible.
+    """Event: so many operators (by stake) could not finish the evaluation that it can no longer be approved.
 
     The task ends as unfinished unless it is settled before its deadline.
     """
@@ -229,7 +229,7 @@ class ConflictProven:
 
 @dataclass(frozen=True)
 class FeesClaimedIn:
-    """Event: an operator claimed its fees in a market other than the first. See `FeesClaimed`."""
+    """Event: like `FeesClaimed`, but for fees earned in an additional market (ModelSubmission contract)."""
 
     market: int
     operator: OperatorId
@@ -262,7 +262,7 @@ class MetadataChanged:
 
 @dataclass(frozen=True)
 class GateNamed:
-    """Event: a project was given a gate contract, which can set the evaluation data until block `until`."""
+    """Event: a project's owner chose a contract (the gate) that can set the evaluation data until block `until`."""
 
     project_id: ProjectId
     gate: Address
@@ -323,9 +323,11 @@ class SubmissionRevealed:
 
 @dataclass(frozen=True)
 class HeadWaits:
-    """Event: the project's next submission is waiting for `need`, and is dropped after block `until`.
+    """Event: the first submission in a project's queue cannot be evaluated until the condition `need` is met.
 
-    Contracts 0.1.0 do not emit it.
+    The submission is dropped after block `until`.
+
+    Contracts 0.1.0 do not emit this event.
     """
 
     project_id: ProjectId
@@ -489,7 +491,7 @@ class ClaimMade:
 
 @dataclass(frozen=True)
 class ClaimEntered:
-    """Event: a competition claim was entered into the market as submission `index`, to be verified."""
+    """Event: an entrant's claim to a competition's prize became submission `index`, for operators to verify."""
 
     project_id: ProjectId
     number: int
@@ -498,7 +500,10 @@ class ClaimEntered:
 
 @dataclass(frozen=True)
 class ClaimRequeued:
-    """Event: a claim got no verdict, through no fault of its author. It keeps its rank and gets a new turn."""
+    """Event: operators failed to verify a prize claim, through no fault of its author.
+
+    The claim keeps its rank, and gets another turn to be verified.
+    """
 
     project_id: ProjectId
     number: int

@@ -21,7 +21,10 @@ from zarathustra.core.types import (
 
 @dataclass(frozen=True)
 class EvaluationProposed:
-    """A performer's signed evaluation result for one attempt. `proof_of_task` is the report's CID."""
+    """Message: the signed scores that the chosen operator (performer) proposes for the others to vote on.
+
+    `proof_of_task` is the report's CID.
+    """
 
     evaluation: Evaluation
     proof_of_task: Cid
@@ -55,7 +58,7 @@ class AttestationSigned:
 
 @dataclass(frozen=True)
 class Abstained:
-    """An attester's notice that it cannot vote on a proposal. `reason` is a reason code."""
+    """Message: an operator cannot vote on the proposed scores. `reason` is a reason code."""
 
     task_id: TaskId
     attempt: Attempt
@@ -100,7 +103,7 @@ class CertificatePosted:
 
 @dataclass(frozen=True)
 class TaskStalled:
-    """Notice that an attempt ended without a certificate, cannot reach a quorum, or had its certificate refused.
+    """Message: voting on an evaluation ended without a quorum, cannot reach one, or the contract refused the result.
 
     `reason` is a reason code.
     """

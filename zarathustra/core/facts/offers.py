@@ -37,7 +37,7 @@ class Offer:
 
     @property
     def is_open(self) -> bool:
-        """Whether the contract accepts a new submission and its bond."""
+        """Whether the project's contract accepts new submissions."""
         return self.status is ProjectStatus.OPEN and not self.is_over
 
     @property

@@ -75,7 +75,7 @@ class Seen:
 
 @dataclass(frozen=True)
 class Situation:
-    """The current context of a submission: its queue position, the chain head and the operators' stakes."""
+    """The live data that a submission's timeline needs: its queue position, the latest block and operators' stakes."""
 
     ahead: int = 0  # earlier submissions of the project that are not final
     head: BlockNumber | None = None  # if unknown, an attempt begins with its first message
@@ -103,7 +103,7 @@ def build_timeline(seen: Sequence[Seen], situation: Situation = Situation()) -> 
     """
     steps = [
         Step(Stage.COMMITTED, "committed", one.time_ms, fact.contributor, one.transaction_hash)
-        for fact, one in _select(seen, SubmissionCommitted)
+        for fact, one in _filter_by_type(seen, SubmissionCommitted)
     ]
     waiting = None
     for one in seen:
@@ -118,19 +118,19 @@ def build_timeline(seen: Sequence[Seen], situation: Situation = Situation()) -> 
             case TaskOpened():
                 if waiting and waiting.transaction_hash != one.transaction_hash:
                     steps.append(Step(Stage.QUEUED, "queued", waiting.time_ms))
-                steps += _follow_task(one.fact, one, seen, situation)
+                steps += _build_task_steps(one.fact, one, seen, situation)
                 waiting = None
     settled = [
         Step(Stage.SETTLED, f"settled: {fact.outcome.name}", one.time_ms, transaction_hash=one.transaction_hash)
-        for fact, one in _select(seen, SubmissionSettled)
+        for fact, one in _filter_by_type(seen, SubmissionSettled)
     ]
     if waiting and not settled:
         steps.append(Step(Stage.QUEUED, f"queued ({situation.ahead} ahead)", waiting.time_ms))
     return (*steps, *settled)
 
 
-def _follow_task(opened: TaskOpened, at: Seen, seen: Sequence[Seen], situation: Situation) -> list[Step]:
-    """Return the steps from the opening of a task to its last verdict."""
+def _build_task_steps(opened: TaskOpened, at: Seen, seen: Sequence[Seen], situation: Situation) -> list[Step]:
+    """Return the timeline steps of one evaluation task, from its opening to the operators' last verdict."""
     text = f"waiting for seed block {opened.seed_block}"
     steps = [Step(Stage.WAITING_FOR_SEED, text, at.time_ms, transaction_hash=at.transaction_hash)]
     attempts: dict[Attempt, list[Seen]] = defaultdict(list)
@@ -141,7 +141,7 @@ def _follow_task(opened: TaskOpened, at: Seen, seen: Sequence[Seen], situation: 
 
     begun_ms, following = None, Attempt(0)
     for attempt, facts in sorted(attempts.items()):
-        steps += _follow_attempt(attempt, facts, begun_ms, situation.stakes)
+        steps += _build_attempt_steps(attempt, facts, begun_ms, situation.stakes)
         failed = [one for one in facts if isinstance(one.fact, TaskRejected | TaskStalled)]
         begun_ms, following = (failed[-1].time_ms, Attempt(attempt + 1)) if failed else (None, attempt)
 
@@ -153,12 +153,12 @@ def _follow_task(opened: TaskOpened, at: Seen, seen: Sequence[Seen], situation: 
     return steps
 
 
-def _follow_attempt(
+def _build_attempt_steps(
     attempt: Attempt, facts: Sequence[Seen], begun_ms: int | None, stakes: Mapping[OperatorId, Wei]
 ) -> list[Step]:
-    """Return the steps of one attempt, from its evaluation to its verdict."""
-    votes = _select(facts, AttestationSigned)
-    certificates = _select(facts, CertificateIssued)
+    """Return the timeline steps of one attempt at an evaluation, from the proposed scores to the verdict."""
+    votes = _filter_by_type(facts, AttestationSigned)
+    certificates = _filter_by_type(facts, CertificateIssued)
     verdicts = [one for one in facts if isinstance(one.fact, TaskSubmitted | TaskRejected)]
     tally = _read_tally(verdicts[-1].fact, stakes) if verdicts else _count_votes([vote for vote, _ in votes], stakes)
 
@@ -171,12 +171,12 @@ def _follow_attempt(
         since_ms = certificates[0][1].time_ms if certificates else None
         approved = tally.approved if verdicts else certificates[0][0].approved
         steps.append(Step(Stage.CERTIFIED, "certified" if approved else "rejection certified", since_ms))
-    steps += [_describe_post(one) for one in verdicts]
-    stalls = _select(facts, TaskStalled)
+    steps += [_build_posted_step(one) for one in verdicts]
+    stalls = _filter_by_type(facts, TaskStalled)
     return [*steps[:-1], replace(steps[-1], reason=stalls[-1][0].reason)] if stalls and not verdicts else steps
 
 
-def _describe_post(verdict: Seen) -> Step:
+def _build_posted_step(verdict: Seen) -> Step:
     post = Step(Stage.POSTED, "rejection posted", verdict.time_ms, transaction_hash=verdict.transaction_hash)
     return (
         replace(post, text="posted", actor=verdict.fact.aggregator) if isinstance(verdict.fact, TaskSubmitted) else post
@@ -224,15 +224,15 @@ def _compute_permille(stake: Wei, stakes: Mapping[OperatorId, Wei]) -> int | Non
 
 
 def _find_performer(facts: Sequence[Seen]) -> bytes:
-    """Return the attempt's performer, preferring contract events to operator messages."""
+    """Return the operator that evaluated first in this attempt, trusting contract events over operator messages."""
     for one in facts:
         if isinstance(one.fact, TaskSubmitted | TaskRejected):
             return one.fact.performer
-    return next((proposal.evaluation.performer for proposal, _ in _select(facts, EvaluationProposed)), b"")
+    return next((proposal.evaluation.performer for proposal, _ in _filter_by_type(facts, EvaluationProposed)), b"")
 
 
 def _find_attempt(fact: Fact | Message) -> tuple[TaskId, Attempt] | None:
-    """Return the task and attempt that an event or message belongs to, or None if it shows no attempt's progress."""
+    """Return the task id and attempt number of an event or message, or None if it is not about an attempt."""
     match fact:
         case EvaluationProposed():
             return fact.evaluation.task_id, fact.evaluation.attempt
@@ -244,5 +244,5 @@ def _find_attempt(fact: Fact | Message) -> tuple[TaskId, Attempt] | None:
             return None
 
 
-def _select(seen: Iterable[Seen], kind: type[T]) -> list[tuple[T, Seen]]:
+def _filter_by_type(seen: Iterable[Seen], kind: type[T]) -> list[tuple[T, Seen]]:
     return [(one.fact, one) for one in seen if isinstance(one.fact, kind)]

@@ -1,8 +1,9 @@
 """A betting (e-value) test of whether the challenger has a lower per-sample loss than the champion.
 
-A simulated bettor stakes part of its capital on each sample. If the challenger is no better, no strategy gains on
-average, so the probability that the capital ever grows by a factor c is at most 1/c (Ville's inequality). This holds
-for any distribution of losses and assumes no normality.
+This is "testing by betting", and no money is involved. A test martingale, called the capital, starts at 1, and a
+fraction of it is bet on each sample. If the challenger is no better, no strategy gains on average, so the probability
+that the capital ever grows by a factor c is at most 1/c (Ville's inequality). This holds for any distribution of losses
+and assumes no normality.
 
 The code uses only float64 +, −, × and ÷, rounded separately in a fixed order, so every machine gets the same bits.
 """
@@ -22,9 +23,11 @@ BETTORS = ((0.9, 0.97), (0.1, 0.3))  # (share of the initial capital, fraction s
 
 
 def compute_best_capital(champion: Losses, challenger: Losses, largest_loss: int) -> float:
-    """Return the peak capital of the betting test, starting from 1. Overflow gives infinity.
+    """Return the maximum of the test martingale ("capital") that tests whether the challenger has a lower loss.
 
-    Both arrays hold one loss per sample, in the same order, of at most `largest_loss`. Each stake depends only on
+    The martingale starts at 1, and a large value is evidence for the challenger. Overflow gives infinity.
+
+    Both arrays hold one loss per sample, in the same order, of at most `largest_loss`. Each bet size depends only on
     earlier samples.
     """
     start = champion.size // WARM_UP
@@ -34,18 +37,20 @@ def compute_best_capital(champion: Losses, challenger: Losses, largest_loss: int
 
     gains = (np.minimum(champion[start:], width) - np.minimum(challenger[start:], width)) / width
     count = np.arange(gains.size)  # number of earlier samples
-    mean = _sum_earlier(gains) / np.maximum(count, 1)
-    mean_square = (FIRST_SQUARE + _sum_earlier(gains * gains)) / (count + 1)
+    mean = _exclusive_cumsum(gains) / np.maximum(count, 1)
+    mean_square = (FIRST_SQUARE + _exclusive_cumsum(gains * gains)) / (count + 1)
     stakes = np.clip(mean / mean_square, 0, MAX_STAKE)
     with np.errstate(over="ignore"):
         return float(np.cumprod(1 + stakes * gains).max())
 
 
 def compute_best_limited_capital(champion: Losses, challenger: Losses, largest_difference: int) -> float:
-    """Return the peak capital of the betting test, with per-sample differences clipped at `largest_difference`.
+    """Return the maximum of the test martingale ("capital"), with loss differences clipped at `largest_difference`.
 
-    The stakes are much larger than in `compute_best_capital` and start at the first sample, so a few hundred samples
-    can separate models that differ slightly but consistently.
+    A large value is evidence that the challenger has a lower loss than the champion.
+
+    Clipping allows much larger bet sizes than in `compute_best_capital`, and betting starts at the first sample, so a
+    few hundred samples can separate models that differ slightly but consistently.
     """
     gains = np.clip(champion - challenger, -largest_difference, largest_difference) / largest_difference
     with np.errstate(over="ignore"):
@@ -53,7 +58,7 @@ def compute_best_limited_capital(champion: Losses, challenger: Losses, largest_d
         return float((bold + careful).max())
 
 
-def _sum_earlier(values: NDArray[np.float64]) -> NDArray[np.float64]:
+def _exclusive_cumsum(values: NDArray[np.float64]) -> NDArray[np.float64]:
     """Return the exclusive prefix sums: for each value, the sum of the values before it."""
     sums = np.zeros_like(values)
     np.cumsum(values[:-1], out=sums[1:])  # sums sequentially in every numpy version

@@ -54,7 +54,10 @@ def _compute_upper_tail(degrees: int, t: Decimal) -> Decimal:
 
 
 def _sum_powers(base: Decimal, count: int, *, first: int) -> Decimal:
-    """Return 1 + (f/(f+1))·b + (f(f+2)/((f+1)(f+3)))·b² + …: `count` terms, f = `first`."""
+    """Sum the finite series in Student's t CDF: 1 + (f/(f+1))·b + (f(f+2)/((f+1)(f+3)))·b² + …
+
+    The series has `count` terms, and f = `first`.
+    """
     total = term = Decimal(1)
     for step in range(count - 1):
         numerator = first + 2 * step

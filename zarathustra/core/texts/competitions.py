@@ -75,14 +75,14 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
 
 def describe_phase(competition: Competition) -> str:
     """Describe a competition's phase in one line, with the date that matters in it."""
-    return _PHASES[competition.phase].format_map(_list_values(competition))
+    return _PHASES[competition.phase].format_map(_build_template_fields(competition))
 
 
 def explain_stage(stage: Stage, competition: Competition, project_id: ProjectId) -> str:
     """Tell an entrant where it stands, and what it has to do by when."""
-    return _STAGES[stage].format(project=project_id, **_list_values(competition))
+    return _STAGES[stage].format(project=project_id, **_build_template_fields(competition))
 
 
-def _list_values(competition: Competition) -> dict[str, object]:
+def _build_template_fields(competition: Competition) -> dict[str, object]:
     times = ("deadline", "release_from", "claims_until", "turn_until")
     return {"index": competition.index, **{name: format_date(getattr(competition, name)) for name in times}}

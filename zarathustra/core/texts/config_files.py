@@ -113,7 +113,7 @@ def unquote(text: str) -> str:
 
 def tidy_json(text: str) -> str:
     """Remove invisible characters and normalize unusual spaces between the values of a JSON document."""
-    return _tidy(text, _JSON_STRING)
+    return _normalize_spaces(text, _JSON_STRING)
 
 
 def parse_json(text: str) -> Any:
@@ -144,7 +144,7 @@ def is_nested_too_deep(text: str) -> bool:
 def parse_toml(text: str, *, parse_float: Callable[[str], Any] = float) -> dict[str, Any]:
     """Parse a TOML document. Raises ValueError with the line number."""
     # The newline makes errors on the last line report a line number.
-    text = _tidy(text, _TOML_TEXTS).replace("\r\n", "\n") + "\n"
+    text = _normalize_spaces(text, _TOML_TEXTS).replace("\r\n", "\n") + "\n"
     try:
         return tomllib.loads(text, parse_float=parse_float)
     except RecursionError:
@@ -214,7 +214,7 @@ def _explain_toml(text: str, position: int, said: str) -> str:
     return said if sign in "'/#" else _CAUSES.get(sign, said)  # TOML has single quotes, and comments
 
 
-def _tidy(text: str, texts: str) -> str:
+def _normalize_spaces(text: str, texts: str) -> str:
     """Normalize unusual spaces and remove zero-width characters, except inside strings that match `texts`."""
     if text.isascii():
         return text

@@ -1,4 +1,7 @@
-"""Messages for a contributor who waits for its turn. Times are Unix seconds, amounts are already formatted."""
+"""Messages for a contributor whose submission is waiting in a project's queue.
+
+Times are Unix seconds, amounts are already formatted.
+"""
 
 from typing import Final
 
@@ -33,7 +36,7 @@ def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, c
 
 
 def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
-    """Explain whether the client will reveal or give up a model that it has rescored against a new champion."""
+    """Tell a contributor whether its model will be revealed or given up, after another model became the champion."""
     if plan is Plan.REVEAL:
         return f"your model has a chance of about {chance:.0%} against it, and is revealed"
     how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"

@@ -15,7 +15,7 @@ def find_meant(name: str, known: Iterable[str], *, alike: float = ALIKE) -> str 
 
 
 def find_added(found: Mapping[str, Any], written: Mapping[str, Any]) -> dict[str, Any]:
-    """Return the entries of `found`, at any depth, whose keys are missing from what this release writes."""
+    """Return the configuration entries in `found`, at any depth, that this release does not know and would drop."""
     shared = [name for name in found if isinstance(found[name], dict) and isinstance(written.get(name), dict)]
     inner = {name: find_added(found[name], written[name]) for name in shared}
     return {name: inner.get(name, value) for name, value in found.items() if name not in written or inner.get(name)}

@@ -118,7 +118,7 @@ class Architecture:
 
     @property
     def price(self) -> ScorePrice:
-        """The engine's limits, and its cost estimates for everything other than the ops."""
+        """The inference engine's resource limits, and its cost estimates for everything other than the ops."""
         return PRICES[self.engine]
 
     @property
@@ -145,12 +145,12 @@ class Architecture:
     @property
     def tensors(self) -> dict[str, TensorSpec]:
         """The tensors expected in a weights file, keyed by `<node id>.<tensor>`, in node order."""
-        return _name_tensors(node for node in self.nodes if node.id not in self.frozen)
+        return _index_tensor_specs(node for node in self.nodes if node.id not in self.frozen)
 
     @property
     def base_tensors(self) -> dict[str, TensorSpec]:
         """The frozen tensors expected in the base model file, keyed by `<node id>.<tensor>`."""
-        return _name_tensors(node for node in self.nodes if node.id in self.frozen)
+        return _index_tensor_specs(node for node in self.nodes if node.id in self.frozen)
 
     def count_rows(self, input_id: str) -> int:
         """Return the size of the smallest Embedding table that an int64 input indexes. Valid values are below it."""
@@ -214,5 +214,5 @@ def _parse_base(value: object, nodes: tuple[Node, ...]) -> frozenset[str]:
     return frozenset(parse_node_ids(fields["nodes"], "the base's nodes", nodes, high=MAX_NODES))
 
 
-def _name_tensors(nodes: Iterable[Node]) -> dict[str, TensorSpec]:
+def _index_tensor_specs(nodes: Iterable[Node]) -> dict[str, TensorSpec]:
     return {f"{node.id}.{spec.name}": spec for node in nodes if node.owner == node.id for spec in node.cost.tensors}

@@ -1,4 +1,4 @@
-"""The inference engines that an architecture can name, with their cost estimates ("prices") and limits."""
+"""The inference engines that an architecture can choose, with their compute cost models and resource limits."""
 
 from collections.abc import Mapping
 

@@ -31,12 +31,12 @@ def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
         is_language_model = parse_evaluator(evaluator, architecture.engine).goals[0].metric == NEXT_TOKEN
     for node in architecture.nodes:
         is_convolution = node.op.startswith("Conv")
-        if node.arguments.get("causal") or (is_convolution and (is_language_model or _is_trimmed(node, architecture))):
+        if node.arguments.get("causal") or (is_convolution and (is_language_model or _is_causal(node, architecture))):
             return node
     return None
 
 
-def _is_trimmed(convolution: Node, architecture: Architecture) -> bool:
+def _is_causal(convolution: Node, architecture: Architecture) -> bool:
     """Return whether a padded convolution's last positions are cut off, which is how it is made causal."""
     shapes, reached = {node.id: node.cost.shape for node in architecture.nodes}, {convolution.id}
     padding = get_integer(convolution.arguments, "padding")

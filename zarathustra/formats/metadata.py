@@ -82,7 +82,10 @@ def parse_metadata(raw: bytes) -> Metadata:
 
 
 def link_preprocessing(raw: bytes, cid: Cid | None) -> bytes:
-    """Set the metadata's link to the preprocessing file, or remove it for None. Raises like `parse_metadata`."""
+    """Return the metadata file with its preprocessing link set to `cid`, or removed if `cid` is None.
+
+    Raises Invalid if the metadata is invalid before or after the change.
+    """
     metadata = parse_metadata(raw)
     if metadata.preprocessing_cid == cid:
         return raw

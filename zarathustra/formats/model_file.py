@@ -37,7 +37,7 @@ INTEGER_DTYPES: Final[Dtypes] = {"U8": np.dtype("u1"), "U16": np.dtype("<u2"), "
 
 @dataclass(frozen=True)
 class Usage:
-    """A model's file size and work per sample, together with the project's limits for both."""
+    """A model's file size and estimated compute cost per sample ("work"), with the project's limits for both."""
 
     size: int
     max_bytes: int
@@ -45,7 +45,7 @@ class Usage:
     max_work: int
 
     def describe(self) -> str:
-        """Describe the model's size and work as percentages of the project's limits."""
+        """Describe the model's file size and compute cost as percentages of the project's limits."""
         size = f"{self.size:,} bytes, {self.size / self.max_bytes:.1%} of the ceiling"
         return f"{size}; {self.work:,} work per sample, {self.work / self.max_work:.1%} of the ceiling"
 
@@ -68,7 +68,7 @@ def is_model_file(raw: bytes) -> bool:
 
 
 def read_model(architecture: AnyArchitecture, raw: bytes, base: bytes = b"") -> tuple[Architecture, Tensors]:
-    """Return the graph and all tensors of a submission to a fixed or an open architecture. Raises Invalid."""
+    """Parse a submitted file, and return the model's graph and all its tensors. Raises Invalid."""
     if isinstance(architecture, Architecture):
         return architecture, parameters.parse_model(architecture, base, raw)
     graph = read_graph(architecture, raw)
@@ -84,7 +84,10 @@ def validate_submission(architecture: AnyArchitecture, raw: bytes) -> None:
 
 
 def measure_usage(architecture: OpenArchitecture, raw: bytes) -> Usage:
-    """Measure a model's size and work against the project's limits. Raises like `read_graph`."""
+    """Return a model's file size and compute cost, together with the project's limits for both.
+
+    Raises Invalid if the model's graph is malformed or exceeds a limit.
+    """
     work = architecture.compute_sample_work(read_graph(architecture, raw))
     return Usage(len(raw), architecture.max_bytes, work, architecture.max_work)
 

@@ -103,9 +103,9 @@ def parse_nodes(value: object, inputs: tuple[Input, ...], rules: GraphRules) -> 
 
     for item in expect_list(value, "nodes", low=1, high=rules.max_nodes):
         node = _parse_node(item, shapes, integers, rules)
-        node = replace(node, owner=_find_owner(node, expect_object(item, "a node"), nodes))
+        node = replace(node, owner=_find_weights_owner(node, expect_object(item, "a node"), nodes))
         if rules.engine in FLOAT32_ENGINES:
-            node = _price_for_float32(node, shapes, layouts)
+            node = _with_float32_cost(node, shapes, layouts)
         shapes[node.id], layouts[node.id] = node.cost.shape, node.layout
         nodes.append(node)
         # Checked after every node, so that the numbers stay small even for a long list.
@@ -143,7 +143,7 @@ def _parse_node(value: object, shapes: Mapping[str, Shape], integers: frozenset[
     return Node(identifier, op, sources, arguments, cost, work, batch_work, owner=identifier)
 
 
-def _price_for_float32(node: Node, shapes: Mapping[str, Shape], layouts: Mapping[str, Layout]) -> Node:
+def _with_float32_cost(node: Node, shapes: Mapping[str, Shape], layouts: Mapping[str, Layout]) -> Node:
     inputs, given = [shapes[name] for name in node.sources], [layouts[name] for name in node.sources]
     usage, layout = estimate_usage(node.op, node.arguments, node.cost, inputs=inputs, layouts=given)
     cost = replace(node.cost, workspace=usage.workspace)
@@ -152,7 +152,7 @@ def _price_for_float32(node: Node, shapes: Mapping[str, Shape], layouts: Mapping
     )
 
 
-def _find_owner(node: Node, fields: dict[str, object], nodes: list[Node]) -> str:
+def _find_weights_owner(node: Node, fields: dict[str, object], nodes: list[Node]) -> str:
     """Return the id of the node that owns this node's tensors: itself, unless `weights` ties it to another."""
     if "weights" not in fields:
         return node.id
@@ -242,7 +242,10 @@ def parse_node_ids(value: object, name: str, nodes: tuple[Node, ...], *, high: i
 
 
 def validate_used(nodes: tuple[Node, ...], outputs: tuple[str, ...], inputs: tuple[Input, ...] = ()) -> None:
-    """Raise Invalid if a node or one of `inputs` does not affect any output. These waste work and mislead readers."""
+    """Raise Invalid if the graph has dead code: a node, or one of `inputs`, that affects no output.
+
+    Dead nodes waste compute and mislead readers.
+    """
     used = set(outputs)
     for node in reversed(nodes):
         if node.id not in used:
@@ -266,7 +269,10 @@ def compute_live_elements(inputs: tuple[Input, ...], nodes: tuple[Node, ...], ou
 
 
 def compute_last_uses(nodes: tuple[Node, ...], outputs: tuple[str, ...]) -> dict[str, int]:
-    """Return, for each value, the index of the last node that reads it. Outputs are never dropped."""
+    """Return, for each value in a graph, the index of the last node that reads it, after which it can be freed.
+
+    The graph's outputs are never freed.
+    """
     last_use = {source: index for index, node in enumerate(nodes) for source in node.sources}
     return last_use | dict.fromkeys(outputs, len(nodes))
 

@@ -5,8 +5,9 @@
      "outputs": [{"id": "y", "shape": [1], "scale": 80000}],
      "ops": ["Linear", "Trees", …], "max_bytes": 16777216, "max_work": 20000000, "batch_size": 256}
 
-`max_work` limits a model's work per sample when it is called with `batch_size` samples. Tasks are priced in whole
-batches at that ceiling, so every model that passes `model_file` fits the evaluator's budget.
+`max_work` limits a model's estimated compute cost ("work") per sample when it is called with `batch_size` samples. An
+evaluation's cost is estimated in whole batches at that limit, so every model that passes `model_file` fits the
+evaluator's budget.
 
 `scale` is the typical size of a regression error, such as the target's standard deviation. Errors are divided by it,
 which keeps the scores of raw targets within their integer range. NaN outputs count as 0, and all others are clipped
@@ -47,7 +48,10 @@ class Output:
 
 @dataclass(frozen=True)
 class OpenArchitecture:
-    """A validated `architecture/2`. Its properties mimic an `Architecture` that uses the maximum allowed work."""
+    """A validated `architecture/2`, which fixes a project's inputs, outputs and limits but allows any model graph.
+
+    Its properties mimic an `Architecture` with the maximum allowed compute cost.
+    """
 
     inputs: tuple[Input, ...]
     output_specs: tuple[Output, ...]
@@ -83,11 +87,14 @@ class OpenArchitecture:
         return tuple(MAX_OUTPUT * output.scale for output in self.output_specs)
 
     def count_rows(self, input_id: str) -> int:
-        """Return the number of values of an integer input: every Embedding that it feeds has at least as many rows."""
+        """Return how many distinct values an integer input can take.
+
+        Any Embedding that it feeds needs at least that many rows.
+        """
         return next(item.num_values for item in self.inputs if item.id == input_id)
 
     def compute_sample_work(self, model: Architecture) -> int:
-        """Return the work per sample of a model that is called with `batch_size` samples. `max_work` limits this."""
+        """Estimate a model's compute cost per sample, in batches of `batch_size`. `max_work` is the limit for this."""
         batches = -(-self.batch_size // model.batch_size)
         return model.work - (-batches * model.batch_work // self.batch_size)
 

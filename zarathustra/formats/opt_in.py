@@ -10,7 +10,9 @@ from zarathustra.formats.versions import find_opt_in_format
 
 
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
-    """Return the names that the FORMATS setting must list for these artefacts. `float32` covers `float32-large`.
+    """Return the formats and engines that an operator must enable in its FORMATS setting to score these files.
+
+    `float32` covers `float32-large`.
 
     This looks only at the declared names and does not validate the files, because two releases may reject a file for
     different reasons.

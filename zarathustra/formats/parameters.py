@@ -42,7 +42,10 @@ def compute_max_parameters_bytes(architecture: AnyArchitecture) -> int:
 
 
 def compute_parameters_limit(architecture: AnyArchitecture) -> int:
-    """Return the engine's or project's size limit for a submission. An operator holds two, plus the base model."""
+    """Return the size limit in bytes for a submitted model, which its engine or its project sets.
+
+    An operator holds two such models in memory, plus the base model.
+    """
     if isinstance(architecture, OpenArchitecture):
         return architecture.max_bytes
     if architecture.engine != FLOAT32_LARGE:
@@ -61,13 +64,17 @@ def compute_max_base_bytes(architecture: AnyArchitecture) -> int:
 def parse_model(architecture: Architecture, base: bytes, parameters: bytes) -> Tensors:
     """Return all of a model's tensors: the submitted weights plus those of the base model, if there is one.
 
-    Raises Invalid like `parse_base`, then like `parse_parameters`.
+    Raises Invalid if a file is too large or does not match the architecture. The base model is checked first.
     """
     return parse_base(architecture, base) | parse_trained(architecture, parameters)
 
 
 def parse_trained(architecture: Architecture, raw: bytes) -> Tensors:
-    """Parse a submission's trainable weights, with the engine's size limit. Raises like `parse_parameters`."""
+    """Parse a submission's trainable weights into float32 tensors.
+
+    Raises Invalid if the file exceeds the engine's size limit, does not match the architecture, or has values that are
+    not finite or out of range.
+    """
     return parse_parameters(raw, architecture.tensors, limit=compute_parameters_limit(architecture))
 
 
@@ -102,7 +109,7 @@ def convert_floats(
     name: str, stored: NDArray[Any], spec: TensorSpec, *, max_magnitude: float = MAX_MAGNITUDE
 ) -> NDArray[np.float32]:
     """Return a stored tensor as float32. Raises Invalid unless all its values are finite and in range."""
-    values = _cast_up(stored)
+    values = _upcast_to_float32(stored)
     low, high = values.min(), values.max()  # no temporary arrays; both are NaN if any value is
     if not (np.isfinite(low) and np.isfinite(high)):
         raise Invalid(Reason.NOT_FINITE, "tensor holds NaN or infinity", name=name)
@@ -113,7 +120,7 @@ def convert_floats(
     return values
 
 
-def _cast_up(values: NDArray[Any]) -> NDArray[np.float32]:
+def _upcast_to_float32(values: NDArray[Any]) -> NDArray[np.float32]:
     """Convert float16 or bfloat16 values to float32, which is lossless."""
     if values.dtype == DTYPES["BF16"]:  # the upper half of a float32
         bits: NDArray[np.uint32] = np.left_shift(values, 16, dtype=np.uint32)

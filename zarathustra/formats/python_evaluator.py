@@ -73,7 +73,7 @@ def is_python(raw: bytes) -> bool:
 
 
 def prepare_python(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, rounds: int) -> PythonEvaluator:
-    """Parse a Python evaluator, check its cost against the budget, and validate its data set (`raw_data`, if any).
+    """Parse a project owner's Python scoring code, check its compute cost, and validate its data set, if any.
 
     Raises Invalid with the reason for which operators would reject it.
     """

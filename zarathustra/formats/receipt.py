@@ -22,7 +22,10 @@ FORMAT: Final = "receipt/1"
 
 @dataclass(frozen=True)
 class ReceiptClaim:
-    """The competition claim that a verdict was about. `test_set` is the digest in the test set's CID."""
+    """The part of a receipt that describes an entrant's claim to a competition's prize.
+
+    `test_set` is the digest in the test set's CID.
+    """
 
     number: int
     gain: Micro

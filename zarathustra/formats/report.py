@@ -37,7 +37,7 @@ class Conclusion:
 
 
 def unavailable_result() -> EvaluateResult:
-    """Return the result for a challenger whose weights cannot be fetched, without calling the evaluator service."""
+    """Return the evaluation result for a submitted model whose weights cannot be downloaded. Nothing is scored."""
     return EvaluateResult(Code.UNAVAILABLE, Reason.UNAVAILABLE, (), ())
 
 

@@ -31,7 +31,7 @@ Dtypes = Mapping[str, np.dtype[Any]]  # allowed safetensors dtype names, and the
 
 
 @dataclass(frozen=True)
-class _Entry:
+class _HeaderEntry:
     """One tensor's entry in a safetensors header: its dtype, shape and byte range."""
 
     name: str
@@ -49,17 +49,19 @@ def read_tensors(
     Raises Invalid(BAD_HEADER) if the file is malformed, Invalid(BAD_SHAPE) unless it has exactly the expected names and
     shapes, in one of `dtypes`, which can depend on the name.
     """
-    header, data = _split(raw)
+    header, data = _split_header_and_data(raw)
     _parse_metadata(header.pop("__metadata__", {}))
     if set(header) != set(expected):
         found, wanted = sorted(set(header) - set(expected)), sorted(set(expected) - set(header))
-        raise Invalid(Reason.BAD_SHAPE, "tensor names differ", found=_shorten(found), wanted=_shorten(wanted))
+        raise Invalid(
+            Reason.BAD_SHAPE, "tensor names differ", found=_truncate_names(found), wanted=_truncate_names(wanted)
+        )
 
     places = [
         _parse_entry(name, entry, expected[name], dtypes(name) if callable(dtypes) else dtypes)
         for name, entry in header.items()
     ]
-    _validate_tiling(places, len(data))
+    _validate_contiguous(places, len(data))
     return {
         place.name: np.frombuffer(data[place.start : place.stop], place.dtype).reshape(place.shape) for place in places
     }
@@ -67,12 +69,12 @@ def read_tensors(
 
 def read_metadata(raw: bytes) -> dict[str, str]:
     """Return a file's `__metadata__`. Raises Invalid(BAD_HEADER)."""
-    return _parse_metadata(_split(raw)[0].get("__metadata__", {}))
+    return _parse_metadata(_split_header_and_data(raw)[0].get("__metadata__", {}))
 
 
 def find_shapes(raw: bytes) -> dict[str, Shape]:
     """Return the tensor shapes in a file's header, for callers that do not know them. Raises Invalid(BAD_HEADER)."""
-    header, _ = _split(raw)
+    header, _ = _split_header_and_data(raw)
     header.pop("__metadata__", None)
     shapes: dict[str, Shape] = {}
     for name, entry in header.items():
@@ -83,11 +85,11 @@ def find_shapes(raw: bytes) -> dict[str, Shape]:
     return shapes
 
 
-def _shorten(names: Sequence[str]) -> list[str]:
+def _truncate_names(names: Sequence[str]) -> list[str]:
     return [name[:64] for name in names[:4]]
 
 
-def _split(raw: bytes) -> tuple[dict[str, object], memoryview]:
+def _split_header_and_data(raw: bytes) -> tuple[dict[str, object], memoryview]:
     length = int.from_bytes(raw[:LENGTH_BYTES], "little")
     if LENGTH_BYTES + length > len(raw):
         raise Invalid(Reason.BAD_HEADER, "file is truncated, or is not a safetensors file", length=length)
@@ -106,7 +108,7 @@ def _parse_metadata(value: object) -> dict[str, str]:
     return value
 
 
-def _parse_entry(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Entry:
+def _parse_entry(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _HeaderEntry:
     try:
         entry = expect_object(value, "a tensor")
         validate_keys(entry, "a tensor", required=("dtype", "shape", "data_offsets"))
@@ -123,7 +125,7 @@ def _parse_entry(name: str, value: object, shape: Shape, dtypes: Dtypes) -> _Ent
     start, stop = offsets
     if stop - start != dtypes[dtype].itemsize * prod(shape):
         raise Invalid(Reason.BAD_HEADER, "data_offsets do not span the shape", name=name)
-    return _Entry(name, dtypes[dtype], shape, start, stop)
+    return _HeaderEntry(name, dtypes[dtype], shape, start, stop)
 
 
 def _parse_integers(value: object) -> Shape | None:
@@ -133,7 +135,7 @@ def _parse_integers(value: object) -> Shape | None:
     return tuple(value)
 
 
-def _validate_tiling(places: list[_Entry], length: int) -> None:
+def _validate_contiguous(places: list[_HeaderEntry], length: int) -> None:
     """Raise Invalid unless the tensors cover the data exactly: a gap hides bytes, an overlap uses them twice."""
     end = 0
     for place in sorted(places, key=lambda place: place.start):

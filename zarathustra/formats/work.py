@@ -1,4 +1,7 @@
-"""The work budget: decides whether operators accept a scoring job, before anything is sampled or allocated."""
+"""Estimates the compute cost ("work") of scoring a model, and rejects jobs that exceed the operators' budget.
+
+The check runs before anything is sampled or allocated.
+"""
 
 from bisect import bisect_left
 from dataclasses import dataclass, replace
@@ -75,20 +78,23 @@ def _scale_losses(architecture: OpenArchitecture, evaluator: Evaluator) -> Evalu
 
 
 def find_max_work(architecture: OpenArchitecture, evaluator: Evaluator, rounds: int) -> int:
-    """Return the highest `max_work` with which the project fits the work budget, or 0 if no value fits."""
+    """Return the highest per-sample compute limit (`max_work`) that a project can allow its models.
 
-    def is_refused(max_work: int) -> bool:
+    With a higher limit, an evaluation would exceed the operators' compute budget. Returns 0 if no value fits.
+    """
+
+    def exceeds_budget(max_work: int) -> bool:
         try:
             validate_work(replace(architecture, max_work=max_work), evaluator, rounds)
         except Invalid:
             return True
         return False
 
-    return bisect_left(range(1, architecture.price.max_work), True, key=is_refused)
+    return bisect_left(range(1, architecture.price.max_work), True, key=exceeds_budget)
 
 
 def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> int:
-    """Return the maximum number of `row_bytes`-sized rows that the size and work limits allow in a hidden test set.
+    """Return how many rows of `row_bytes` a hidden test set can have within the file size and compute limits.
 
     The CID and row counts in the `evaluator/2` are ignored as long as they are valid. Raises Invalid if an artefact is
     invalid.
@@ -101,7 +107,7 @@ def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> 
 
     def is_too_many(rows: int) -> bool:
         try:
-            validate_budget(model, _estimate_holdout(model, parsed, replace(data, rows=rows), rows))
+            validate_budget(model, _estimate_holdout_effort(model, parsed, replace(data, rows=rows), rows))
         except Invalid:
             return True
         return False
@@ -110,7 +116,7 @@ def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> 
 
 
 def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: int) -> None:
-    """Raise Invalid unless the evaluator fits the architecture and scoring one model fits the work budget."""
+    """Raise Invalid unless the evaluator matches the architecture, and scoring a model fits the compute budget."""
     changes = {} if evaluator.data is None else evaluator.data.changes
     if {item.id for item in architecture.inputs} != set(changes) | set(evaluator.generators):
         raise Invalid(Reason.BAD_EVALUATOR, "generators and the architecture's inputs differ")
@@ -119,28 +125,28 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
         if item.is_integer and changes.get(item.id):
             raise Invalid(Reason.BAD_EVALUATOR, "an int64 input cannot be augmented", input=item.id)
         if item.is_integer and item.id not in changes:
-            _validate_rows(architecture, evaluator, item)
+            _validate_embedding_indices(architecture, evaluator, item)
     if evaluator.dealt is not None:
         validate_public_rows(architecture)
-        _validate_deal(evaluator.dealt, rounds, evaluator.samples)
+        _validate_enough_rows(evaluator.dealt, rounds, evaluator.samples)
     if evaluator.holdout is None or evaluator.data is None:
-        effort = _estimate(architecture, evaluator, evaluator.samples, rounds)
-        effort = effort if evaluator.data is None else _add_data(effort, architecture, evaluator.data)
+        effort = _estimate_effort(architecture, evaluator, evaluator.samples, rounds)
+        effort = effort if evaluator.data is None else _add_data_set_effort(effort, architecture, evaluator.data)
     elif rounds == BLOCKS:
-        effort = _estimate_holdout(architecture, evaluator, evaluator.data, evaluator.holdout.rows)
+        effort = _estimate_holdout_effort(architecture, evaluator, evaluator.data, evaluator.holdout.rows)
     else:
         raise Invalid(Reason.BAD_EVALUATOR, f"a hidden test set needs rounds = {BLOCKS}", rounds=rounds)
     validate_budget(architecture, effort)
 
 
 def validate_public_rows(architecture: AnyArchitecture) -> None:
-    """Raise Invalid for an open architecture, which cannot be scored on public data: a lookup table would win."""
+    """Raise Invalid if a project that accepts any model graph is scored on public data, as a lookup table would win."""
     if isinstance(architecture, OpenArchitecture):
         why = "an open architecture needs generated data or a hidden test set: a model could memorize public rows"
         raise Invalid(Reason.BAD_EVALUATOR, why)
 
 
-def _estimate(architecture: AnyArchitecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
+def _estimate_effort(architecture: AnyArchitecture, evaluator: Evaluator, samples: int, rounds: int) -> Effort:
     is_whole = not architecture.is_exact or any(goal.metric in APPROXIMATE_METRICS for goal in evaluator.goals)
     return Effort(
         samples,
@@ -151,14 +157,17 @@ def _estimate(architecture: AnyArchitecture, evaluator: Evaluator, samples: int,
     )
 
 
-def _estimate_holdout(architecture: AnyArchitecture, evaluator: Evaluator, data: DataSet, rows: int) -> Effort:
-    """Return the effort of scoring `rows` hidden rows. A task may load either file, so the larger one counts."""
-    effort = _estimate(architecture, evaluator, -(-rows // BLOCKS), BLOCKS)
-    effort = _add_data(effort, architecture, replace(data, rows=max(data.rows, rows)))
+def _estimate_holdout_effort(architecture: AnyArchitecture, evaluator: Evaluator, data: DataSet, rows: int) -> Effort:
+    """Return the size of the job that scores a hidden test set of `rows` rows.
+
+    An evaluation may load the training file instead, so the larger of the two files counts.
+    """
+    effort = _estimate_effort(architecture, evaluator, -(-rows // BLOCKS), BLOCKS)
+    effort = _add_data_set_effort(effort, architecture, replace(data, rows=max(data.rows, rows)))
     return replace(effort, dealt=0, kept=rows if evaluator.goals[0].metric in ROUND_METRICS else effort.kept)
 
 
-def _validate_deal(data: DataSet, rounds: int, samples: int) -> None:
+def _validate_enough_rows(data: DataSet, rounds: int, samples: int) -> None:
     """Raise Invalid unless the data set has enough rows to sample all of a task's rounds without replacement."""
     if data.rows > MAX_DEALT_ROWS:
         raise Invalid(Reason.TOO_EXPENSIVE, "too many rows in the data set", count=data.rows, limit=MAX_DEALT_ROWS)
@@ -174,8 +183,8 @@ def _validate_deal(data: DataSet, rounds: int, samples: int) -> None:
         )
 
 
-def _add_data(effort: Effort, architecture: AnyArchitecture, data: DataSet) -> Effort:
-    """Add the effort of loading a data set and of sampling and augmenting its rows."""
+def _add_data_set_effort(effort: Effort, architecture: AnyArchitecture, data: DataSet) -> Effort:
+    """Return the job size (`effort`) plus the cost of loading a data set, and of sampling and augmenting its rows."""
     row = data.count_elements(architecture.inputs)
     changes = sum(map(len, data.changes.values()))
     return replace(
@@ -184,13 +193,13 @@ def _add_data(effort: Effort, architecture: AnyArchitecture, data: DataSet) -> E
 
 
 def validate_budget(architecture: AnyArchitecture, effort: Effort) -> None:
-    """Raise Invalid unless one model can be scored within the work budget."""
+    """Raise Invalid if scoring one model would exceed the operators' compute budget."""
     rounds = effort.rounds
     if not MIN_ROUNDS <= rounds <= MAX_ROUNDS:
         raise Invalid(Reason.BAD_EVALUATOR, "rounds out of range", rounds=rounds, low=MIN_ROUNDS, high=MAX_ROUNDS)
 
     kept = 0 if effort.is_late else effort.kept or effort.samples
-    held = effort.samples * _count_drawn(architecture, effort) + kept * _count_outputs(architecture)
+    held = effort.samples * _count_sampled_elements(architecture, effort) + kept * _count_output_elements(architecture)
     for name, amount, limit in (
         ("many numbers in the data set", effort.loaded, MAX_DATA_BYTES),
         ("many elements in a round", held, MAX_ROUND_ELEMENTS),
@@ -202,22 +211,22 @@ def validate_budget(architecture: AnyArchitecture, effort: Effort) -> None:
 
 
 def compute_work(architecture: AnyArchitecture, effort: Effort) -> int:
-    """Estimate the work to score one model: CPU time, in units of one FLOP of a large float64 matrix product."""
+    """Estimate the CPU time to score one model, in units of one FLOP of a large float64 matrix product."""
     price = architecture.price
     batches = effort.times * -(-effort.samples // architecture.batch_size) + effort.calls - 1
     computed = effort.times * effort.samples
     run = computed * architecture.work + batches * architecture.batch_work
-    measured = computed * _count_outputs(architecture) * (price.read if effort.is_late else price.scored)
-    drawn = effort.samples * _count_drawn(architecture, effort) * effort.steps * price.drawn
+    measured = computed * _count_output_elements(architecture) * (price.read if effort.is_late else price.scored)
+    drawn = effort.samples * _count_sampled_elements(architecture, effort) * effort.steps * price.drawn
     once = effort.loaded * price.loaded + effort.dealt * price.dealt
     return effort.rounds * (price.runs * (run + measured) + drawn + effort.sent * price.sent) + once
 
 
-def _count_drawn(architecture: AnyArchitecture, effort: Effort) -> int:
+def _count_sampled_elements(architecture: AnyArchitecture, effort: Effort) -> int:
     return sum(prod(item.shape) for item in architecture.inputs) + effort.beside
 
 
-def _count_outputs(architecture: AnyArchitecture) -> int:
+def _count_output_elements(architecture: AnyArchitecture) -> int:
     return sum(map(prod, architecture.output_shapes))
 
 
@@ -228,7 +237,7 @@ def _validate_outputs(architecture: AnyArchitecture, named: set[str]) -> None:
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator must define a target for each output", outputs=outputs)
 
 
-def _validate_rows(architecture: AnyArchitecture, evaluator: Evaluator, item: Input) -> None:
+def _validate_embedding_indices(architecture: AnyArchitecture, evaluator: Evaluator, item: Input) -> None:
     """Raise Invalid unless every integer generated for an input is a valid index into each Embedding it feeds."""
     interval = evaluator.integers.get(item.id)
     if interval is None:

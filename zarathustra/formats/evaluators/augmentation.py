@@ -82,7 +82,7 @@ def _parse_change(fields: dict[str, object]) -> Change:
             std = parse_positive(fields["std"], "std")
             return Change(lambda random, values: values + std * random.standard_normal(values.shape))
     share = parse_positive(fields["share"], "share", high=MAX_SHARE)
-    return Change(lambda random, values: _mix(random, values, share), is_paired=True)
+    return Change(lambda random, values: _mixup(random, values, share), is_paired=True)
 
 
 _ARGUMENTS: Mapping[str, str] = {"shift": "by", "crop": "by", "flip": "", "noise": "std", "mix": "share"}
@@ -92,37 +92,37 @@ def _shift(random: Random, values: Values, by: int) -> Values:
     for axis in find_directions(values.ndim - 1):
         size = values.shape[axis]
         places = random.integers(-by, by, (len(values), 1), endpoint=True) + np.arange(size)
-        is_inside = _align((places >= 0) & (places < size), values, axis)
-        values = np.where(is_inside, _take(values, places.clip(0, size - 1), axis), 0.0)
+        is_inside = _reshape_for_broadcast((places >= 0) & (places < size), values, axis)
+        values = np.where(is_inside, _gather_per_sample(values, places.clip(0, size - 1), axis), 0.0)
     return values
 
 
 def _crop(random: Random, values: Values, by: int) -> Values:
     for axis in find_directions(values.ndim - 1):
         places = random.integers(0, by, (len(values), 1), endpoint=True) + np.arange(values.shape[axis] - by)
-        values = _take(values, places, axis)
+        values = _gather_per_sample(values, places, axis)
     return values
 
 
 def _flip(random: Random, values: Values) -> Values:
     is_mirrored = random.integers(0, 2, (len(values), 1)) == 1
-    return np.where(_align(is_mirrored, values, 1), values[..., ::-1], values)
+    return np.where(_reshape_for_broadcast(is_mirrored, values, 1), values[..., ::-1], values)
 
 
-def _mix(random: Random, values: Values, share: float) -> Values:
+def _mixup(random: Random, values: Values, share: float) -> Values:
     """Mixup within disjoint pairs of rows, because the confidence bound needs independent samples."""
     others = np.roll(values, len(values) // 2, axis=0)
-    shares = _align(share * random.random((len(values), 1)), values, 1)
+    shares = _reshape_for_broadcast(share * random.random((len(values), 1)), values, 1)
     mixed: Values = (1 - shares) * values + shares * others
     return mixed
 
 
-def _take(values: Values, places: Places, axis: int) -> Values:
+def _gather_per_sample(values: Values, places: Places, axis: int) -> Values:
     """Gather each sample's values at the indices `places` (samples × indices) along an axis."""
-    return np.take_along_axis(values, _align(places, values, axis), axis)
+    return np.take_along_axis(values, _reshape_for_broadcast(places, values, axis), axis)
 
 
-def _align(columns: NDArray[Any], values: Values, axis: int) -> NDArray[Any]:
+def _reshape_for_broadcast(columns: NDArray[Any], values: Values, axis: int) -> NDArray[Any]:
     """Reshape a samples × columns array to broadcast against `values`, with its columns along `axis`."""
     shape = [1] * values.ndim
     shape[0], shape[axis] = columns.shape

@@ -82,7 +82,7 @@ class DataSet:
         return self.change(random, random.integers(0, self.rows, (samples * self.rows_per_sample,)))
 
     def deal(self, random: Random, rounds: int, samples: int) -> Rows:
-        """Assign row indices to each round without replacement; see `deal_rows`."""
+        """Randomly assign row indices to each round of an evaluation, without replacement."""
         return deal_rows(random, self.rows, (rounds, samples * self.rows_per_sample))
 
     def change(self, random: Random, rows: Rows) -> Drawn:
@@ -130,7 +130,7 @@ def load_data(data: DataSet, architecture: AnyArchitecture, raw: bytes) -> DataS
 
     Raises Invalid(OVERSIZE), or Invalid(BAD_DATA) if the file does not match the evaluator's declaration.
     """
-    _validate_length(raw)
+    _validate_file_size(raw)
     shapes = {name: (data.rows, *shape) for name, shape in data.find_shapes(architecture.inputs).items()}
     try:
         tensors = read_stream(raw, shapes, DTYPES) if data.is_stream else read_tensors(raw, shapes, DTYPES)
@@ -160,16 +160,17 @@ def count_file_rows(data: DataSet, inputs: tuple[Input, ...], raw: bytes) -> int
 def read_arrays(raw: bytes) -> dict[str, NDArray[Any]]:
     """Load a Python evaluator's data set, with any tensor names and shapes, as read-only views of `raw`.
 
-    The values are not validated, because only the owner's code reads them. Raises like `load_data`.
+    The values are not validated, because only the owner's code reads them. Raises Invalid(OVERSIZE) if the file is too
+    large, and Invalid(BAD_DATA) if it is malformed.
     """
-    _validate_length(raw)
+    _validate_file_size(raw)
     try:
         return read_tensors(raw, find_shapes(raw), DTYPES)
     except Invalid as error:
         raise Invalid(Reason.BAD_DATA, error.message, **error.details) from error
 
 
-def _validate_length(raw: bytes) -> None:
+def _validate_file_size(raw: bytes) -> None:
     if len(raw) > MAX_DATA_BYTES:
         raise Invalid(Reason.OVERSIZE, "data set is too large", length=len(raw), limit=MAX_DATA_BYTES)
 

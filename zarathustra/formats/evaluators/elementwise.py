@@ -11,12 +11,12 @@ Values = NDArray[np.float64]
 Function = Callable[..., Values]
 
 
-def _choose_smaller(left: Values, right: Values) -> Values:
+def _minimum(left: Values, right: Values) -> Values:
     """Return the elementwise minimum deterministically. `np.minimum` may return either of 0 and -0."""
     return np.where((left < right) | np.isnan(left), left, right)
 
 
-def _choose_larger(left: Values, right: Values) -> Values:
+def _maximum(left: Values, right: Values) -> Values:
     return np.where((left > right) | np.isnan(left), left, right)
 
 
@@ -29,6 +29,6 @@ TARGET_FUNCTIONS: Mapping[str, Function] = {
     "exp": exp,
     "log": log,
     "tanh": tanh,
-    "min": _choose_smaller,
-    "max": _choose_larger,
+    "min": _minimum,
+    "max": _maximum,
 }

@@ -60,7 +60,10 @@ Generate = Callable[[Random, tuple[int, ...]], NDArray[np.float64] | NDArray[np.
 
 @dataclass(frozen=True)
 class Evaluator:
-    """A validated JSON evaluator. With a `holdout`, `samples` is the size of the hidden test set's largest block."""
+    """A validated evaluator file, which defines a project's test samples, targets and metric.
+
+    With a `holdout`, `samples` is the size of the hidden test set's largest block.
+    """
 
     generators: Mapping[str, Generate]  # of the inputs that no data set feeds
     data: DataSet | None
@@ -76,27 +79,31 @@ class Evaluator:
         return self.data if self.engine in EXACT_ENGINES and self.holdout is None else None
 
     def iter_blocks(self, inputs: tuple[Input, ...]) -> Iterator[Samples]:
-        """Yield the samples of each block of an `evaluator/2`, in the order of the loaded file.
+        """Yield the samples of a competition's loaded data file in order, one jackknife block at a time.
 
-        The baseline task loads the training file. Only its first `holdout.rows` rows count, which bounds the work.
+        The baseline's first evaluation loads the training file instead of the test set. Only its first `holdout.rows`
+        rows count, which bounds the compute cost.
         """
         if self.data is None or self.holdout is None:
             raise ValueError("only an evaluator with a hidden test set has blocks")
         for block in split_blocks(min(self.data.rows, self.holdout.rows)):
-            yield _convert({name: values[block] for name, values in self.data.tensors.items()}, inputs)
+            yield _cast_inputs({name: values[block] for name, values in self.data.tensors.items()}, inputs)
 
     def open_task(self, inputs: tuple[Input, ...], seed: Seed, rounds: int) -> Callable[[int], Samples]:
-        """Return a function that generates the samples of a task's round from its 0-based index. Raises like `draw`."""
+        """Return a function that generates the test samples of any round of an evaluation, given its 0-based index.
+
+        Generating raises Invalid(BAD_EVALUATOR) if `grid` is used for an input with several features.
+        """
         from zarathustra.core.sub_seeds import sub_seed  # keep this out of the evaluator zygote
 
         data = self.dealt
         if data is None:
             return lambda number: self.draw(inputs, sub_seed(seed, number))
-        rows = data.deal(self._open_random(sub_seed(seed, DEALING)), rounds, self.samples)
+        rows = data.deal(self._create_rng(sub_seed(seed, DEALING)), rounds, self.samples)
 
         def draw_round(number: int) -> Samples:
-            random = self._open_random(sub_seed(seed, number))
-            return self._complete(data.change(random, rows[number]), inputs, random)
+            random = self._create_rng(sub_seed(seed, number))
+            return self._add_generated_inputs(data.change(random, rows[number]), inputs, random)
 
         return draw_round
 
@@ -106,19 +113,21 @@ class Evaluator:
         Data set rows are sampled first, with replacement, and their labels are included in the result. Integer inputs
         are int64. Raises Invalid(BAD_EVALUATOR) if `grid` is used for an input with several features.
         """
-        random = self._open_random(key)
-        return self._complete({} if self.data is None else self.data.draw(random, self.samples), inputs, random)
+        random = self._create_rng(key)
+        return self._add_generated_inputs(
+            {} if self.data is None else self.data.draw(random, self.samples), inputs, random
+        )
 
-    def _open_random(self, key: bytes) -> Random:
+    def _create_rng(self, key: bytes) -> Random:
         number = int.from_bytes(key[:16], "big")
         return RandomStream(np.random.Philox(key=number)) if self.engine in EXACT_ENGINES else open_generator(number)
 
-    def _complete(self, drawn: Drawn, inputs: tuple[Input, ...], random: Random) -> Samples:
+    def _add_generated_inputs(self, drawn: Drawn, inputs: tuple[Input, ...], random: Random) -> Samples:
         """Generate the inputs that do not come from the data set, and add them to `drawn`."""
         for item in inputs:
             if item.id in self.generators:
                 drawn[item.id] = self.generators[item.id](random, (self.samples, *item.shape))
-        return _convert(drawn, inputs)
+        return _cast_inputs(drawn, inputs)
 
     def compute_targets(self, samples: Samples) -> Targets:
         """Compute the target for each output, as samples × columns, in the order of `goals`.
@@ -137,7 +146,7 @@ class Evaluator:
         return np.broadcast_to(target, (len(next(iter(columns.values()))), target.shape[1]))
 
 
-def _convert(drawn: Drawn, inputs: tuple[Input, ...]) -> Samples:
+def _cast_inputs(drawn: Drawn, inputs: tuple[Input, ...]) -> Samples:
     for item in inputs:
         # Integers may feed a float32 input, and a target may name it: both take the values as they are.
         dtype: np.dtype[Any] = np.dtype(np.int64 if item.is_integer else np.float64)
@@ -180,7 +189,10 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
 
 
 def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evaluator:
-    """Parse an `evaluator/2`. Contributors compute their own result, so nothing may depend on a seed or machine."""
+    """Parse a competition's evaluator (`evaluator/2`).
+
+    Contributors compute their own result, so nothing may depend on a seed or machine.
+    """
     required = ("format", "data", "holdout", "inputs", "target", "metric")
     validate_keys(document, "evaluator", required=required, optional=("bytes_per_token",))
     if engine not in EXACT_ENGINES:
@@ -197,7 +209,10 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
 
 
 def _parse_samples(document: dict[str, object], goals: tuple[Goal, ...], dealt: DataSet | None, rounds: int) -> int:
-    """Return the samples per round. By default, `dealt` rows are split among the rounds, up to DEFAULT_SAMPLES."""
+    """Return the number of samples per round.
+
+    By default, the data set's `dealt` rows are split among the rounds, up to DEFAULT_SAMPLES each.
+    """
     low, usual = MIN_SAMPLES, DEFAULT_SAMPLES
     if dealt is not None:
         low = MIN_SAMPLES if any(goal.metric in ROUND_METRICS for goal in goals) else MIN_DEALT_SAMPLES
@@ -211,7 +226,7 @@ def _parse_generator(fields: dict[str, object]) -> Generate:
     validate_keys(fields, "an input", required=("generator", *names))
     match name:
         case "uniform":
-            return _build_uniform(*_parse_interval(fields))
+            return _build_uniform_generator(*_parse_interval(fields))
         case "normal":
             mean, std = parse_number(fields["mean"], "mean"), parse_positive(fields["std"], "std")
             return lambda random, shape: mean + std * random.standard_normal(shape)
@@ -219,15 +234,15 @@ def _parse_generator(fields: dict[str, object]) -> Generate:
             low, high = _parse_integers(fields)
             return lambda random, shape: random.integers(low, high, shape, endpoint=True)
         case "grid":
-            return _build_grid(*_parse_interval(fields))
+            return _build_grid_generator(*_parse_interval(fields))
     raise Invalid(Reason.BAD_EVALUATOR, "unknown generator", generator=str(name)[:64])
 
 
-def _build_uniform(low: float, high: float) -> Generate:
+def _build_uniform_generator(low: float, high: float) -> Generate:
     return lambda random, shape: low + (high - low) * random.random(shape)
 
 
-def _build_grid(low: float, high: float) -> Generate:
+def _build_grid_generator(low: float, high: float) -> Generate:
     """Build a generator of evenly spaced values with a random offset per round, so they cannot be memorized.
 
     The values are shuffled. Sorted values would bias the betting-based confidence bound, and two grid inputs would only

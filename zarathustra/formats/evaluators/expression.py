@@ -48,7 +48,7 @@ _PAIR_FUNCTIONS = ("min", "max")  # take two arguments; all others take one
 
 @dataclass(frozen=True)
 class Expression:
-    """A parsed target expression. `operations` counts its steps for the work budget."""
+    """A parsed target expression. `operations` counts its steps, to estimate its compute cost."""
 
     names: frozenset[str]
     operations: int
@@ -67,13 +67,13 @@ def parse_expression(text: str, functions: Mapping[str, Function] = TARGET_FUNCT
     """Parse an expression that may call `functions`, and `sum`. Raises Invalid(BAD_EVALUATOR)."""
     if len(text) > MAX_LENGTH:
         raise _invalid("target is too long", limit=MAX_LENGTH)
-    parser = _Parser(_split_tokens(text), functions)
+    parser = _Parser(_tokenize(text), functions)
     evaluate = parser.parse_comparison()
     parser.expect_end()
     return Expression(frozenset(parser.names), parser.operations, evaluate)
 
 
-def _split_tokens(text: str) -> list[tuple[str, str]]:
+def _tokenize(text: str) -> list[tuple[str, str]]:
     """Return (kind, text) of each token."""
     tokens: list[tuple[str, str]] = []
     position, end = 0, len(text.rstrip())
@@ -102,10 +102,10 @@ class _Parser:
         if self._depth > MAX_DEPTH:
             raise _invalid("target nests too deeply", limit=MAX_DEPTH)
         left = self._parse_sum()
-        symbol = self._take(*_COMPARISONS)
+        symbol = self._accept_token(*_COMPARISONS)
         if symbol is not None:
             compare = _COMPARISONS[symbol]
-            left = self._combine(lambda a, b: compare(a, b).astype(np.float64), left, self._parse_sum())
+            left = self._compile_binary(lambda a, b: compare(a, b).astype(np.float64), left, self._parse_sum())
         self._depth -= 1
         return left
 
@@ -115,37 +115,37 @@ class _Parser:
 
     def _parse_sum(self) -> Evaluate:
         left = self._parse_product()
-        while symbol := self._take("+", "-"):
-            left = self._combine(np.add if symbol == "+" else np.subtract, left, self._parse_product())
+        while symbol := self._accept_token("+", "-"):
+            left = self._compile_binary(np.add if symbol == "+" else np.subtract, left, self._parse_product())
         return left
 
     def _parse_product(self) -> Evaluate:
         left = self._parse_unary()
-        while symbol := self._take("*", "/"):
-            left = self._combine(np.multiply if symbol == "*" else np.divide, left, self._parse_unary())
+        while symbol := self._accept_token("*", "/"):
+            left = self._compile_binary(np.multiply if symbol == "*" else np.divide, left, self._parse_unary())
         return left
 
     def _parse_unary(self) -> Evaluate:
         signs = 0
-        while self._take("-"):
+        while self._accept_token("-"):
             signs += 1
         operand = self._parse_power()
-        return self._apply(np.negative, operand) if signs % 2 else operand
+        return self._compile_unary(np.negative, operand) if signs % 2 else operand
 
     def _parse_power(self) -> Evaluate:
         base = self._parse_atom()
-        if not self._take("**"):
+        if not self._accept_token("**"):
             return base
         exponent = self._take_integer(MAX_EXPONENT)
         self.operations += exponent
-        return lambda environment: _raise_to(base(environment), exponent)
+        return lambda environment: _integer_power(base(environment), exponent)
 
     def _parse_atom(self) -> Evaluate:
         kind, text = self._next()
         if kind == "number":
             return self._parse_number(text)
         if kind == "name":
-            return self._parse_call(text) if self._take("(") else self._parse_input(text)
+            return self._parse_call(text) if self._accept_token("(") else self._parse_input(text)
         if text == "(":
             inner = self.parse_comparison()
             self._expect(")")
@@ -160,7 +160,7 @@ class _Parser:
     def _parse_input(self, name: str) -> Evaluate:
         self.names.add(name)
         self.operations += 1
-        if not self._take("["):
+        if not self._accept_token("["):
             return lambda environment: environment[name]
         index = self._take_integer(MAX_INDEX)
         self._expect("]")
@@ -168,24 +168,26 @@ class _Parser:
 
     def _parse_call(self, function: str) -> Evaluate:
         arguments = [self.parse_comparison()]
-        while self._take(","):
+        while self._accept_token(","):
             arguments.append(self.parse_comparison())
         self._expect(")")
 
         if function in self._functions and len(arguments) == 1 + (function in _PAIR_FUNCTIONS):
-            build = self._combine if function in _PAIR_FUNCTIONS else self._apply
+            build = self._compile_binary if function in _PAIR_FUNCTIONS else self._compile_unary
             return build(self._functions[function], *arguments)
         if function == "sum" and len(arguments) == 1:
-            return self._apply(sum_columns, arguments[0])
+            return self._compile_unary(sum_columns, arguments[0])
         raise _invalid("target calls an unknown function", function=function, arguments=len(arguments))
 
-    def _apply(self, function: Callable[[Columns], Columns], operand: Evaluate) -> Evaluate:
+    def _compile_unary(self, function: Callable[[Columns], Columns], operand: Evaluate) -> Evaluate:
         self.operations += 1
         return lambda environment: function(operand(environment))
 
-    def _combine(self, function: Callable[[Columns, Columns], Columns], left: Evaluate, right: Evaluate) -> Evaluate:
+    def _compile_binary(
+        self, function: Callable[[Columns, Columns], Columns], left: Evaluate, right: Evaluate
+    ) -> Evaluate:
         self.operations += 1
-        return lambda environment: function(*_fit(left(environment), right(environment)))
+        return lambda environment: function(*_check_broadcastable(left(environment), right(environment)))
 
     def _next(self) -> tuple[str, str]:
         if self._position == len(self._tokens):
@@ -193,14 +195,14 @@ class _Parser:
         self._position += 1
         return self._tokens[self._position - 1]
 
-    def _take(self, *symbols: str) -> str | None:
+    def _accept_token(self, *symbols: str) -> str | None:
         """Consume and return the next token if it is one of `symbols`. Otherwise return None."""
         if self._position < len(self._tokens) and self._tokens[self._position][1] in symbols:
             return self._next()[1]
         return None
 
     def _expect(self, symbol: str) -> None:
-        if self._take(symbol) is None:
+        if self._accept_token(symbol) is None:
             raise _invalid("target lacks a symbol", symbol=symbol)
 
     def _take_integer(self, high: int) -> int:
@@ -210,7 +212,7 @@ class _Parser:
         return int(text)
 
 
-def _fit(left: Columns, right: Columns) -> tuple[Columns, Columns]:
+def _check_broadcastable(left: Columns, right: Columns) -> tuple[Columns, Columns]:
     if left.shape[1] != right.shape[1] and 1 not in (left.shape[1], right.shape[1]):
         raise _invalid("columns do not fit", left=left.shape[1], right=right.shape[1])
     return left, right
@@ -222,7 +224,7 @@ def _get_column(columns: Columns, index: int) -> Columns:
     return columns[:, index : index + 1]
 
 
-def _raise_to(base: Columns, exponent: int) -> Columns:
+def _integer_power(base: Columns, exponent: int) -> Columns:
     """Raise to an integer power by repeated multiplication, because libm's pow differs between machines."""
     result = np.ones_like(base)
     for _ in range(exponent):

@@ -63,7 +63,7 @@ class Vocabulary:
 
 
 def scale_goal(goal: Goal, scale: float) -> Goal:
-    """Return the goal with its regression errors measured in units of `scale`."""
+    """Return a copy of an output's target and metric (`goal`) that measures regression errors in units of `scale`."""
     return replace(goal, unit=goal.unit / prod([scale] * ERROR_POWERS.get(goal.metric, 0)))  # pow() is not bit-exact
 
 
@@ -85,7 +85,7 @@ def parse_goals(
 
 
 def _parse_single_goal(document: dict[str, object], vocabulary: Vocabulary, metrics: tuple[str, ...]) -> Goal:
-    """Parse the goal of an architecture with one output."""
+    """Parse the target and metric for an architecture with one output."""
     metric = _parse_metric(document["metric"], metrics)
     loss_range = _parse_loss_range(document)
     unit, difference_range = 1.0, None

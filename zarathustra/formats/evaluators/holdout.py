@@ -7,9 +7,9 @@
  "target": "target",
  "metric": "rmse"}
 
-The project's gate supplies the digest of the hidden file's CID. The codec depends on the file's size, so it can differ
-from the training file's. `evaluator` parses the whole document. This module needs no numpy, so that services which only
-fetch files can import it.
+The digest in the hidden file's CID comes from the chain, where the project's gate contract supplies it. The codec
+depends on the file's size, so it can differ from the training file's. `evaluator` parses the whole document. This
+module needs no numpy, so that services which only fetch files can import it.
 """
 
 import base64
@@ -36,7 +36,7 @@ CODECS: Final[Mapping[str, int]] = {"raw": 0x55, "dag-pb": 0x70}  # from the mul
 
 @dataclass(frozen=True)
 class Holdout:
-    """What an evaluator declares about its hidden test set."""
+    """The row count and CID codec that an evaluator file declares for its hidden test set."""
 
     rows: int
     codec: str
@@ -52,7 +52,7 @@ def find_holdout(evaluator: bytes) -> Holdout | None:
 
 
 def parse_holdout(value: object) -> Holdout:
-    """Parse an evaluator's `holdout`. Raises Invalid."""
+    """Parse the `holdout` entry of an evaluator file, which describes the hidden test set. Raises Invalid."""
     fields = expect_object(value, "holdout")
     validate_keys(fields, "holdout", required=("rows", "codec"))
     codec = fields["codec"]

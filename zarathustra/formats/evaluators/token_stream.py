@@ -22,7 +22,10 @@ NEXT = "next"  # name of a stream's label: each token's successor
 
 
 def read_stream(raw: bytes, shapes: Mapping[str, Shape], dtypes: Dtypes) -> dict[str, NDArray[Any]]:
-    """Split a token stream into input rows and next-token labels, as views of `raw`. Raises like `read_tensors`."""
+    """Split a token stream into input rows and next-token labels, as views of `raw`.
+
+    Raises Invalid(BAD_HEADER) for a malformed file, and Invalid(BAD_SHAPE) for unexpected tensors.
+    """
     ((name, shape),) = shapes.items()
     beside = {one: size for one, size in find_shapes(raw).items() if one == TOKENIZER != name}
     tokens = read_tensors(raw, {name: (prod(shape) + 1,), **beside}, dtypes)[name]

@@ -50,13 +50,13 @@ class Cost:
     sample_calls: int = 0  # additional kernel calls per sample
 
     def compute_work(self, inputs: Sequence[Shape]) -> int:
-        """Return the work for each sample, given the shapes of the op's inputs."""
+        """Estimate the op's compute cost per sample, in FLOP equivalents, given the shapes of its inputs."""
         elements = sum(map(prod, inputs)) + prod(self.shape) + self.workspace
         return self.flops + ELEMENT_WORK * elements + SAMPLE_CALL_WORK * self.sample_calls
 
     @property
     def batch_work(self) -> int:
-        """The fixed work per batch, in addition to the work per sample."""
+        """The op's fixed compute cost per batch, in FLOP equivalents. It is added to the cost of the samples."""
         return CALL_WORK * self.calls + STORED_WORK * sum(prod(spec.shape) for spec in self.tensors)
 
 

@@ -1,4 +1,6 @@
-"""Time and memory estimates ("prices") for each op on the float32 engine, in the work unit defined in `costs`.
+"""Estimates of each op's CPU time and memory on the float32 inference engine.
+
+Time is measured in "work": FLOP equivalents, as defined in `costs`.
 
 The estimates must hold even for a graph designed to be slow, so they count what the kernels really do: whole vectors,
 padded copies, short rows, and reading every weight for each batch. They decide which models are accepted, so
@@ -38,7 +40,13 @@ ELEMENTWISE_OPS: Final = (
     *("ReLU", "LeakyReLU", "GELU", "FastGELU", "SiLU", "Tanh", "Sigmoid", "Add", "Sub", "Mul"),
     *("Clip", "FillNaN", "Exp", "Log", "Sqrt", "Reciprocal", "Round", "Erf", "Div", "Where"),
 )
-PRODUCT_OPS: Final = ("Linear", "Conv", "SelfAttention", "LSTM", "GRU")  # prefixes; `_product` prices their weights
+PRODUCT_OPS: Final = (
+    "Linear",
+    "Conv",
+    "SelfAttention",
+    "LSTM",
+    "GRU",
+)  # prefixes; `_product_cost` prices their weights
 DENSE_OPS: Final = ("Linear", "MatMul", "Attention", "SelfAttention", "LayerNorm", "RMSNorm", "Rotary", "LSTM", "GRU")
 
 
@@ -79,8 +87,8 @@ def estimate_usage(
     """Estimate a node's time and memory, and return its output layout. Tied weights count once per node."""
     wanted = _find_wanted_layout(op, arguments, layouts[0], rank=len(inputs[0]))
     is_reordered = [one is not wanted or one is Layout.UNKNOWN for one in layouts]
-    reordered = sum(map(_price_reordering, compress(inputs, is_reordered)))
-    moved = sum(map(_price_pass, (*inputs, cost.shape))) + reordered * (2 if op == "GroupNorm" else 1)
+    reordered = sum(map(_layout_change_work, compress(inputs, is_reordered)))
+    moved = sum(map(_copy_work, (*inputs, cost.shape))) + reordered * (2 if op == "GroupNorm" else 1)
     stored = sum(prod(spec.shape) for spec in cost.tensors)
     loaded = 0 if op.startswith(PRODUCT_OPS) else WEIGHT * stored
     usage = Usage(moved, CALL * (1 + len(inputs) + len(cost.tensors) // 2) + loaded, resident=stored)
@@ -112,164 +120,177 @@ def _round_up(count: int, multiple: int = LANES) -> int:
     return -(-count // multiple) * multiple
 
 
-def _price_pass(shape: Shape) -> int:
-    """Return the work of copying a value whose shortest axis may be the innermost one."""
+def _copy_work(shape: Shape) -> int:
+    """Estimate the compute cost of copying a tensor, assuming that its shortest axis may be the innermost one."""
     shortest = min((size for size in shape if size > 1), default=1)
     return ELEMENT * prod(shape) + ROW * prod(shape) // shortest
 
 
-def _price_reordering(shape: Shape) -> int:
-    """Return the additional work of a copy into another layout. Only a small value is safe from cache conflicts."""
+def _layout_change_work(shape: Shape) -> int:
+    """Estimate the extra cost of copying a tensor into another memory layout. Large ones cause cache conflicts."""
     size = prod(shape)
     return size * (REORDERED if size > CACHED_ELEMENTS else REORDERED // 2 if size > CACHED_ELEMENTS // 16 else 0)
 
 
-def _copy(shape: Shape) -> Usage:
-    return Usage(_price_pass(shape), CALL, workspace=prod(shape))
+def _copy_cost(shape: Shape) -> Usage:
+    return Usage(_copy_work(shape), CALL, workspace=prod(shape))
 
 
-def _product(rows: int, terms: int, outputs: int, *, groups: int = 1, runs: int = 1) -> Usage:
-    """Estimate a (rows × terms) · (terms × outputs) product per group. Each row lies in `runs` separate pieces."""
+def _product_cost(rows: int, terms: int, outputs: int, *, groups: int = 1, runs: int = 1) -> Usage:
+    """Estimate the cost of a (rows × terms) · (terms × outputs) matrix product per group.
+
+    Each row is stored in `runs` separate pieces of memory.
+    """
     padded, biases = groups * _round_up(outputs), groups * outputs  # without a bias, the engine stores zeros
     work = rows * (padded * (terms + 2 * runs + 8) + ROW * groups)
     return Usage(work, CALL + (WEIGHT + TILE_ROWS) * padded * terms + 16 * ROW * groups, resident=biases)
 
 
-def _linear(op: _Op) -> Usage:
+def _linear_cost(op: _Op) -> Usage:
     chunks = op["out_features"] // 1024 if len(op.output) == 2 else 0  # a last layer over positions is split
-    return _product(prod(op.output[:-1]), op["in_features"], op["out_features"]) + Usage(batch_work=2 * CALL * chunks)
+    return _product_cost(prod(op.output[:-1]), op["in_features"], op["out_features"]) + Usage(
+        batch_work=2 * CALL * chunks
+    )
 
 
-def _rearrange(weights: int) -> Usage:
+def _weight_repacking_cost(weights: int) -> Usage:
     """Estimate the cost of a temporary reordered copy of the weights, made when the model is loaded."""
     return Usage(batch_work=WEIGHT // 2 * weights, resident=weights // 2)
 
 
-def _slide(op: _Op) -> Usage:
+def _sliding_window_cost(op: _Op) -> Usage:
     """Estimate the cost of padding an image and extracting its sliding windows."""
     channels, *space = op.inputs[0]
-    return _copy((channels, *(size + 2 * op["padding"] for size in space))) + Usage(batch_work=3 * CALL)
+    return _copy_cost((channels, *(size + 2 * op["padding"] for size in space))) + Usage(batch_work=3 * CALL)
 
 
-def _depthwise(rows: int, terms: int, channels: int, *, dilation: int = 1) -> Usage:
+def _depthwise_cost(rows: int, terms: int, channels: int, *, dilation: int = 1) -> Usage:
     """Estimate the cost of a depthwise window op. Large kernels read scattered memory and cause cache evictions."""
     lane = 6 if terms <= 9 else 12 if terms <= 49 and channels * dilation <= 2048 else 48
     return Usage(rows * (terms + 2) * (lane * _round_up(channels) + 96), 2 * CALL + WEIGHT * terms * channels)
 
 
-def _convolution(op: _Op) -> Usage:
+def _convolution_cost(op: _Op) -> Usage:
     groups, rows, places = op["groups"], prod(op.output[1:]), op["kernel_size"] ** (len(op.output) - 1)
     channels, outputs = op["in_channels"] // groups, op["out_channels"] // groups
     weights = op["out_channels"] * channels * places
     if groups == 1 or outputs > 1:
-        runs = places * (4 if groups > 1 and places > 25 else 1)  # as in `_depthwise`
-        return _slide(op) + _rearrange(weights) + _product(rows, channels * places, outputs, groups=groups, runs=runs)
-    windows = _copy((rows, places, channels, groups)) if channels > 1 else Usage()
-    sums = _depthwise(rows, channels * places, groups, dilation=op["dilation"])
-    return _slide(op) + _rearrange(3 * weights) + windows + windows + sums
+        runs = places * (4 if groups > 1 and places > 25 else 1)  # as in `_depthwise_cost`
+        return (
+            _sliding_window_cost(op)
+            + _weight_repacking_cost(weights)
+            + _product_cost(rows, channels * places, outputs, groups=groups, runs=runs)
+        )
+    windows = _copy_cost((rows, places, channels, groups)) if channels > 1 else Usage()
+    sums = _depthwise_cost(rows, channels * places, groups, dilation=op["dilation"])
+    return _sliding_window_cost(op) + _weight_repacking_cost(3 * weights) + windows + windows + sums
 
 
-def _transposed_convolution(op: _Op) -> Usage:
+def _transposed_convolution_cost(op: _Op) -> Usage:
     (channels, *space), groups, places = op.inputs[0], op["groups"], op["kernel_size"] ** (len(op.output) - 1)
     outputs = op["out_channels"]
     rows, terms = prod(space), channels // groups
-    product = _product(rows, terms, outputs // groups * places, groups=groups)
+    product = _product_cost(rows, terms, outputs // groups * places, groups=groups)
     if groups > 1 and outputs * places == groups:  # one result for each group takes the depthwise kernel
-        product += _copy((rows, terms, groups)) + _depthwise(rows, terms, groups) + _rearrange(channels)
-    sums = Usage(3 * places * _price_pass((outputs, *space)), (6 + places) * CALL, places * outputs * prod(space))
-    weights = _rearrange(2 * channels // groups * outputs * places)
-    return weights + product + sums + _copy((outputs, *(size + 2 * op["padding"] for size in op.output[1:])))
+        product += (
+            _copy_cost((rows, terms, groups)) + _depthwise_cost(rows, terms, groups) + _weight_repacking_cost(channels)
+        )
+    sums = Usage(3 * places * _copy_work((outputs, *space)), (6 + places) * CALL, places * outputs * prod(space))
+    weights = _weight_repacking_cost(2 * channels // groups * outputs * places)
+    return weights + product + sums + _copy_cost((outputs, *(size + 2 * op["padding"] for size in op.output[1:])))
 
 
-def _pool(op: _Op) -> Usage:
+def _pool_cost(op: _Op) -> Usage:
     channels, terms = op.output[0], op["kernel_size"] ** 2
     weights = Usage(batch_work=2 * CALL + 4 * ELEMENT * channels * terms, workspace=channels * terms)
-    return _slide(op) + weights + _depthwise(prod(op.output[1:]), terms, channels)
+    return _sliding_window_cost(op) + weights + _depthwise_cost(prod(op.output[1:]), terms, channels)
 
 
-def _mean(op: _Op) -> Usage:
-    return _copy(op.inputs[0]) + Usage(batch_work=CALL * op.inputs[0][op["dim"] - 1].bit_length())
+def _mean_cost(op: _Op) -> Usage:
+    return _copy_cost(op.inputs[0]) + Usage(batch_work=CALL * op.inputs[0][op["dim"] - 1].bit_length())
 
 
-def _adaptive_pool(op: _Op) -> Usage:
+def _adaptive_pool_cost(op: _Op) -> Usage:
     (channels, *space), count = op.inputs[0], op["output_size"]
     calls = count * sum((size // count + 2).bit_length() for size in space)
-    halfway = _copy((channels, count, min(space)))
-    return _copy(op.inputs[0]) + halfway + halfway + _copy(op.output) + Usage(batch_work=CALL * (4 + calls // 2))
+    halfway = _copy_cost((channels, count, min(space)))
+    return (
+        _copy_cost(op.inputs[0]) + halfway + halfway + _copy_cost(op.output) + Usage(batch_work=CALL * (4 + calls // 2))
+    )
 
 
-def _matrix_product(op: _Op) -> Usage:
+def _matmul_cost(op: _Op) -> Usage:
     (*counts, rows, terms), columns = op.inputs[0], op.output[-1]
     packing = 8 * terms * _round_up(columns) + 8 * ROW
-    work = prod(counts) * (_product(_round_up(rows, TILE_ROWS), terms, columns).work + packing)
+    work = prod(counts) * (_product_cost(_round_up(rows, TILE_ROWS), terms, columns).work + packing)
     return Usage(work, CALL, workspace=sum(map(prod, op.inputs)))
 
 
-def _attend(length: int, keys: int, heads: int, size: int, *, is_causal: int) -> Usage:
+def _attention_kernel_cost(length: int, keys: int, heads: int, size: int, *, is_causal: int) -> Usage:
     visible = _round_up(keys // 2 + 24 if is_causal and keys > 48 else keys)
     query = visible * (size + 3 * _round_up(size) // 2 + FUNCTION) + 6 * ROW + 16 * _round_up(size)
     packing = 8 * (_round_up(keys) * size + keys * _round_up(size))
     return Usage(heads * (_round_up(length, TILE_ROWS) * query + packing), CALL, 2 * keys * size + 24 * keys)
 
 
-def _attention(op: _Op) -> Usage:
+def _attention_cost(op: _Op) -> Usage:
     (length, width), (keys, _), _ = op.inputs
     copies = Usage(workspace=sum(map(prod, op.inputs)))
-    return copies + _attend(length, keys, width // op["size"], op["size"], is_causal=op["causal"])
+    return copies + _attention_kernel_cost(length, keys, width // op["size"], op["size"], is_causal=op["causal"])
 
 
-def _self_attention(op: _Op) -> Usage:
+def _self_attention_cost(op: _Op) -> Usage:
     (length, width), heads = op.output, op["num_heads"]
-    layer = _product(length, width, width) + _copy(op.output)
-    return sum([layer] * 4, _attend(length, length, heads, width // heads, is_causal=op["causal"]))
+    layer = _product_cost(length, width, width) + _copy_cost(op.output)
+    return sum([layer] * 4, _attention_kernel_cost(length, length, heads, width // heads, is_causal=op["causal"]))
 
 
-def _recurrence(op: _Op) -> Usage:
+def _recurrent_layer_cost(op: _Op) -> Usage:
     """Estimate the cost of an LSTM (a GRU needs less). Each position's product reads all recurrent weights."""
     length, size = op.output
-    step = _product(1, size, 4 * size) + Usage(6 * _price_pass((4, size)), 12 * CALL)
+    step = _product_cost(1, size, 4 * size) + Usage(6 * _copy_work((4, size)), 12 * CALL)
     steps = Usage(length * step.work, length * step.batch_work, workspace=(5 * length + 16) * size)
-    return _product(length, op["input_size"], 4 * size) + steps
+    return _product_cost(length, op["input_size"], 4 * size) + steps
 
 
-def _rows(shape: Shape, width: int) -> Usage:
+def _rowwise_cost(shape: Shape, width: int) -> Usage:
     """Estimate the cost of a softmax or normalization over rows of `width` elements."""
     return Usage(prod(shape) // width * (FUNCTION * _round_up(width) + 3 * ROW), CALL, workspace=prod(shape))
 
 
-def _softmax(op: _Op) -> Usage:
-    return _rows(op.output, _get_width(op))
+def _softmax_cost(op: _Op) -> Usage:
+    return _rowwise_cost(op.output, _get_softmax_width(op))
 
 
-def _log_softmax(op: _Op) -> Usage:
-    logarithms = Usage(batch_work=6 * CALL, workspace=6 * prod(op.output) // _get_width(op))
-    return _softmax(op) + _softmax(op) + logarithms
+def _log_softmax_cost(op: _Op) -> Usage:
+    logarithms = Usage(batch_work=6 * CALL, workspace=6 * prod(op.output) // _get_softmax_width(op))
+    return _softmax_cost(op) + _softmax_cost(op) + logarithms
 
 
-def _get_width(op: _Op) -> int:
+def _get_softmax_width(op: _Op) -> int:
     return op.output[-1 if op["dim"] == -1 else op["dim"] - 1]
 
 
-def _affine(op: _Op) -> Usage:
-    return _depthwise(prod(op.output[1:]), 1, op.output[0]) + Usage(batch_work=CALL, workspace=prod(op.output))
+def _affine_cost(op: _Op) -> Usage:
+    return _depthwise_cost(prod(op.output[1:]), 1, op.output[0]) + Usage(batch_work=CALL, workspace=prod(op.output))
 
 
-def _rotary(op: _Op) -> Usage:
+def _rotary_cost(op: _Op) -> Usage:
     table = op.output[0] * op["size"]
-    return _rows(op.output, op["size"]) + Usage(batch_work=2 * CALL + 8 * WEIGHT * table, resident=table)
+    return _rowwise_cost(op.output, op["size"]) + Usage(batch_work=2 * CALL + 8 * WEIGHT * table, resident=table)
 
 
-def _trees(op: _Op) -> Usage:
+def _trees_cost(op: _Op) -> Usage:
     """Estimate the cost of a tree ensemble. Rows are processed in groups of WALKERS, so a batch pays for padding."""
     has_sets, features, nodes = op["sets"] > 0, op["in_features"], op["trees"] + 2 * op["splits"]
     walk = (192 if has_sets else 96) * op["steps"] + op["trees"] * (128 + 32 * op["width"])
     row = walk + ELEMENT * ((16 if has_sets else 4) * features + 4 * op["out_features"])
     loading = 8 * WEIGHT * nodes + op["depth"] * CALL // 16
     resident = nodes * (6 if has_sets else 4) + 4 * WALKERS * features
-    return Usage(row + MISS * _count_forest_misses(op), WALKERS * row + 6 * CALL + loading, resident=resident)
+    return Usage(row + MISS * _count_forest_cache_misses(op), WALKERS * row + 6 * CALL + loading, resident=resident)
 
 
-def _count_forest_misses(op: _Op) -> int:
+def _count_forest_cache_misses(op: _Op) -> int:
     """Estimate the cache misses per row in a tree ensemble. The rows of one pass share the fetched lines."""
     has_sets, leaves = op["sets"] > 0, op["trees"] + op["splits"]
     size = (leaves + op["splits"]) * (24 if has_sets else 16) + op["member_bytes"] + 4 * leaves * op["width"]
@@ -278,40 +299,42 @@ def _count_forest_misses(op: _Op) -> int:
     return min(reads, size // 64 // rows) if size > CACHED_BYTES else 0
 
 
-def _lookup(op: _Op) -> Usage:
+def _lookup_cost(op: _Op) -> Usage:
     """Estimate the cost of a Lookup's binary search. In a large table, the last steps are cache misses."""
     steps = op["keys"].bit_length()
     search = ROW * (2 + steps) + 4 * MISS * max(0, steps - CACHED_ELEMENTS.bit_length())
     return Usage(prod(op.inputs[0]) * search, 4 * CALL, workspace=6 * prod(op.inputs[0]))
 
 
-def _series(op: _Op) -> Usage:
+def _series_function_cost(op: _Op) -> Usage:
     """Estimate the cost of a function (Exp, Log) that is evaluated as a float64 series in many passes."""
     return Usage(48 * ELEMENT * prod(op.output), 12 * CALL, workspace=2 * prod(op.output))
 
 
 _ARITHMETIC: Final[Mapping[str, Callable[[_Op], Usage]]] = {  # the other ops only pass over their values once
-    "Linear": _linear,
-    **dict.fromkeys(("Conv1d", "Conv2d"), _convolution),
-    **dict.fromkeys(("ConvTranspose1d", "ConvTranspose2d"), _transposed_convolution),
-    **dict.fromkeys(("MaxPool2d", "AvgPool2d"), _pool),
-    "AdaptiveAvgPool2d": _adaptive_pool,
-    "MeanPool": _mean,
-    "MatMul": _matrix_product,
-    "Attention": _attention,
-    "SelfAttention": _self_attention,
-    **dict.fromkeys(("LSTM", "GRU"), _recurrence),
-    "Rotary": _rotary,
-    "Softmax": _softmax,
-    "LogSoftmax": _log_softmax,
-    "LayerNorm": lambda op: _rows(op.output, op.output[-1]),
-    "RMSNorm": lambda op: _rows(op.output, op.output[-1]) + Usage(resident=op.output[-1]),  # a bias of zeros
-    "GroupNorm": lambda op: _rows(op.output, prod(op.output) // op["num_groups"]) + _affine(op) + _copy(op.output),
-    **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _affine),
-    **dict.fromkeys(("Embedding", "PosEmbedding", "LeakyReLU"), lambda op: _copy(op.output)),
-    **dict.fromkeys(("Affine", "Clip", "Sqrt", "Reciprocal", "Round", "Div"), lambda op: _copy(op.output)),
-    **dict.fromkeys(("FillNaN", "Where"), lambda op: _copy(op.output) + Usage(2 * ELEMENT * prod(op.output))),
-    **dict.fromkeys(("Exp", "Log"), _series),
-    "Trees": _trees,
-    "Lookup": _lookup,
+    "Linear": _linear_cost,
+    **dict.fromkeys(("Conv1d", "Conv2d"), _convolution_cost),
+    **dict.fromkeys(("ConvTranspose1d", "ConvTranspose2d"), _transposed_convolution_cost),
+    **dict.fromkeys(("MaxPool2d", "AvgPool2d"), _pool_cost),
+    "AdaptiveAvgPool2d": _adaptive_pool_cost,
+    "MeanPool": _mean_cost,
+    "MatMul": _matmul_cost,
+    "Attention": _attention_cost,
+    "SelfAttention": _self_attention_cost,
+    **dict.fromkeys(("LSTM", "GRU"), _recurrent_layer_cost),
+    "Rotary": _rotary_cost,
+    "Softmax": _softmax_cost,
+    "LogSoftmax": _log_softmax_cost,
+    "LayerNorm": lambda op: _rowwise_cost(op.output, op.output[-1]),
+    "RMSNorm": lambda op: _rowwise_cost(op.output, op.output[-1]) + Usage(resident=op.output[-1]),  # a bias of zeros
+    "GroupNorm": lambda op: (
+        _rowwise_cost(op.output, prod(op.output) // op["num_groups"]) + _affine_cost(op) + _copy_cost(op.output)
+    ),
+    **dict.fromkeys(("BatchNorm1d", "BatchNorm2d"), _affine_cost),
+    **dict.fromkeys(("Embedding", "PosEmbedding", "LeakyReLU"), lambda op: _copy_cost(op.output)),
+    **dict.fromkeys(("Affine", "Clip", "Sqrt", "Reciprocal", "Round", "Div"), lambda op: _copy_cost(op.output)),
+    **dict.fromkeys(("FillNaN", "Where"), lambda op: _copy_cost(op.output) + Usage(2 * ELEMENT * prod(op.output))),
+    **dict.fromkeys(("Exp", "Log"), _series_function_cost),
+    "Trees": _trees_cost,
+    "Lookup": _lookup_cost,
 }

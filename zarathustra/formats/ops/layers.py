@@ -37,7 +37,7 @@ def measure_linear(shapes: list[Shape], arguments: Arguments) -> Cost:
     features_in, features_out = get_integer(arguments, "in_features"), get_integer(arguments, "out_features")
     require(shape[-1] == features_in, "last dimension is not in_features", shapes)
 
-    tensors = _store((features_out, features_in), features_out, arguments)
+    tensors = _weight_and_bias_specs((features_out, features_in), features_out, arguments)
     return Cost((*shape[:-1], features_out), 2 * prod(shape) * features_out, tensors)
 
 
@@ -69,7 +69,7 @@ def measure_convolution(spatial_rank: int) -> Measure:
         return Cost(
             (channels_out, *space),
             flops=2 * prod(weight) * (prod(space) + READ_POSITIONS),
-            tensors=_store(weight, channels_out, arguments),
+            tensors=_weight_and_bias_specs(weight, channels_out, arguments),
             # In float64 torch unfolds the whole input first: one column per output position.
             workspace=channels_in * kernel**spatial_rank * prod(space),
             calls=groups,
@@ -111,7 +111,7 @@ def measure_transposed_convolution(spatial_rank: int) -> Measure:
         return Cost(
             (channels_out, *space),
             flops=2 * prod(weight) * (prod(shape[1:]) + READ_POSITIONS),
-            tensors=_store(weight, channels_out, arguments),
+            tensors=_weight_and_bias_specs(weight, channels_out, arguments),
             workspace=channels_out * kernel**spatial_rank * prod(shape[1:]),  # one column per input position
             calls=groups,
             sample_calls=groups,
@@ -128,7 +128,7 @@ def _require_channels(shapes: list[Shape], arguments: Arguments, spatial_rank: i
     require(is_divisible, "groups do not divide the channels", shapes)
 
 
-def _store(weight: Shape, features_out: int, arguments: Arguments) -> tuple[TensorSpec, ...]:
+def _weight_and_bias_specs(weight: Shape, features_out: int, arguments: Arguments) -> tuple[TensorSpec, ...]:
     bias = (TensorSpec("bias", (features_out,)),) if arguments["bias"] else ()
     return (TensorSpec("weight", weight), *bias)
 

@@ -38,7 +38,7 @@ def measure_affine(shapes: list[Shape], arguments: Arguments) -> Cost:
     flops: 2 * n
     """
     (shape,), stored = shapes, get_shape(arguments, "shape")
-    require(_broadcasts(stored, shape), "shape cannot be broadcast to the input", shapes)
+    require(_is_broadcastable(stored, shape), "shape cannot be broadcast to the input", shapes)
     tensors = tuple(TensorSpec(name, stored) for name in ("scale", "shift") if arguments[name])
     return Cost(shape, 2 * prod(shape), tensors)
 
@@ -51,11 +51,11 @@ def measure_expand(shapes: list[Shape], arguments: Arguments) -> Cost:
     flops: 0
     """
     target = get_shape(arguments, "shape")
-    require(_broadcasts(shapes[0], target), "the input cannot be broadcast to shape", shapes)
+    require(_is_broadcastable(shapes[0], target), "the input cannot be broadcast to shape", shapes)
     return Cost(target, 0)
 
 
-def _broadcasts(small: Shape, large: Shape) -> bool:
+def _is_broadcastable(small: Shape, large: Shape) -> bool:
     return len(small) == len(large) and all(size in (1, full) for size, full in zip(small, large, strict=True))
 
 

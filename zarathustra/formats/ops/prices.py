@@ -1,6 +1,7 @@
-"""Limits of the bit-exact engines, and cost estimates ("prices") for the ops on the legacy `exact` engine.
+"""Resource limits of the bit-exact inference engines, and compute cost estimates for the legacy `exact` engine's ops.
 
-Work is measured as in `costs`, with the same formulas for FLOPs, elements and tensors. An op's price adds:
+Work is measured as in `costs`, with the same formulas for FLOPs, elements and tensors. An op's overhead (its "price")
+adds:
 
     work per sample   element * elements read, written or held
     work per batch    run + step * steps + STORED_WORK * stored elements
@@ -22,18 +23,18 @@ STORED_WORK = 40  # memory is slow, and each batch reads all weights
 
 @dataclass(frozen=True)
 class OpPrice:
-    """An op's overhead on the `exact` engine, on top of its FLOPs: work per element, per batch and per step."""
+    """An op's compute overhead on the `exact` engine, on top of its FLOPs: per element, per batch and per step."""
 
     element: int
     run: int
     step: int = 0
 
     def compute_work(self, cost: Cost, inputs: Sequence[Shape]) -> int:
-        """Return the work for each sample, given the shapes of the op's inputs."""
+        """Estimate the op's compute cost per sample, in FLOP equivalents, given the shapes of its inputs."""
         return cost.flops + self.element * (sum(map(prod, inputs)) + prod(cost.shape) + cost.workspace)
 
     def compute_batch_work(self, cost: Cost, arguments: Arguments) -> int:
-        """Return the fixed work per batch, in addition to the work per sample."""
+        """Estimate the op's fixed compute cost per batch, which is added to the cost of the samples."""
         kernel = arguments.get("kernel_size")
         steps = kernel ** (len(cost.shape) - 1) if isinstance(kernel, int) else cost.shape[0]
         return self.run + self.step * steps + STORED_WORK * sum(prod(spec.shape) for spec in cost.tensors)
@@ -53,7 +54,7 @@ RECURRENCE = OpPrice(element=128, run=3_000_000, step=6_000_000)
 
 @dataclass(frozen=True)
 class ScorePrice:
-    """An engine's cost estimates for the work around a model (sampling, metrics, data), and its resource limits.
+    """An inference engine's resource limits, and its cost estimates for sampling, metrics and loading data.
 
     The limits bound what an untrusted file can cost an operator before it earns a fee.
     """

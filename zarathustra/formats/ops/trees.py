@@ -12,7 +12,7 @@ Nodes are listed tree after tree, and each tree level by level. The children of 
     value        for each leaf, `width` numbers
 
 The outputs form groups of `width`, and tree t adds its leaf to group t mod groups. The arguments `depth` and `steps`
-are the maximum and the sum of the trees' depths, so that the price is known before any tensor is read.
+are the maximum and the sum of the trees' depths, so that the compute cost is known before any tensor is read.
 """
 
 from collections.abc import Mapping
@@ -53,10 +53,13 @@ class Forest:
 
 
 def read_forest(arguments: Arguments, tensors: Mapping[str, NDArray[Any]]) -> Forest:
-    """Return the forest in tensors of the right shapes. Raises Invalid(BAD_GRAPH) if they contradict the arguments."""
+    """Decode a tree ensemble from its tensors, whose shapes must already be validated.
+
+    Raises Invalid(BAD_GRAPH) if the tensors contradict the op's arguments.
+    """
     kind = tensors["kind"]
     _require(np.isin(kind, KINDS).all(), "a node has an unknown kind")
-    roots, depths, left = _link(kind != LEAF, tensors["tree_splits"], get_integer(arguments, "depth"))
+    roots, depths, left = _link_children(kind != LEAF, tensors["tree_splits"], get_integer(arguments, "depth"))
     _require((depths.max(), depths.sum()) == (arguments["depth"], arguments["steps"]), "depth or steps is wrong")
     is_categorical = (kind & CATEGORICAL) != 0
     _require(is_categorical.sum() == arguments["sets"], "sets is not the number of categorical splits")
@@ -73,11 +76,13 @@ def read_forest(arguments: Arguments, tensors: Mapping[str, NDArray[Any]]) -> Fo
     _require(not ((magnitudes > 0) & (magnitudes < 0x00800000)).any(), "a threshold is denormal")
 
     members = np.concatenate([np.zeros(1, np.uint8), tensors.get("members", np.zeros(0, np.uint8))])
-    sets = _locate_sets(is_categorical, tensors.get("set_bytes", np.zeros(0, np.uint16)), len(members) - 1)
+    sets = _locate_category_sets(is_categorical, tensors.get("set_bytes", np.zeros(0, np.uint16)), len(members) - 1)
     return Forest(features, outputs, roots, depths, nodes, sets, members, tensors["value"])
 
 
-def _link(is_split: NDArray[np.bool_], tree_splits: Indices, max_depth: int) -> tuple[Indices, Indices, Indices]:
+def _link_children(
+    is_split: NDArray[np.bool_], tree_splits: Indices, max_depth: int
+) -> tuple[Indices, Indices, Indices]:
     """Return each tree's root and depth, and each node's left child. Depths are counted up to `max_depth` + 1."""
     sizes = 2 * tree_splits.astype(np.int64) + 1
     _require(sizes.min() > 0 and sizes.sum() == len(is_split), "tree_splits does not add up to splits")
@@ -100,7 +105,9 @@ def _link(is_split: NDArray[np.bool_], tree_splits: Indices, max_depth: int) -> 
     return roots, depths, np.where(is_split, children, own)
 
 
-def _locate_sets(is_categorical: NDArray[np.bool_], set_bytes: NDArray[np.uint16], total: int) -> NDArray[np.void]:
+def _locate_category_sets(
+    is_categorical: NDArray[np.bool_], set_bytes: NDArray[np.uint16], total: int
+) -> NDArray[np.void]:
     bits = 8 * set_bytes.astype(np.int64)
     _require(bits.sum() == 8 * total, "set_bytes does not add up to member_bytes")
     if len(bits) == 0:

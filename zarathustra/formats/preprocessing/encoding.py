@@ -40,7 +40,7 @@ def apply_preprocessing(preprocessing: Preprocessing, columns: Columns) -> Array
     Raises Invalid(BAD_DATA) if a column is missing or has the wrong type or shape.
     """
     if isinstance(preprocessing, TextPreprocessing):
-        return _cut_stream(preprocessing, _find_columns(columns, [TEXT])[TEXT])
+        return _trim_token_stream(preprocessing, _find_columns(columns, [TEXT])[TEXT])
     if isinstance(preprocessing, ImagePreprocessing):
         return _scale_images(preprocessing, _find_columns(columns, [preprocessing.name])[preprocessing.name])
     found = _find_columns(columns, [column.name for column in preprocessing.columns])
@@ -184,7 +184,7 @@ def _scale_images(images: ImagePreprocessing, values: Array) -> NDArray[np.float
     return np.ascontiguousarray(scaled.clip(0, 1), np.float16)
 
 
-def _cut_stream(text: TextPreprocessing, tokens: Array) -> Array:
+def _trim_token_stream(text: TextPreprocessing, tokens: Array) -> Array:
     stream = tokens[: (len(tokens) - 1) // text.length * text.length + 1]
     if stream.size and not 0 <= stream.min() <= stream.max() < text.vocabulary:
         raise Invalid(Reason.BAD_DATA, "a token is outside the model's vocabulary", vocabulary=text.vocabulary)

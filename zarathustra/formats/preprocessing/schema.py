@@ -74,7 +74,7 @@ class RawColumn:
 
 @dataclass(frozen=True)
 class Target:
-    """The predicted column: one logit for each of `classes`, or without classes `(value − mean) / scale`."""
+    """The column to predict. A model outputs one logit per class, or `(value − mean) / scale` for regression."""
 
     name: str
     classes: tuple[str, ...] = ()
@@ -93,7 +93,10 @@ class TablePreprocessing:
 
 @dataclass(frozen=True)
 class RawPreprocessing:
-    """The columns of a raw table, one for each input element. A numeric target keeps its own unit."""
+    """The input columns of a table whose models get unscaled values, and do their own preprocessing.
+
+    Each column is one input element. A numeric target is not scaled either.
+    """
 
     columns: tuple[RawColumn, ...]
     target: Target

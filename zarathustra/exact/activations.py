@@ -52,10 +52,10 @@ PHI_ANCHOR = 1.5 * 2.0**26
 
 def exp(xp: Namespace, x: Array) -> Array:
     """Return eˣ, with x clipped to ±40."""
-    return _raise_two(xp, x, LOG_2_E)
+    return _exp2(xp, x, LOG_2_E)
 
 
-def _raise_two(xp: Namespace, x: Array, factor: float) -> Array:
+def _exp2(xp: Namespace, x: Array, factor: float) -> Array:
     """Return 2 to the power of x · factor."""
     rest = xp.clip(x, -MAX_EXPONENT, MAX_EXPONENT)
     rest *= factor
@@ -67,13 +67,13 @@ def _raise_two(xp: Namespace, x: Array, factor: float) -> Array:
 
 
 def sigmoid(xp: Namespace, x: Array) -> Array:
-    value = _raise_two(xp, x, -LOG_2_E)
+    value = _exp2(xp, x, -LOG_2_E)
     value += 1
     return 1 / value
 
 
 def silu(xp: Namespace, x: Array) -> Array:
-    value = _raise_two(xp, x, -LOG_2_E)
+    value = _exp2(xp, x, -LOG_2_E)
     value += 1
     return x / value
 
@@ -102,7 +102,7 @@ def fast_gelu(xp: Namespace, x: Array) -> Array:
     value *= FAST_GELU[1]
     value += FAST_GELU[0]
     value *= x
-    value = _raise_two(xp, value, -LOG_2_E)
+    value = _exp2(xp, value, -LOG_2_E)
     value += 1
     return x / value
 

@@ -53,7 +53,7 @@ def exp(xp: Namespace, x: Array) -> Array:
     """Return eˣ: infinity above 709.78, zero below -745.13."""
     power, rest = _split_exponent(xp, xp.clip(x, -746.0, 710.0))
     half = power >> 1  # scale in two steps: 2¹⁰²⁴ overflows, and a subnormal result must be rounded only once
-    return (1 + _expm1(rest)) * _raise_two(xp, half) * _raise_two(xp, power - half)
+    return (1 + _expm1(rest)) * _power_of_two(xp, half) * _power_of_two(xp, power - half)
 
 
 def log(xp: Namespace, x: Array) -> Array:
@@ -72,17 +72,17 @@ def log(xp: Namespace, x: Array) -> Array:
 
 def sin(xp: Namespace, x: Array) -> Array:
     """Return the sine of angles within ±2²⁷, and NaN outside that range."""
-    return _turn(xp, x, 0)
+    return _phase_shifted_sin(xp, x, 0)
 
 
 def cos(xp: Namespace, x: Array) -> Array:
     """Return the cosine of angles within ±2²⁷, and NaN outside that range."""
-    return _turn(xp, x, 1)
+    return _phase_shifted_sin(xp, x, 1)
 
 
 def tanh(xp: Namespace, x: Array) -> Array:
     power, rest = _split_exponent(xp, xp.clip(2 * x, -40.0, 40.0))
-    scale = _raise_two(xp, power)
+    scale = _power_of_two(xp, power)
     grown = scale * _expm1(rest) + (scale - 1)  # exp(2x) - 1, at full precision near zero
     return grown / (grown + 2)
 
@@ -121,12 +121,12 @@ def _expm1(x: Array) -> Array:
     return x * sum_series(x, EXP_SERIES)
 
 
-def _raise_two(xp: Namespace, power: Array) -> Array:
-    """Return 2 to the power of each integer from -1022 to 1023."""
+def _power_of_two(xp: Namespace, power: Array) -> Array:
+    """Return 2ᵏ for each integer k from -1022 to 1023."""
     return ((power << EXPONENT) + ONE).view(xp.float64)
 
 
-def _turn(xp: Namespace, x: Array, quarters: int) -> Array:
+def _phase_shifted_sin(xp: Namespace, x: Array, quarters: int) -> Array:
     """Return sin(x + quarters · π/2)."""
     x = xp.where(xp.abs(x) <= MAX_ANGLE, x, math.nan)
     turns = x * (2 / math.pi) + INTEGERS

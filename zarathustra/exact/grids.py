@@ -35,12 +35,12 @@ def count_bits(terms: int) -> int:
 
 
 def find_anchor(bits: int) -> float:
-    """Return the constant that, added and subtracted, rounds values within ±1 to `bits` bits."""
+    """Return the constant c for which `(x + c) - c` rounds any x within ±1 to `bits` bits."""
     return math.ldexp(1.5, PRECISION - 1 - bits)
 
 
 def find_anchors(xp: Namespace, largest: Array, bits: int) -> Array:
-    """Return the constants that, added and subtracted, round values up to `largest` to `bits` bits."""
+    """Return the constants c for which `(x + c) - c` rounds values up to `largest` to `bits` bits."""
     power = ((largest + FLOOR).view(xp.int64) & EXPONENT_BITS).view(xp.float64)  # round down to a power of two
     power *= CEILING
     power *= 2 * find_anchor(bits) / CEILING

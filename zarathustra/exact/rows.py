@@ -19,7 +19,7 @@ EPSILON = 1e-5  # added to a variance
 
 def compute_shares(xp: Namespace, x: Array, axis: int, *, terms: int = 0) -> Array:
     """Return the softmax along `axis`. `terms` is the full row length if entries with probability 0 were left out."""
-    powers = _compute_powers(xp, x - xp.max(x, axis=axis, keepdims=True), terms or x.shape[axis])
+    powers = _rounded_exp(xp, x - xp.max(x, axis=axis, keepdims=True), terms or x.shape[axis])
     powers *= 1 / xp.sum(powers, axis=axis, keepdims=True)
     return powers
 
@@ -27,11 +27,11 @@ def compute_shares(xp: Namespace, x: Array, axis: int, *, terms: int = 0) -> Arr
 def compute_log_shares(xp: Namespace, x: Array, axis: int) -> Array:
     """Return the log-softmax along `axis`: x - log Σ exp(x)."""
     less = x - xp.max(x, axis=axis, keepdims=True)
-    less -= functions.log(xp, xp.sum(_compute_powers(xp, less, x.shape[axis]), axis=axis, keepdims=True))
+    less -= functions.log(xp, xp.sum(_rounded_exp(xp, less, x.shape[axis]), axis=axis, keepdims=True))
     return less
 
 
-def _compute_powers(xp: Namespace, x: Array, terms: int) -> Array:
+def _rounded_exp(xp: Namespace, x: Array, terms: int) -> Array:
     """Return eˣ for x ≤ 0, rounded so that a sum of `terms` results is exact."""
     return round_in_place(apply_in_blocks(xp, activations.exp, x), find_anchor(count_bits(terms)))
 

@@ -31,7 +31,7 @@ def write_answer(descriptor: int, body: bytes) -> None:
 
 
 def read_answer(descriptor: int) -> bytes:
-    """Read the parent's response to a request from the sandboxed process. Exits if the socket is closed."""
+    """In the sandboxed process, read the parent's response to a request. Exits if the socket is closed."""
     (length,) = ANSWER_HEADER.unpack(read_exactly(descriptor, ANSWER_HEADER.size))
     return read_exactly(descriptor, length)
 

@@ -80,13 +80,15 @@ def enter(limits: Limits, *, parent: int) -> None:
 
 @cache
 def build_program(limits: Limits) -> bytes:
-    """Build and cache the seccomp filter. A zygote calls this before forking so that its children inherit it.
+    """Build and cache the seccomp filter.
+
+    A fork server (zygote) calls this before forking so that its children inherit it.
 
     Raises Retry(SANDBOX_UNAVAILABLE) on an unsupported CPU architecture.
     """
     machine = platform.machine()
     if machine not in AUDIT_ARCH:
-        raise _unavailable("no seccomp table for this architecture", machine=machine)
+        raise _unavailable_error("no seccomp table for this architecture", machine=machine)
     return build_filter(machine, has_randomness=limits.has_randomness, devices=limits.devices)
 
 
@@ -94,7 +96,7 @@ def _require_one_thread() -> None:
     """Raise Retry if there are other threads: Landlock restricts only the calling thread."""
     threads = len(os.listdir("/proc/self/task"))
     if threads != 1:
-        raise _unavailable("the process already has threads", threads=threads)
+        raise _unavailable_error("the process already has threads", threads=threads)
 
 
 def _drop_root() -> None:
@@ -105,7 +107,7 @@ def _drop_root() -> None:
         os.setresgid(NOBODY, NOBODY, NOBODY)
         os.setresuid(NOBODY, NOBODY, NOBODY)
     except OSError as error:
-        raise _unavailable("cannot drop root; run the service as a plain user", error=error.strerror) from error
+        raise _unavailable_error("cannot drop root; run the service as a plain user", error=error.strerror) from error
 
 
 def _limit_resources(limits: Limits) -> None:
@@ -141,9 +143,9 @@ def _restrict_with_landlock() -> None:
     attributes = build_ruleset(abi)
     ruleset = _libc.syscall(SYS_LANDLOCK_CREATE_RULESET, attributes, ctypes.c_size_t(len(attributes)), 0)
     if ruleset < 0:
-        raise _unavailable("cannot create Landlock ruleset", errno=ctypes.get_errno())
+        raise _unavailable_error("cannot create Landlock ruleset", errno=ctypes.get_errno())
     if _libc.syscall(SYS_LANDLOCK_RESTRICT_SELF, ruleset, 0) != 0:
-        raise _unavailable("cannot enforce Landlock ruleset", errno=ctypes.get_errno())
+        raise _unavailable_error("cannot enforce Landlock ruleset", errno=ctypes.get_errno())
     os.close(ruleset)
 
 
@@ -153,7 +155,7 @@ def build_ruleset(abi: int) -> bytes:
     Raises Retry(SANDBOX_UNAVAILABLE) if `abi` is below 1, which means that the kernel has no Landlock.
     """
     if abi < 1:
-        raise _unavailable("Landlock is not enabled in this kernel")
+        raise _unavailable_error("Landlock is not enabled in this kernel")
     rights = [max(rights for since, rights in LANDLOCK_FILE_RIGHTS.items() if since <= abi)]
     if abi >= 4:
         rights.append(LANDLOCK_NET_RIGHTS)
@@ -162,23 +164,23 @@ def build_ruleset(abi: int) -> bytes:
     return struct.pack(f"={len(rights)}Q", *rights)
 
 
-class _Program(ctypes.Structure):
+class _BpfProgram(ctypes.Structure):
     _fields_ = (("length", ctypes.c_ushort), ("instructions", ctypes.c_char_p))
 
 
 def _restrict_with_seccomp(instructions: bytes) -> None:
-    program = _Program(len(instructions) // 8, instructions)
+    program = _BpfProgram(len(instructions) // 8, instructions)
     if _libc.syscall(
         SYS_SECCOMP[platform.machine()], SECCOMP_SET_MODE_FILTER, SECCOMP_FILTER_FLAG_TSYNC, ctypes.byref(program)
     ):
-        raise _unavailable("cannot load seccomp filter", errno=ctypes.get_errno())
+        raise _unavailable_error("cannot load seccomp filter", errno=ctypes.get_errno())
 
 
 def _prctl(option: int, value: int) -> None:
     zero = ctypes.c_ulong(0)
     if _libc.prctl(option, ctypes.c_ulong(value), zero, zero, zero) != 0:
-        raise _unavailable("cannot call prctl", option=option, errno=ctypes.get_errno())
+        raise _unavailable_error("cannot call prctl", option=option, errno=ctypes.get_errno())
 
 
-def _unavailable(message: str, **details: object) -> Retry:
+def _unavailable_error(message: str, **details: object) -> Retry:
     return Retry(Reason.SANDBOX_UNAVAILABLE, message, **details)

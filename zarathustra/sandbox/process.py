@@ -49,7 +49,10 @@ class Link:
         await self.send([ANSWER_HEADER.pack(len(body) + len(more)) + body, more])
 
     async def read_answer(self, *, max_bytes: int) -> bytes:
-        """Read the next response; the first is the greeting. Raises OSError if it exceeds `max_bytes`."""
+        """Read the next message from the sandboxed process. Raises OSError if it exceeds `max_bytes`.
+
+        The first message is the greeting, which reports whether sandboxing succeeded.
+        """
         (length,) = ANSWER_HEADER.unpack(await self._reader.readexactly(ANSWER_HEADER.size))
         if length > max_bytes:
             raise OSError("the response of a sandboxed process is too long")
@@ -57,7 +60,7 @@ class Link:
 
 
 class JailedProcess:
-    """Handle to a running sandboxed worker or zygote, as returned by `start_jailed`."""
+    """Handle to a running sandboxed worker or fork server (zygote), as returned by `start_jailed`."""
 
     def __init__(self, process: Process, connection: socket.socket, link: Link) -> None:
         self._process = process
@@ -86,19 +89,25 @@ class JailedProcess:
         return answer
 
     async def fork(self) -> Link:
-        """Make this zygote fork a sandboxed child, and return a link to it. Raises OSError if the zygote has exited."""
+        """Make this fork server fork a sandboxed child, and return a connection to the child.
+
+        Raises OSError if the zygote has exited.
+        """
         ours, theirs = socket.socketpair()
         with theirs:
             socket.send_fds(self._connection, [FORK], [theirs.fileno()])
         return Link(await asyncio.open_unix_connection(sock=ours))
 
     async def wait_for_child(self) -> int:
-        """Wait for this zygote's oldest child to exit. Return the signal that killed it, or 0 for a normal exit."""
+        """Wait for this fork server's oldest child to exit.
+
+        Return the signal that killed it, or 0 for a normal exit.
+        """
         await self._link.send([WAIT])
         return int.from_bytes(await self._link.read_answer(max_bytes=1), "little")
 
     async def end_child(self) -> None:
-        """Tell this zygote to kill its oldest child, without waiting for the child to exit."""
+        """Tell this fork server to kill its oldest child, without waiting for the child to exit."""
         await self._link.send([END])
 
     async def wait_for_signal(self) -> int:

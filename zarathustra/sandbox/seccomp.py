@@ -61,25 +61,28 @@ def build_filter(
     for name, number in SYSTEM_CALLS[machine].items():
         if name == "getrandom" and not has_randomness:
             continue
-        program += _allow_unless_executable(number) if name in EXECUTABLE_MAPPERS else _allow(number)
-    program += _allow_on(devices, CONTROL_DEVICE[machine])
+        program += _allow_unless_executable(number) if name in EXECUTABLE_MAPPERS else _allow_if_equal(number)
+    program += _allow_on_descriptors(devices, CONTROL_DEVICE[machine])
     return _encode(program)
 
 
-def _allow(number: int) -> list[Instruction]:
+def _allow_if_equal(number: int) -> list[Instruction]:
     return [(JUMP_EQUAL, 0, 1, number), (RETURN, 0, 0, ALLOW)]
 
 
-def _allow_on(devices: Set[int], number: int) -> list[Instruction]:
-    """Return the filter's final instructions: allow system call `number` on `devices`, and deny everything else."""
+def _allow_on_descriptors(devices: Set[int], number: int) -> list[Instruction]:
+    """Return the last BPF instructions: allow system call `number` on the descriptors `devices`, and deny the rest."""
     program = [(JUMP_EQUAL, 1, 0, number), (RETURN, 0, 0, REFUSE), (LOAD, 0, 0, OFFSET_DESCRIPTOR)]
     for descriptor in sorted(devices):
-        program += _allow(descriptor)
+        program += _allow_if_equal(descriptor)
     return [*program, (RETURN, 0, 0, REFUSE)]
 
 
 def _allow_unless_executable(number: int) -> list[Instruction]:
-    """Allow a system call unless it asks for PROT_EXEC. Both branches return, as `LOAD` overwrites its number."""
+    """Return BPF instructions that allow a system call unless it asks for executable memory (PROT_EXEC).
+
+    Both branches must return, because loading the argument overwrites the system call's number in the accumulator.
+    """
     return [
         (JUMP_EQUAL, 0, 5, number),
         (LOAD, 0, 0, OFFSET_PROT),

@@ -32,7 +32,7 @@ def serve_jailed(
 
 
 def enter_jail(descriptor: int, parent: int, *, greeting: Mapping[str, object], limits: isolation.Limits) -> None:
-    """Sandbox this process, then send the greeting to the parent.
+    """Sandbox this process, then tell the parent in a first message (the greeting) that it is ready.
 
     If sandboxing fails, the greeting reports the cause and the process exits with status 1.
     """

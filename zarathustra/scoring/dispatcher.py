@@ -1,4 +1,8 @@
-"""Request handling inside a sandboxed worker: engine lookups, scoring jobs, slices, and Python evaluator calls."""
+"""Request handler of the sandboxed worker that scores models.
+
+The worker looks up a model's engine, scores all or some rounds, and runs the model for a project owner's Python
+evaluator.
+"""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -82,7 +86,7 @@ class Dispatcher:
         """Read and handle the next request. If scoring fails, the response carries the reason code."""
         question = read_question(read, self._unload)
         try:
-            return self._answer(question)
+            return self._handle_request(question)
         except (Invalid, MemoryError, IndexError, RuntimeError) as error:
             return encode_refusal(self._engine.explain(error))
 
@@ -93,19 +97,19 @@ class Dispatcher:
             return model.score(range(job.rounds), skips_failed_rounds=True)
         return self._engine.score(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
 
-    def _answer(self, question: Question) -> bytes:
+    def _handle_request(self, question: Question) -> bytes:
         match question, self._loaded:
             case EngineQuestion(architecture), _:
                 return encode_engine(parse_any_architecture(architecture).engine)
             case ScoringJob() as job, _ if is_python(job.evaluator):
-                return self._allow_calls(self._load_python(job), job.rounds)
+                return self._set_model_call_budget(self._load_for_python_evaluator(job), job.rounds)
             case ScoringJob() as job, _:
                 return encode_run(self.score(job))
             case Load(job), _:
                 self._loaded, self._skips_failed_rounds = self._load(job), job.skips_failed_rounds
                 return b""
             case range() as rounds, _PythonModel() as python:
-                return self._allow_calls(python, len(rounds))
+                return self._set_model_call_budget(python, len(rounds))
             case range() as rounds, LoadedModel() as model:
                 if model.has_blocks:
                     return bytes([MEASURED]) + model.measure(rounds)
@@ -118,7 +122,7 @@ class Dispatcher:
 
     def _load(self, job: ScoringJob) -> LoadedModel | _PythonModel:
         if is_python(job.evaluator):
-            return self._load_python(job)
+            return self._load_for_python_evaluator(job)
         return LoadedModel(*self._parse_job(job), seed=job.seed, rounds=job.rounds)
 
     def _parse_architecture(self, raw: bytes) -> AnyArchitecture:
@@ -131,14 +135,17 @@ class Dispatcher:
         graph, tensors = read_model(architecture, job.parameters, job.base)
         return graph, evaluator, tensors
 
-    def _load_python(self, job: ScoringJob) -> _PythonModel:
+    def _load_for_python_evaluator(self, job: ScoringJob) -> _PythonModel:
         architecture = self._parse(job.architecture)
         declared = prepare_python(architecture, job.evaluator, job.data, job.rounds)
         graph, tensors = read_model(architecture, job.parameters, job.base)
         return _PythonModel(graph, declared, self._engine.load(graph, tensors, job.seed))
 
-    def _allow_calls(self, model: _PythonModel, rounds: int) -> bytes:
-        """Grant the Python evaluator a sample budget for `rounds` rounds, and tell the parent to run it."""
+    def _set_model_call_budget(self, model: _PythonModel, rounds: int) -> bytes:
+        """Set how many samples the owner's Python evaluator may pass to the model in `rounds` rounds.
+
+        Returns the response that tells the parent process to run that evaluator.
+        """
         self._asked = AskedModel(model.architecture, model.compute, samples=rounds * model.declared.asked_samples)
         return encode_declared(model.declared)
 

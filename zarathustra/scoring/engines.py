@@ -47,7 +47,7 @@ def iter_sequence_losses(
 ) -> Iterator[Columns]:
     """Run a language model (its only output is logits), and yield the per-sequence losses of each batch.
 
-    Raises like `compute_sequence_losses`, and Invalid(NOT_FINITE).
+    Raises Invalid if the shapes do not match, a target is not a token id, or an output is not finite.
     """
     shape = architecture.output_shapes[0]
     if isinstance(graph, Float32Graph) and not architecture.output_bounds:  # this path would not clip the logits

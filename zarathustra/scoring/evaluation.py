@@ -43,9 +43,11 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         if champion.is_jackknife:
             validate_baseline(champion.scores)
     except Invalid as error:
-        if champion_job.skips_failed_rounds and _could_winner_cause(error.reason, request):
+        if champion_job.skips_failed_rounds and _could_champion_cause_failure(error.reason, request):
             raise Retry(Reason.CRASH, "the champion has no score on this data", cause=error.reason.code) from error
-        return EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), (), engine=engine, detail=_get_detail(error))
+        return EvaluateResult(
+            Code.EVALUATOR_FAILED, error.reason, (), (), engine=engine, detail=_get_error_detail(error)
+        )
 
     try:
         # In the baseline task, or if the challenger is a copy, identical bytes give identical scores.
@@ -54,7 +56,7 @@ async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> Evalu
         if FAILED_ROUND in champion.scores and is_python(request.evaluator):  # the owner's code may be at fault
             raise Retry(Reason.CRASH, "the evaluator fails on both champion and challenger") from error
         scores = () if FAILED_ROUND in champion.scores else champion.scores
-        detail = _get_detail(error)
+        detail = _get_error_detail(error)
         return EvaluateResult(Code.INVALID, error.reason, scores, (), engine=engine, detail=detail)
 
     champion = tie_failed_rounds(champion, challenger)
@@ -83,7 +85,7 @@ def build_jobs(request: EvaluateRequest) -> tuple[ScoringJob, ScoringJob]:
 
 
 def tie_failed_rounds(champion: ModelRun, challenger: ModelRun) -> ModelRun:
-    """Give the champion the challenger's results in the rounds in which it failed."""
+    """Count the rounds in which the champion failed as ties, by copying the challenger's results into them."""
     if FAILED_ROUND not in champion.scores:
         return champion
     pairs = zip(champion.scores, challenger.scores, strict=True)
@@ -94,14 +96,14 @@ def tie_failed_rounds(champion: ModelRun, challenger: ModelRun) -> ModelRun:
     return replace(tied, losses=np.where(is_failed, challenger.losses, champion.losses))
 
 
-def _could_winner_cause(reason: Reason, request: EvaluateRequest) -> bool:
-    """Return whether a winner's outputs can cause a failure that cannot be limited to some rounds."""
+def _could_champion_cause_failure(reason: Reason, request: EvaluateRequest) -> bool:
+    """Return whether a malicious champion's outputs could have caused this failure of the whole evaluation."""
     if is_python(request.evaluator):
         return reason is Reason.TOO_EXPENSIVE  # the outputs made the evaluator call the model too often
     is_new_test_set = request.k > 0 and find_holdout(request.evaluator) is not None  # a custom gate can change it
     return is_new_test_set and reason in (Reason.NOT_FINITE, Reason.OUT_OF_RANGE)
 
 
-def _get_detail(error: Invalid) -> str:
+def _get_error_detail(error: Invalid) -> str:
     """Return the error's description of where the Python evaluator failed, or an empty string."""
     return str(error.details.get("detail", ""))

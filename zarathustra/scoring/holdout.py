@@ -52,19 +52,26 @@ def compute_pseudo_values(metric: str, outputs: Columns, targets: Columns, *, un
 
 
 def compute_lower_bound(baseline: Sequence[Micro], challenger: Sequence[Micro]) -> Micro:
-    """Return the gain's lower confidence bound from two models' pseudo-values. Raises like `validate_baseline`."""
+    """Return the lower confidence bound of a model's improvement over the baseline, from jackknife pseudo-values.
+
+    Raises Invalid(OUT_OF_RANGE) if the baseline's values are out of range.
+    """
     validate_baseline(baseline)
     return jackknife_lower_bound(baseline, challenger)
 
 
 def validate_baseline(pseudo_values: Sequence[Micro]) -> None:
-    """Raise Invalid(OUT_OF_RANGE) if the baseline is out of range, as even a worse model could then beat it."""
+    """Raise Invalid(OUT_OF_RANGE) if the baseline's score is out of range, as even a worse model could then beat it."""
     if tuple(pseudo_values) == OUT_OF_RANGE:
         raise Invalid(Reason.OUT_OF_RANGE, "a block's score is beyond ±1000: scale the target, or remove outliers")
 
 
 def score_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluator) -> ModelRun:
-    """Score a model on the hidden test set of an `evaluator/2`. Raises like `compute_pseudo_values`."""
+    """Score a model on a competition's hidden test set.
+
+    Raises Invalid(BAD_SHAPE) if the outputs do not match the targets, and Invalid(BAD_SCORE) if the metric is
+    undefined.
+    """
     return join_blocks(architecture, evaluator, measure_blocks(architecture, graph, evaluator, blocks=range(BLOCKS)))
 
 
@@ -78,7 +85,10 @@ def measure_blocks(architecture: Architecture, graph: Graph, evaluator: Evaluato
 
 
 def join_blocks(architecture: Architecture, evaluator: Evaluator, measured: Columns) -> ModelRun:
-    """Compute a model's jackknife pseudo-values from the (possibly flattened) measurements of all blocks."""
+    """Compute a model's jackknife pseudo-values from its per-row losses or outputs on the whole hidden test set.
+
+    The measurements of all blocks are given in order, and may be flattened.
+    """
     (goal,) = evaluator.goals
     targets = np.empty((0, 0))
     if goal.metric in ROUND_METRICS:  # other metrics need only the losses, and text targets are large
@@ -116,22 +126,24 @@ def _jackknife(metric: str, measured: Columns, targets: Columns) -> tuple[Micro,
         raise Invalid(Reason.BAD_SCORE, "the jackknife needs a row in every block", rows=len(measured), blocks=BLOCKS)
     omitted = [slice(0, 0), *split_blocks(len(measured))]
     if metric in WHOLE_ROUND:
-        scores = [Fraction(WHOLE_ROUND[metric](_omit(measured, one), _omit(targets, one))) for one in omitted]
+        scores = [Fraction(WHOLE_ROUND[metric](_omit_rows(measured, one), _omit_rows(targets, one))) for one in omitted]
     elif (measured <= MAX_SUMMABLE_LOSS).all():
-        scores = _score_losses(metric, measured, targets, omitted)
+        scores = _score_leaving_out_blocks(metric, measured, targets, omitted)
     else:
         return OUT_OF_RANGE
     values = _build_pseudo_values(scores[0], scores[1:])
     return values if max(map(abs, values)) <= MAX_SCORE_MICRO else OUT_OF_RANGE
 
 
-def _score_losses(metric: str, losses: Columns, targets: Columns, omitted: Sequence[slice]) -> list[Fraction]:
+def _score_leaving_out_blocks(
+    metric: str, losses: Columns, targets: Columns, omitted: Sequence[slice]
+) -> list[Fraction]:
     """Return the score without each of the `omitted` slices, which together cover every row once."""
     sums = [Fraction(math.fsum(losses[one].tolist())) for one in omitted]
     total = sum(sums)
     means = [(total - part) / (len(losses) - len(losses[one])) for part, one in zip(sums, omitted, strict=True)]
     if metric == "r2":
-        variances = [compute_variances(_omit(targets, one), 1)[0] for one in omitted]
+        variances = [compute_variances(_omit_rows(targets, one), 1)[0] for one in omitted]
         return [1 - mean / variance for mean, variance in zip(means, variances, strict=True)]
     if metric == RMSE:
         return [-Fraction(math.sqrt(mean)) for mean in means]
@@ -149,5 +161,5 @@ def _build_pseudo_values(whole: Fraction, without: Sequence[Fraction]) -> tuple[
     return tuple(Micro(round(whole * MICRO) + after - before) for before, after in pairwise(running))
 
 
-def _omit(values: Columns, rows: slice) -> Columns:
+def _omit_rows(values: Columns, rows: slice) -> Columns:
     return np.delete(values, rows, axis=0)

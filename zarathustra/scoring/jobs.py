@@ -70,14 +70,14 @@ class ScoringJob:
 
 @dataclass(frozen=True)
 class Load:
-    """A request to parse a job and keep its model for the slices that follow."""
+    """A request that the worker load a job's model, so that later requests can score a few rounds at a time."""
 
     job: ScoringJob
 
 
 @dataclass(frozen=True)
 class Join:
-    """A request to compute the loaded model's scores on a hidden test set from the measurements of all slices."""
+    """A request that the worker combine partial results on a hidden test set into the loaded model's scores."""
 
     measured: bytes
 
@@ -183,7 +183,10 @@ def max_answer_bytes(rounds: int) -> int:
 
 
 def max_slice_bytes(count: int, rounds: int) -> int:
-    """Return the maximum response size for `count` of a job's `rounds`, allowing for uneven test-set blocks."""
+    """Return the maximum size of a worker's response for `count` of a job's `rounds`.
+
+    The limit allows for blocks of a hidden test set that differ in size.
+    """
     return RUN_HEADER.size + INTEGER.itemsize * count * (1 + 2 * MAX_ROUND_ELEMENTS // rounds)
 
 
@@ -194,7 +197,10 @@ def raise_refusal(body: bytes) -> None:
 
 
 def parse_slices(bodies: Sequence[bytes], rounds: int, *, may_skip: bool = False) -> ModelRun:
-    """Merge the responses for consecutive slices into one run. Raises like `parse_run`, also if they mismatch."""
+    """Merge the workers' responses for consecutive ranges of rounds into one result for the model.
+
+    Raises Invalid with a worker's reason, or Invalid(CRASH) if the responses are malformed or do not fit together.
+    """
     runs = [parse_run(body, may_skip=may_skip) for body in bodies]
     scores = tuple(score for run in runs for score in run.scores)
     sizes = {0 if run.losses is None else run.losses.size // max(len(run.scores), 1) for run in runs}
@@ -226,7 +232,10 @@ def parse_run(body: bytes, *, may_skip: bool = False) -> ModelRun:
 
 
 def parse_engine(body: bytes, *, is_float32: bool = False) -> str:
-    """Return the engine name in a worker's greeting. Raises Retry(SANDBOX_UNAVAILABLE) if malformed or an error."""
+    """Return the engine name from the first message that a worker sends after it starts.
+
+    Raises Retry(SANDBOX_UNAVAILABLE) if the message is malformed or reports an error.
+    """
     try:
         answer = parse_object(body, max_bytes=MAX_GREETING_BYTES)
     except Invalid as error:

@@ -60,15 +60,17 @@ def score_rounds(
     rounds: int = 1,
     losses: Losses | None = None,
 ) -> list[Round]:
-    """Score one or more rounds of a model with one output per goal. The rounds' samples are concatenated.
+    """Score one or more rounds of a model's outputs, each output with its own target and metric (`goals`).
+
+    The rounds' samples are concatenated.
 
     With several outputs, a sample's loss is the weighted sum of their losses, each clipped to its goal's range.
-    `losses` is `LOSSES` or `EXACT_LOSSES`. Raises like `score_round`.
+    `losses` is `LOSSES` or `EXACT_LOSSES`. Raises Invalid(BAD_SHAPE) or Invalid(BAD_SCORE) if the score is undefined.
     """
     if has_losses(goals):
         return score_lost(goals, compute_lost(goals, outputs, targets, losses or LOSSES), targets, rounds=rounds)
     (output,) = outputs.values()
-    return _score_whole(goals[0].metric, output, targets[0], rounds)
+    return _score_whole_rounds(goals[0].metric, output, targets[0], rounds)
 
 
 def has_losses(goals: Sequence[Goal]) -> bool:
@@ -77,7 +79,7 @@ def has_losses(goals: Sequence[Goal]) -> bool:
 
 
 def compute_lost(goals: Sequence[Goal], outputs: Outputs, targets: Sequence[Columns], losses: Losses) -> Columns:
-    """Return each sample's loss, combined over all outputs. Raises like `score_round`."""
+    """Return each sample's loss, combined over all outputs. Raises Invalid if the targets do not fit the outputs."""
     if len(goals) == 1:
         (output,) = outputs.values()
         return goals[0].unit * compute_losses(goals[0].metric, output, targets[0], losses)
@@ -101,18 +103,18 @@ def score_round(
 ) -> Round:
     """Score the `outputs` of one round. Raises Invalid(BAD_SHAPE) or Invalid(BAD_SCORE) if the score is undefined."""
     if metric in WHOLE_ROUND:
-        return _score_whole(metric, outputs, targets, 1)[0]
+        return _score_whole_rounds(metric, outputs, targets, 1)[0]
     lost = compute_losses(metric, outputs, targets, losses or LOSSES)
     return _score_losses(metric, lost, targets, loss_range, rounds=1)[0]
 
 
 def score_losses(losses: Columns, loss_range: float, *, rounds: int = 1) -> list[Round]:
     """Score each round as the negative of its mean loss, so that higher is better."""
-    integers, means = _average(losses, loss_range, rounds)
+    integers, means = _clip_and_average(losses, loss_range, rounds)
     return _build_rounds([-mean for mean in means], integers)
 
 
-def _score_whole(metric: str, outputs: Columns, targets: Columns, rounds: int) -> list[Round]:
+def _score_whole_rounds(metric: str, outputs: Columns, targets: Columns, rounds: int) -> list[Round]:
     validate_shapes(metric, outputs, targets)
     parts = zip(np.split(outputs, rounds), np.split(targets, rounds), strict=True)
     return [Round(to_micro(Fraction(WHOLE_ROUND[metric](*part))), None, compute_checksum(part[0])) for part in parts]
@@ -123,12 +125,12 @@ def _score_losses(
 ) -> list[Round]:
     if metric not in ("accuracy", "r2"):
         return score_losses(lost, loss_range, rounds=rounds)
-    integers, means = _average(lost, loss_range, rounds)
+    integers, means = _clip_and_average(lost, loss_range, rounds)
     worst = compute_variances(targets, rounds) if metric == "r2" else [Fraction(1)] * rounds
     return _build_rounds([1 - mean / most / Fraction(unit) for mean, most in zip(means, worst, strict=True)], integers)
 
 
-def _average(losses: Columns, loss_range: float, rounds: int) -> tuple[Labels, list[Fraction]]:
+def _clip_and_average(losses: Columns, loss_range: float, rounds: int) -> tuple[Labels, list[Fraction]]:
     """Clip losses to `loss_range`. Return them in units of 10⁻⁹ (rounds × samples), with each round's exact mean."""
     integers = np.rint(np.clip(losses, 0, loss_range) * NANO).astype(np.int64).reshape(rounds, -1)
     return integers, [Fraction(total, NANO * integers.shape[1]) for total in integers.sum(axis=1).tolist()]
@@ -163,7 +165,10 @@ def join_rounds(
 
 
 def validate_stability(shift: int, rounds: int) -> None:
-    """Raise Invalid(UNSTABLE) if rounding-level noise moved the scores too far. `shift` is their total, in 10⁻⁶."""
+    """Raise Invalid(UNSTABLE) if adding noise the size of a rounding error changed a model's scores too much.
+
+    `shift` is the sum of the absolute changes, in units of 10⁻⁶.
+    """
     if shift > MAX_SHIFT * rounds:
         raise Invalid(Reason.UNSTABLE, "the score depends on rounding errors", mean_shift=shift / rounds)
 
@@ -174,7 +179,7 @@ def to_micro(score: Fraction) -> Micro:
 
 
 def compute_losses(metric: str, outputs: Columns, targets: Columns, losses: Losses) -> Columns:
-    """Return each sample's unclipped loss. Raises like `score_round`."""
+    """Return each sample's unclipped loss. Raises Invalid if the targets do not fit the outputs."""
     if metric != NEXT_TOKEN:
         validate_shapes(metric, outputs, targets)
     with np.errstate(over="ignore"):  # an infinite loss counts as the evaluator's `loss_range`
@@ -214,8 +219,8 @@ def _compute_absolute_errors(outputs: Columns, targets: Columns) -> Columns:
     return _mean_columns(np.abs(outputs - targets))
 
 
-def _compute_mistakes(outputs: Columns, targets: Columns) -> Columns:
-    logits, labels = _to_classes(outputs, targets)
+def _compute_zero_one_losses(outputs: Columns, targets: Columns) -> Columns:
+    logits, labels = _to_logits_and_labels(outputs, targets)
     mistakes: Columns = (logits.argmax(axis=1) != labels).astype(np.float64)
     return mistakes
 
@@ -223,7 +228,7 @@ def _compute_mistakes(outputs: Columns, targets: Columns) -> Columns:
 def _compute_cross_entropies(
     outputs: Columns, targets: Columns, exp: Function = np.exp, log: Function = np.log
 ) -> Columns:
-    logits, labels = _to_classes(outputs, targets)
+    logits, labels = _to_logits_and_labels(outputs, targets)
     shifted = logits - logits.max(axis=1, keepdims=True)
     totals = sum_columns(exp(shifted))[:, 0]
     losses: Columns = log(totals) - shifted[np.arange(labels.size), labels]
@@ -232,7 +237,7 @@ def _compute_cross_entropies(
 
 def _compute_f1(outputs: Columns, targets: Columns) -> float:
     """Return the macro-averaged F1 score over all classes that are predicted or present."""
-    logits, labels = _to_classes(outputs, targets)
+    logits, labels = _to_logits_and_labels(outputs, targets)
     predicted = logits.argmax(axis=1)
     scores = []
     for label in np.union1d(predicted, labels).tolist():
@@ -243,7 +248,7 @@ def _compute_f1(outputs: Columns, targets: Columns) -> float:
 
 def _compute_auroc(outputs: Columns, targets: Columns) -> float:
     """Return the binary AUROC: the probability that a positive ranks above a negative, with ties counting half."""
-    logits, labels = _to_classes(outputs, targets)
+    logits, labels = _to_logits_and_labels(outputs, targets)
     if logits.shape[1] != 2:
         raise Invalid(Reason.BAD_SHAPE, "auroc is for two classes", classes=logits.shape[1])
     positives = int(labels.sum())
@@ -257,7 +262,7 @@ def _compute_auroc(outputs: Columns, targets: Columns) -> float:
     return wins / (2 * positives * negatives)
 
 
-def _to_classes(outputs: Columns, targets: Columns) -> tuple[Columns, Labels]:
+def _to_logits_and_labels(outputs: Columns, targets: Columns) -> tuple[Columns, Labels]:
     """Return logits with one column per class, and labels that are indices of these columns."""
     logits = np.hstack([np.zeros_like(outputs), outputs]) if outputs.shape[1] == 1 else outputs
     labels = targets[:, 0].astype(np.int64)
@@ -271,7 +276,7 @@ LOSSES: Losses = {
     "r2": _compute_squared_errors,
     "mse": _compute_squared_errors,
     "mae": _compute_absolute_errors,
-    "accuracy": _compute_mistakes,
+    "accuracy": _compute_zero_one_losses,
     "cross_entropy": _compute_cross_entropies,
     NEXT_TOKEN: compute_sequence_losses,
 }

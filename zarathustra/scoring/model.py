@@ -32,8 +32,8 @@ class GraphModule(nn.Module):
 
     def __init__(self, architecture: Architecture) -> None:
         super().__init__()
-        self.register_state_dict_post_hook(_name_by_node)  # type: ignore[no-untyped-call]
-        self.register_load_state_dict_pre_hook(_name_by_index)  # type: ignore[no-untyped-call]
+        self.register_state_dict_post_hook(_keys_to_node_ids)  # type: ignore[no-untyped-call]
+        self.register_load_state_dict_pre_hook(_keys_to_indices)  # type: ignore[no-untyped-call]
         self.architecture = architecture
         # A list, not a ModuleDict: a node may be called "keys" or "forward".
         self.layers = nn.ModuleList(_BUILDERS[node.op](node.arguments) for node in architecture.nodes)
@@ -72,19 +72,22 @@ class GraphModule(nn.Module):
         return outputs[0] if len(outputs) == 1 else outputs
 
 
-def _name_by_node(module: nn.Module, state: dict[str, Tensor], prefix: str, _metadata: object) -> None:
+def _keys_to_node_ids(module: nn.Module, state: dict[str, Tensor], prefix: str, _metadata: object) -> None:
     """State-dict hook that names tensors by node id: `layers.0.weight` becomes `h.weight` if node 0 is `h`."""
     for number, node in enumerate(cast(GraphModule, module).architecture.nodes):
-        _rename(state, f"{prefix}{LAYERS}.{number}.", f"{prefix}{node.id}.")
+        _replace_key_prefix(state, f"{prefix}{LAYERS}.{number}.", f"{prefix}{node.id}.")
 
 
-def _name_by_index(module: nn.Module, state: dict[str, Tensor], prefix: str, *_: object) -> None:
-    """Load hook that undoes `_name_by_node`. Also accepts state dicts of release 0.1.0, which use layer indices."""
+def _keys_to_indices(module: nn.Module, state: dict[str, Tensor], prefix: str, *_: object) -> None:
+    """Load hook that renames tensors from node ids back to layer indices.
+
+    It also accepts the state dicts of release 0.1.0, which already use layer indices.
+    """
     for number, node in enumerate(cast(GraphModule, module).architecture.nodes):
-        _rename(state, f"{prefix}{node.id}.", f"{prefix}{LAYERS}.{number}.")
+        _replace_key_prefix(state, f"{prefix}{node.id}.", f"{prefix}{LAYERS}.{number}.")
 
 
-def _rename(state: dict[str, Tensor], before: str, after: str) -> None:
+def _replace_key_prefix(state: dict[str, Tensor], before: str, after: str) -> None:
     for name in [name for name in state if name.startswith(before) and not name[len(before)].isdigit()]:
         state[after + name.removeprefix(before)] = state.pop(name)
 
@@ -113,16 +116,16 @@ def save_parameters(module: GraphModule) -> bytes:
 
     Uses float32, or 16 bits if the file would otherwise be too large.
     """
-    return _save(module, module.architecture.tensors, compute_parameters_limit(module.architecture))
+    return _serialize_tensors(module, module.architecture.tensors, compute_parameters_limit(module.architecture))
 
 
 def save_base(module: GraphModule) -> bytes:
     """Serialize the frozen weights as a base model file, in 16 bits if it would otherwise be too large."""
     architecture = module.architecture
-    return _save(module, architecture.base_tensors, architecture.price.max_base_bytes)
+    return _serialize_tensors(module, architecture.base_tensors, architecture.price.max_base_bytes)
 
 
-def _save(module: GraphModule, names: Iterable[str], max_bytes: int) -> bytes:
+def _serialize_tensors(module: GraphModule, names: Iterable[str], max_bytes: int) -> bytes:
     named = name_tensors(module)
     tensors = {name: named[name].detach().cpu() for name in names}
     dtype = torch.float32
@@ -176,7 +179,10 @@ def _build_on_meta(architecture: Architecture) -> GraphModule:
 
 
 class _SkipInitialization(TorchFunctionMode):
-    """Skips random weight initialization, which on the meta device only imports a compiler (6 s, 170 MB)."""
+    """Context that skips PyTorch's random weight initialization.
+
+    On the meta device, initialization has no effect except to import a compiler, which takes 6 s and 170 MB.
+    """
 
     def __torch_function__(
         self,
@@ -313,33 +319,33 @@ def _multiply(first: Tensor, *others: Tensor) -> Tensor:
     return first
 
 
-def _call(layer: Callable[..., nn.Module]) -> Callable[[Arguments], nn.Module]:
-    """Return a builder for a layer that takes the op's arguments under the same names."""
+def _layer_factory(layer: Callable[..., nn.Module]) -> Callable[[Arguments], nn.Module]:
+    """Return a factory that constructs a PyTorch layer, passing the op's arguments as keyword arguments."""
     return lambda arguments: layer(**arguments)
 
 
 _BUILDERS: Mapping[str, Callable[[Arguments], nn.Module]] = {
-    "Linear": _call(nn.Linear),
-    "Conv1d": _call(nn.Conv1d),
-    "Conv2d": _call(nn.Conv2d),
-    "MaxPool2d": _call(nn.MaxPool2d),
-    "AvgPool2d": _call(nn.AvgPool2d),
-    "AdaptiveAvgPool2d": _call(nn.AdaptiveAvgPool2d),
-    "BatchNorm1d": _call(nn.BatchNorm1d),
-    "BatchNorm2d": _call(nn.BatchNorm2d),
-    "LayerNorm": _call(nn.LayerNorm),
-    "Embedding": _call(nn.Embedding),
-    "PosEmbedding": _call(PositionEmbedding),
-    "SelfAttention": _call(SelfAttention),
-    "ReLU": _call(nn.ReLU),
-    "GELU": _call(nn.GELU),
-    "SiLU": _call(nn.SiLU),
-    "Tanh": _call(nn.Tanh),
-    "Sigmoid": _call(nn.Sigmoid),
-    "LeakyReLU": _call(nn.LeakyReLU),
-    "Softmax": _call(nn.Softmax),
-    "LogSoftmax": _call(nn.LogSoftmax),
-    "Flatten": _call(nn.Flatten),
+    "Linear": _layer_factory(nn.Linear),
+    "Conv1d": _layer_factory(nn.Conv1d),
+    "Conv2d": _layer_factory(nn.Conv2d),
+    "MaxPool2d": _layer_factory(nn.MaxPool2d),
+    "AvgPool2d": _layer_factory(nn.AvgPool2d),
+    "AdaptiveAvgPool2d": _layer_factory(nn.AdaptiveAvgPool2d),
+    "BatchNorm1d": _layer_factory(nn.BatchNorm1d),
+    "BatchNorm2d": _layer_factory(nn.BatchNorm2d),
+    "LayerNorm": _layer_factory(nn.LayerNorm),
+    "Embedding": _layer_factory(nn.Embedding),
+    "PosEmbedding": _layer_factory(PositionEmbedding),
+    "SelfAttention": _layer_factory(SelfAttention),
+    "ReLU": _layer_factory(nn.ReLU),
+    "GELU": _layer_factory(nn.GELU),
+    "SiLU": _layer_factory(nn.SiLU),
+    "Tanh": _layer_factory(nn.Tanh),
+    "Sigmoid": _layer_factory(nn.Sigmoid),
+    "LeakyReLU": _layer_factory(nn.LeakyReLU),
+    "Softmax": _layer_factory(nn.Softmax),
+    "LogSoftmax": _layer_factory(nn.LogSoftmax),
+    "Flatten": _layer_factory(nn.Flatten),
     "Reshape": _build_reshape,
     "Transpose": _build_transpose,
     "MeanPool": _build_mean_pool,
@@ -348,14 +354,14 @@ _BUILDERS: Mapping[str, Callable[[Arguments], nn.Module]] = {
     "Concat": _build_concatenation,
     "LSTM": _build_recurrence(nn.LSTM),
     "GRU": _build_recurrence(nn.GRU),
-    "ConvTranspose1d": _call(nn.ConvTranspose1d),
-    "ConvTranspose2d": _call(nn.ConvTranspose2d),
-    "GroupNorm": _call(nn.GroupNorm),
+    "ConvTranspose1d": _layer_factory(nn.ConvTranspose1d),
+    "ConvTranspose2d": _layer_factory(nn.ConvTranspose2d),
+    "GroupNorm": _layer_factory(nn.GroupNorm),
     "Sub": lambda _: Stateless(torch.sub),
     "MatMul": lambda _: Stateless(torch.matmul),
     "Slice": _build_slice,
-    "Attention": _call(Attention),
-    "RMSNorm": _call(nn.RMSNorm),
-    "Rotary": _call(Rotary),
+    "Attention": _layer_factory(Attention),
+    "RMSNorm": _layer_factory(nn.RMSNorm),
+    "Rotary": _layer_factory(Rotary),
     "FastGELU": lambda _: nn.GELU("tanh"),
 }

@@ -1,4 +1,6 @@
-"""Pool of sandboxed workers that scores all running evaluations in slices of rounds, as ordered by `schedule`.
+"""Pool of sandboxed workers that scores all running evaluations, a few rounds (a "slice") at a time.
+
+`schedule` decides the order.
 
 Slicing only affects speed. If a slice fails, the whole model is scored again in one piece, and that run determines the
 reason. Scores and reasons therefore never depend on how the rounds were split.
@@ -27,8 +29,8 @@ ScoreRemotely = Callable[[int, range], Awaitable[ScoredSlice]]  # takes the job'
 
 
 @dataclass(eq=False)
-class _Work:
-    """The progress of one scoring job, with its finished slices keyed by first round."""
+class _JobProgress:
+    """The progress of one scoring job: the ranges of rounds that are finished, keyed by their first round."""
 
     job: ScoringJob
     model: Model
@@ -59,14 +61,17 @@ class _Work:
 
 
 class Scoring:
-    """One evaluation's jobs in the pool. Call it with a job to await the result; it raises like `Scorer.score`."""
+    """Handle to the scoring jobs of one evaluation in the worker pool. Call it with a job to await the job's result.
+
+    The call raises Invalid if the job's files prevent scoring, and Retry if this machine cannot finish the job.
+    """
 
     def __init__(self, jobs: Iterable[ScoringJob], get_priority: GetPriority, dispatch: Callable[[], None]) -> None:
         self.get_priority = get_priority
         self.jobs = list(jobs)
         # Avoid a dict keyed by job, because hashing a job reads all of its files.
         distinct = [job for index, job in enumerate(self.jobs) if self.jobs.index(job) == index]
-        self.works = {work.model: work for work in (_Work(job, Model(job.rounds)) for job in distinct)}
+        self.works = {work.model: work for work in (_JobProgress(job, Model(job.rounds)) for job in distinct)}
         self.evaluation = Evaluation(list(self.works), time.monotonic())
         self.started = math.inf  # when a worker first took a step
         self.engine = ""  # the engine name that the workers report
@@ -76,7 +81,10 @@ class Scoring:
         return await next(work.result for work in self.works.values() if work.job == job)
 
     async def use_remote_worker(self, score: ScoreRemotely) -> None:
-        """Keep one worker of another replica busy until no slice is left. Requeues the slice if `score` raises."""
+        """Send unscored rounds to a worker of another evaluator replica, one range after another, until none are left.
+
+        If `score` raises, its rounds are requeued.
+        """
         loaded: list[Model] = []
         while model := self.evaluation.choose_model(loaded, slices_only=True):
             work, loaded = self.works[model], [model]
@@ -90,8 +98,8 @@ class Scoring:
                     model.requeue(rounds)
                 self._dispatch()
 
-    def record(self, work: _Work, rounds: range, scored: ScoredSlice) -> None:
-        """Record a finished slice, and finish the job if it was the last one."""
+    def record(self, work: _JobProgress, rounds: range, scored: ScoredSlice) -> None:
+        """Store the result for a range of rounds, and finish the job if no rounds are left."""
         if not work.is_sliced:
             return
         self.evaluation.round_seconds = scored.seconds / len(rounds)
@@ -159,7 +167,10 @@ class ScorerPool:
                 work.stop_slicing(None)
 
     async def score_if_idle(self, job: ScoringJob, rounds: range) -> ScoredSlice:
-        """Score a slice for another replica. Raises like `Scorer.score_slice`, or Retry(EVALUATOR_BUSY)."""
+        """Score some rounds for another evaluator replica, or raise Retry(EVALUATOR_BUSY) if no worker is idle.
+
+        Errors of `Scorer.score_slice` propagate.
+        """
         if not self._idle:
             raise Retry(Reason.EVALUATOR_BUSY, "no worker is idle")
         scorer = self._take_scorer(job)
@@ -183,7 +194,7 @@ class ScorerPool:
         """Assign the next scheduled step to each idle scorer."""
         for evaluation, scoring in self._scorings.items():
             evaluation.priority = scoring.get_priority()
-        while self._idle and (chosen := choose(list(self._scorings), self._list_loaded(), time.monotonic())):
+        while self._idle and (chosen := choose(list(self._scorings), self._list_loaded_models(), time.monotonic())):
             evaluation, model = chosen
             scoring = self._scorings[evaluation]
             scoring.started = min(scoring.started, time.monotonic())
@@ -196,12 +207,15 @@ class ScorerPool:
                 steps.add(task)
                 task.add_done_callback(steps.discard)
 
-    def _list_loaded(self) -> list[Model]:
+    def _list_loaded_models(self) -> list[Model]:
         works = (work for scoring in self._scorings.values() for work in scoring.works.values())
         return [work.model for work in works if any(scorer.loaded is work.job for scorer in self._idle)]
 
     def _take_scorer(self, job: ScoringJob) -> Scorer:
-        """Take the idle scorer that has the job loaded, else one that has none, else the one that was idle longest."""
+        """Pick an idle scorer for a job, preferring one that has already loaded the job's model.
+
+        The next choice is a scorer with no model loaded, and then the scorer that has been idle longest.
+        """
         scorer = min(self._idle, key=lambda one: (one.loaded is not job, one.loaded is not None))
         self._idle.remove(scorer)
         return scorer
@@ -210,7 +224,7 @@ class ScorerPool:
         self._idle.append(scorer)
         self._dispatch()
 
-    async def _run_step(self, scorer: Scorer, scoring: Scoring, work: _Work, step: Step) -> None:
+    async def _run_step(self, scorer: Scorer, scoring: Scoring, work: _JobProgress, step: Step) -> None:
         try:
             if isinstance(step, range):
                 await _run_slice(scorer, scoring, work, step)
@@ -226,7 +240,7 @@ class ScorerPool:
             self._release(scorer)
 
 
-async def _run_slice(scorer: Scorer, scoring: Scoring, work: _Work, rounds: range) -> None:
+async def _run_slice(scorer: Scorer, scoring: Scoring, work: _JobProgress, rounds: range) -> None:
     try:
         scoring.record(work, rounds, await scorer.score_slice(work.job, rounds, spent=work.seconds))
     except (Invalid, NotDivisible):

@@ -29,7 +29,10 @@ Array = NDArray[np.float64]
 
 
 class OwnerJudge:
-    """Turns a Python evaluator into a training loss for a module. Raises like `OwnerCode.run_round`."""
+    """Turns a project owner's Python evaluator into a training loss for a PyTorch module.
+
+    Its methods raise Invalid if the evaluator fails, and Retry if this machine cannot finish running it.
+    """
 
     def __init__(self, module: GraphModule, evaluator: bytes, data: bytes = b"") -> None:
         self._module = module
@@ -72,7 +75,7 @@ class OwnerJudge:
                 place = next(calls)
                 found = outputs[place].detach().numpy() + steps[place]
             else:
-                outputs.append(self._compute(call))
+                outputs.append(self._run_model(call))
                 found = outputs[-1].detach().numpy()
             return encode_arrays(bytes([Kind.OUTPUT]), [found.astype(np.float64)])
 
@@ -89,7 +92,7 @@ class OwnerJudge:
             return np.array([-scored.score / MICRO])
         return scored.losses / NANO
 
-    def _compute(self, call: bytes) -> Tensor:
+    def _run_model(self, call: bytes) -> Tensor:
         inputs = [torch.from_numpy(array.copy()) for array in parse_arrays(call, 2)]
         output: Tensor | tuple[Tensor, ...] = self._module(
             *(one if one.dtype == torch.int64 else one.float() for one in inputs)

@@ -65,7 +65,10 @@ class LoadedModel:
         return self._draw is None
 
     def score(self, rounds: range, *, skips_failed_rounds: bool = False) -> ModelRun:
-        """Score `rounds`, or all blocks of a hidden test set. See `ScoringJob` for `skips_failed_rounds`."""
+        """Score the model on `rounds`, or on the whole hidden test set if the project has one.
+
+        `ScoringJob` explains `skips_failed_rounds`.
+        """
         evaluator = self._evaluator
         if self._draw is None:
             return score_blocks(self._architecture, self._graph, evaluator)
@@ -87,7 +90,9 @@ class LoadedModel:
     def _score_rounds(self, draw: Callable[[int], Samples], rounds: range) -> list[Round]:
         parts = iter_parts(self._evaluator, draw, rounds, most=JOINED_SAMPLES)
         return [
-            one for part in parts for one in _score_part(self._architecture, self._graph, self._evaluator.goals, part)
+            one
+            for part in parts
+            for one in _score_round_group(self._architecture, self._graph, self._evaluator.goals, part)
         ]
 
     def _score_or_skip(self, draw: Callable[[int], Samples], number: int) -> Round:
@@ -114,7 +119,7 @@ def score_model(
     return LoadedModel(architecture, evaluator, tensors, seed=seed, rounds=rounds).score(range(rounds))
 
 
-def _score_part(architecture: Architecture, graph: Graph, goals: Sequence[Goal], part: Part) -> list[Round]:
+def _score_round_group(architecture: Architecture, graph: Graph, goals: Sequence[Goal], part: Part) -> list[Round]:
     """Score a group of rounds. For metrics with per-sample losses, only one batch of outputs is held in memory."""
     if not has_losses(goals):
         return score_rounds(goals, graph.run(part.samples), part.targets, rounds=len(part.drawn), losses=EXACT_LOSSES)
@@ -143,7 +148,10 @@ def join_samples(rounds: Sequence[Mapping[str, NDArray[Any]]]) -> dict[str, NDAr
 
 
 def load_model(architecture: Architecture, tensors: Tensors, _: Seed) -> Compute:
-    """Return the model function for a Python evaluator. Exact engines need no noisy variant."""
+    """Return the function through which a project owner's Python evaluator calls the model.
+
+    Bit-exact engines need no stability check, so the function never adds noise.
+    """
     graph = build_graph(architecture, tensors)
 
     def compute(samples: Samples, is_noisy: bool) -> Outputs:

@@ -76,16 +76,20 @@ class Evaluation:
         return self.round_seconds * sum(model.rounds_left for model in self.models)
 
     def choose_model(self, loaded: Container[Model], *, slices_only: bool = False) -> Model | None:
-        """Return the model for a free worker: a loaded one, else the one with the fewest workers, else the first."""
+        """Choose the model that a free worker should score next.
+
+        An already loaded model is preferred, then the model with the fewest workers, then the first model.
+        """
         ready = [
             model
             for model in self.models
-            if (model.last_step and not slices_only) or (model.waiting and (model in loaded or self._needs_help(model)))
+            if (model.last_step and not slices_only)
+            or (model.waiting and (model in loaded or self._needs_another_worker(model)))
         ]
         return min(ready, key=lambda model: (model not in loaded, model.running), default=None)
 
-    def _needs_help(self, model: Model) -> bool:
-        """Whether another worker could load the model before its current workers have taken all rounds."""
+    def _needs_another_worker(self, model: Model) -> bool:
+        """Whether another worker could finish loading the model before the current workers take the last round."""
         return (self.round_seconds or math.inf) * len(model.waiting) > self.load_seconds * model.running
 
 
@@ -98,7 +102,10 @@ def choose(evaluations: Sequence[Evaluation], loaded: Container[Model], now: flo
 
 
 def rank(evaluations: Sequence[Evaluation], now: float) -> list[Evaluation]:
-    """Sort evaluations by remaining work divided by age. Higher priorities count as older than all lower ones."""
+    """Sort evaluations into scheduling order, by estimated remaining time divided by time waited.
+
+    An evaluation counts as older than any of a lower priority.
+    """
     ages: dict[Evaluation, float] = {}
     for priority in sorted({one.priority for one in evaluations}, reverse=True):
         bonus = OVERTAKE_RATIO * max(ages.values(), default=0.0)

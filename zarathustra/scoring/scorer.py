@@ -59,12 +59,12 @@ class WorkerDied(Exception):  # noqa: N818  (an event, not yet an error)
 
 
 class NotDivisible(Exception):  # noqa: N818  (no error)
-    """The model's engine cannot score slices of rounds, only all rounds at once."""
+    """The model's engine can only score all rounds at once, so the job cannot be split among workers."""
 
 
 @dataclass(frozen=True)
 class ScoredSlice:
-    """A worker's response for a slice of rounds, with timings. `load_seconds` is 0 if the model was cached."""
+    """A worker's response for a range of rounds, with timings. `load_seconds` is 0 if the model was cached."""
 
     body: bytes
     seconds: float
@@ -179,8 +179,8 @@ class Scorer:
         return parse_engine(greeting, is_float32=self._engines.get(architecture) in FLOAT32_ENGINES)
 
     async def stop(self) -> None:
-        """Kill the workers and the Python evaluators' zygotes. Idempotent."""
-        await self._stop_owner_code()
+        """Kill the worker processes and the Python evaluators' fork servers. Idempotent."""
+        await self._stop_evaluator_runners()
         await self._worker.stop()
         await self._pinned_worker.stop()
 
@@ -196,15 +196,16 @@ class Scorer:
             body = await worker.ask(job, max_bytes=max_answer_bytes(job.rounds))
             if (declared := parse_declared(body)) is None:
                 return parse_slices([body], job.rounds, may_skip=job.skips_failed_rounds)
-            return await self._run_python(worker, job, declared, range(job.rounds))
+            return await self._run_python_evaluator(worker, job, declared, range(job.rounds))
 
         return await self._run(job, score_whole, spent=None)
 
     async def score_slice(self, job: ScoringJob, rounds: range, *, spent: float = 0.0) -> ScoredSlice:
         """Score some rounds and keep the model loaded. `spent` is the part of the time limit used by earlier slices.
 
-        Raises NotDivisible, and like `score`. Only `score` gives the definitive failure reason, because it can depend
-        on other rounds.
+        Raises NotDivisible if the engine cannot score only some rounds, Invalid if the job's files prevent scoring, and
+        Retry if this machine cannot finish. Only `score` gives the definitive failure reason, because it can depend on
+        other rounds.
         """
 
         async def score_rounds(worker: Worker) -> ScoredSlice:
@@ -213,15 +214,18 @@ class Scorer:
             body = await worker.ask(rounds, max_bytes=max_slice_bytes(len(rounds), job.rounds))
             raise_refusal(body)
             if (declared := parse_declared(body)) is not None:
-                await self._get_owner_code(declared).start()  # exclude startup from the timing
+                await self._get_evaluator_runner(declared).start()  # exclude startup from the timing
                 started = time.monotonic()
-                body = encode_run(await self._run_python(worker, job, declared, rounds))
+                body = encode_run(await self._run_python_evaluator(worker, job, declared, rounds))
             return ScoredSlice(body, time.monotonic() - started, load_seconds)
 
         return await self._run(job, score_rounds, spent=spent)
 
     async def join_blocks(self, job: ScoringJob, slices: Sequence[bytes], *, spent: float = 0.0) -> ModelRun:
-        """Compute the scores on a hidden test set from all its slice responses, in order. Raises like `score`."""
+        """Combine the workers' partial results on a hidden test set (`slices`, in order) into a model's scores.
+
+        Raises Invalid if the job's files prevent scoring, and Retry if this machine cannot finish.
+        """
 
         async def join(worker: Worker) -> ModelRun:
             await _load(worker, job)
@@ -241,7 +245,10 @@ class Scorer:
                 await self._worker.ask(EngineQuestion(b""), max_bytes=MAX_ENGINE_ANSWER_BYTES)
 
     async def _run(self, job: ScoringJob, step: Callable[[Worker], Awaitable[T]], *, spent: float | None) -> T:
-        """Run a step of a job, retrying once if the worker dies. `spent` is None unless the job is sliced."""
+        """Run one step of a scoring job on a worker, and retry once if the worker dies.
+
+        `spent` is the time that the job's earlier steps used, or None if the job runs in one piece.
+        """
         with suppress(WorkerDied):  # possibly not the model's fault
             return await self._run_once(job, step, spent)
         try:
@@ -277,9 +284,9 @@ class Scorer:
         finally:
             if not worker.is_usable:
                 await worker.stop()
-                await self._stop_owner_code()
+                await self._stop_evaluator_runners()
 
-    async def _stop_owner_code(self) -> None:
+    async def _stop_evaluator_runners(self) -> None:
         await self._owner_code.stop()
         await self._solver_code.stop()
 
@@ -299,16 +306,21 @@ class Scorer:
             raise Retry(Reason.NO_TORCH, "this project's engine needs torch", engine=self._engines[architecture])
         return self._pinned_worker
 
-    async def _run_python(self, worker: Worker, job: ScoringJob, declared: PythonEvaluator, rounds: range) -> ModelRun:
-        """Run a Python evaluator whose model calls go to `worker`. Raises WorkerDied, and like `OwnerCode.score`."""
+    async def _run_python_evaluator(
+        self, worker: Worker, job: ScoringJob, declared: PythonEvaluator, rounds: range
+    ) -> ModelRun:
+        """Score a model with the project owner's Python evaluator, forwarding its model calls to `worker`.
+
+        Raises WorkerDied if the worker exits, Invalid if the evaluator fails, and Retry if this machine cannot finish.
+        """
 
         async def call_model(message: bytes) -> bytes:
             return await worker.ask(Call(message), max_bytes=MAX_MESSAGE_BYTES)
 
-        code = self._get_owner_code(declared)
+        code = self._get_evaluator_runner(declared)
         return await code.score(job, declared, call_model, is_exact=worker is self._worker, rounds=rounds)
 
-    def _get_owner_code(self, declared: PythonEvaluator) -> OwnerCode:
+    def _get_evaluator_runner(self, declared: PythonEvaluator) -> OwnerCode:
         """Return the runner for a Python evaluator. Raises Retry(NO_SCIPY) if it needs SciPy and that is missing."""
         if declared.has_solvers and find_spec("scipy") is None:
             raise Retry(Reason.NO_SCIPY, "this project's evaluator needs scipy")

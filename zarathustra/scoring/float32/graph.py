@@ -50,11 +50,11 @@ class Graph:
         last_use = compute_last_uses(nodes, architecture.outputs)
         self._steps: list[Step] = []
         for index, node in enumerate(nodes):
-            own = {spec.name: _align(tensors[f"{node.owner}.{spec.name}"]) for spec in node.cost.tensors}
+            own = {spec.name: _ensure_aligned(tensors[f"{node.owner}.{spec.name}"]) for spec in node.cost.tensors}
             layer = Layer(self._kernels, node.op, node.arguments, own, node.id in rectified, node.cost.shape)
             is_head = architecture.outputs == (node.id,) and node.op == "Linear" and len(node.cost.shape) == 2
             with np.errstate(all="ignore"):  # huge weights may overflow
-                run = self._build_head(layer) if is_head else OPEN_BUILDERS[node.op](layer)
+                run = self._build_chunked_output_layer(layer) if is_head else OPEN_BUILDERS[node.op](layer)
             self._steps.append(Step(node, run, tuple(name for name in set(node.sources) if last_use[name] == index)))
 
     def run(self, samples: Samples) -> dict[str, Columns]:
@@ -64,7 +64,7 @@ class Graph:
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, Columns]]]:
         """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""
-        for batch, inputs in self._split(samples, choose_batch_size(self._architecture)):
+        for batch, inputs in self._split_batches(samples, choose_batch_size(self._architecture)):
             outputs = self.compute(inputs).items()
             yield batch, {name: _require_finite(x).reshape(len(x), -1).astype(np.float64) for name, x in outputs}
 
@@ -74,7 +74,9 @@ class Graph:
         return {name: values[name] for name in self._architecture.outputs}
 
     def iter_token_losses(self, samples: Samples, vocabulary: int) -> Iterator[tuple[slice, Callable[..., Columns]]]:
-        """Yield each batch's slice of the samples, and a function from its next tokens to per-position cross entropy.
+        """Run a language model in batches, and yield each batch's sample range and loss function.
+
+        The function maps the batch's next tokens to the cross entropy of each position.
 
         The model's only output must be logits, and the tokens must be flat and in range. Raises Invalid(BAD_SHAPE) if a
         final Linear has a different vocabulary size. The yielded function raises Invalid(NOT_FINITE).
@@ -86,13 +88,15 @@ class Graph:
             steps, source, chunks, width = self._steps[:-1], last.sources[0], self._head, last.cost.tensors[0].shape[1]
         else:
             starts = range(0, vocabulary, VOCABULARY_CHUNK)
-            chunks = [partial(_take_chunk, start) for start in starts]
+            chunks = [partial(_slice_vocabulary_chunk, start) for start in starts]
             steps, source, width = self._steps, last.id, vocabulary
-        for batch, inputs in self._split(samples, choose_batch_size(self._architecture, holds_outputs=not self._head)):
+        for batch, inputs in self._split_batches(
+            samples, choose_batch_size(self._architecture, holds_outputs=not self._head)
+        ):
             rows = self._compute_values(inputs, steps)[source].reshape(-1, width)
             yield batch, partial(self._compute_token_losses, chunks, rows)
 
-    def _build_head(self, layer: Layer) -> Run:
+    def _build_chunked_output_layer(self, layer: Layer) -> Run:
         weight, bias = layer.tensors["weight"], layer.tensors.get("bias")
         for start in range(0, len(weight), VOCABULARY_CHUNK):
             chunk = slice(start, start + VOCABULARY_CHUNK)
@@ -101,7 +105,7 @@ class Graph:
         head = self._head  # not `self`: a reference cycle would keep the weights in memory
         return lambda x: np.concatenate([chunk(x) for chunk in head], axis=-1)
 
-    def _split(self, samples: Samples, size: int) -> Iterator[tuple[slice, Samples]]:
+    def _split_batches(self, samples: Samples, size: int) -> Iterator[tuple[slice, Samples]]:
         inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
         count = len(next(iter(inputs.values())))
         for start in range(0, count, size):
@@ -126,7 +130,10 @@ class Graph:
 
 
 def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array, tokens: Tokens) -> Columns:
-    """Return log Σ exp(logits) - logits[token] for each row. Each of `chunks` maps the rows to some of their logits."""
+    """Return each row's cross entropy, log Σ exp(logits) - logits[token], one chunk of the vocabulary at a time.
+
+    Each of `chunks` is a function that computes the rows' logits for a part of the vocabulary.
+    """
     chosen, parts = np.empty(len(rows)), []
     numbers, columns = np.divmod(tokens, VOCABULARY_CHUNK)
     for number, chunk in enumerate(chunks):
@@ -141,7 +148,10 @@ def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array
 
 
 def choose_batch_size(architecture: Architecture, *, holds_outputs: bool = True) -> int:
-    """Choose the batch size. Large models get 32 MiB batches, reusing each weight more than the cost model assumes."""
+    """Choose the batch size. Large models get batches of 32 MiB, so that each weight is reused for many samples.
+
+    That is more reuse than the cost model assumes.
+    """
     elements = min(architecture.parameters, 2 * BATCH_ELEMENTS)
     size = max(architecture.batch_size, elements // architecture.live_elements)
     if not holds_outputs:
@@ -150,12 +160,12 @@ def choose_batch_size(architecture: Architecture, *, holds_outputs: bool = True)
     return max(1, min(size, 2 * BATCH_ELEMENTS // sum(map(prod, architecture.output_shapes))))
 
 
-def _align(tensor: NDArray[Any]) -> NDArray[Any]:
+def _ensure_aligned(tensor: NDArray[Any]) -> NDArray[Any]:
     """Copy a tensor once if it is misaligned in its file. Otherwise NumPy would copy it for every batch."""
     return tensor if tensor.flags.aligned else tensor.copy()
 
 
-def _take_chunk(start: int, logits: Array) -> Array:
+def _slice_vocabulary_chunk(start: int, logits: Array) -> Array:
     return logits[:, start : start + VOCABULARY_CHUNK]
 
 

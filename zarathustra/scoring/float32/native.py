@@ -88,26 +88,26 @@ class NativeKernels(Kernels):
         _require(bias.shape == (groups, outputs))
         if groups > 1 and outputs == 1:
             return self._build_depthwise(weight, bias, rectify)
-        return self._build_packed(weight, bias, rectify)
+        return self._build_packed_product(weight, bias, rectify)
 
-    def _build_packed(self, weight: Array, bias: Array, rectify: bool) -> Product:
+    def _build_packed_product(self, weight: Array, bias: Array, rectify: bool) -> Product:
         groups, outputs, terms = weight.shape
         panels, biases = _allocate_padded(weight.size), _allocate_padded(bias.size)
         biases[: bias.size] = flush(bias).ravel()
-        self._call("pack_groups", _dense(weight), groups, outputs, terms, panels)
+        self._call("pack_groups", _c_array(weight), groups, outputs, terms, panels)
 
         def run(windows: Windows) -> Array:
             _require(windows.shape[3] == groups and prod(windows.shape[4:]) == terms)
             windows = _contiguous_along(windows, 6)
             y = _allocate(prod(windows.shape[:3]), groups * outputs)
-            self._call("multiply_groups", windows, _describe(windows), panels, biases, outputs, rectify, y)
+            self._call("multiply_groups", windows, _to_layout(windows), panels, biases, outputs, rectify, y)
             return y
 
         return run
 
     def _build_depthwise(self, weight: Array, bias: Array, rectify: bool) -> Product:
         groups, _, terms = weight.shape
-        weights, biases = _dense(flush(weight[:, 0].T)), _dense(flush(bias))
+        weights, biases = _c_array(flush(weight[:, 0].T)), _c_array(flush(bias))
 
         def run(windows: Windows) -> Array:
             _require(windows.shape[3] == groups and prod(windows.shape[4:]) == terms)
@@ -115,7 +115,7 @@ class NativeKernels(Kernels):
                 windows = windows.reshape(*windows.shape[:4], 1, terms, 1)
             windows = _contiguous_along(windows, 3)
             y = _allocate(prod(windows.shape[:3]), groups)
-            self._call("multiply_depthwise", windows, _describe(windows), weights, biases, rectify, y)
+            self._call("multiply_depthwise", windows, _to_layout(windows), weights, biases, rectify, y)
             return y
 
         return run
@@ -124,14 +124,14 @@ class NativeKernels(Kernels):
         (count, rows, terms), columns = left.shape, right.shape[-1]
         _require(right.shape == (count, terms, columns))
         panels, y = _allocate_padded(terms * columns), _allocate(count, rows, columns)
-        self._call("multiply_matrices", _dense(left), _dense(right), count, rows, terms, columns, panels, y)
+        self._call("multiply_matrices", _c_array(left), _c_array(right), count, rows, terms, columns, panels, y)
         return y
 
     def find_maxima(self, windows: Windows) -> Array:
         _require(windows.shape[6] == 1)
         windows = _contiguous_along(windows, 3)
         y = _allocate(prod(windows.shape[:3]), windows.shape[3])
-        self._call("find_maxima", windows, _describe(windows), y)
+        self._call("find_maxima", windows, _to_layout(windows), y)
         return y
 
     def attend(self, query: Array, key: Array, value: Array, *, size: int, is_causal: bool) -> Array:
@@ -141,51 +141,53 @@ class NativeKernels(Kernels):
         shape = (ctypes.c_int64 * 7)(samples, length, keys, width // size, key_width // size, size, is_causal)
         workspace, y = _allocate_padded(self._library.measure_attention(shape)), _allocate(*query.shape)
         scale = compute_attention_scale(size)
-        self._call("attend", _dense(query), _dense(key), _dense(value), shape, scale, workspace, y)
+        self._call("attend", _c_array(query), _c_array(key), _c_array(value), shape, scale, workspace, y)
         return y
 
     def normalize(self, rows: Array, weight: Array, bias: Array, *, epsilon: float, is_centered: bool) -> Array:
         count, width = rows.shape
         _require(weight.shape == bias.shape == (width,))
         y = _allocate(count, width)
-        self._call("normalize", _dense(rows), count, width, _dense(weight), _dense(bias), epsilon, is_centered, y)
+        self._call("normalize", _c_array(rows), count, width, _c_array(weight), _c_array(bias), epsilon, is_centered, y)
         return y
 
     def softmax(self, rows: Array) -> Array:
         count, width = rows.shape
         y = _allocate(count, width)
-        self._call("softmax", _dense(rows), count, width, y)
+        self._call("softmax", _c_array(rows), count, width, y)
         return y
 
     def sum_exponentials(self, rows: Array) -> Array:
         count, width = rows.shape
         y = _allocate(count, 2)
-        self._call("sum_exponentials", _dense(rows), count, width, y)
+        self._call("sum_exponentials", _c_array(rows), count, width, y)
         return y
 
     def rotate(self, x: Array, cosines: Array, sines: Array) -> Array:
         (samples, length, width), half = x.shape, cosines.shape[-1]
         _require(cosines.shape == sines.shape == (length, half) and half > 0 and width % (2 * half) == 0)
         y = _allocate(*x.shape)
-        self._call("rotate", _dense(x), samples, length, width // (2 * half), half, _dense(cosines), _dense(sines), y)
+        self._call(
+            "rotate", _c_array(x), samples, length, width // (2 * half), half, _c_array(cosines), _c_array(sines), y
+        )
         return y
 
     def activate(self, op: str, x: Array) -> Array:
         y = _allocate(*x.shape)
-        self._call("activate", _ACTIVATIONS[op], _dense(x), x.size, y)
+        self._call("activate", _ACTIVATIONS[op], _c_array(x), x.size, y)
         return y
 
     def combine(self, op: str, first: Array, second: Array, *, rectify: bool = False) -> Array:
         _require(first.shape == second.shape)
         y = _allocate(*first.shape)
-        self._call("combine", _COMBINATIONS[op], _dense(first), _dense(second), first.size, rectify, y)
+        self._call("combine", _COMBINATIONS[op], _c_array(first), _c_array(second), first.size, rectify, y)
         return y
 
     def sum_trees(self, forest: Forest, rows: Array) -> Array:
         _require(rows.shape[1:] == (forest.features,))  # `read_forest` has checked every index
         trees = (forest.roots, forest.depths, len(forest.roots), forest.nodes)
         sets = (forest.sets if len(forest.sets) else None, forest.members)
-        leaves = (_dense(forest.values), forest.values.shape[1], forest.outputs)
+        leaves = (_c_array(forest.values), forest.values.shape[1], forest.outputs)
         step = WALKERS * max(1, WALKED_ELEMENTS // WALKERS // (forest.features + 2 * forest.outputs))
         y = _allocate(len(rows), forest.outputs)
         for start in range(0, len(rows), step):
@@ -207,7 +209,7 @@ def _require(condition: bool) -> None:
         raise ValueError("the shapes of a kernel's arguments do not fit together")
 
 
-def _dense(x: Array) -> Array:
+def _c_array(x: Array) -> Array:
     """Return x as a C-contiguous, aligned array."""
     _require(x.dtype == np.float32 and x.size > 0)
     return x if x.flags.c_contiguous and x.flags.aligned else x.copy()
@@ -221,7 +223,7 @@ def _contiguous_along(windows: Windows, axis: int) -> Windows:
     return windows.swapaxes(axis, -1).copy().swapaxes(axis, -1)
 
 
-def _describe(windows: Windows) -> "ctypes.Array[ctypes.c_int64]":
+def _to_layout(windows: Windows) -> "ctypes.Array[ctypes.c_int64]":
     """Return the shape and strides of `windows` as the C struct `Layout`."""
     return (ctypes.c_int64 * 14)(*windows.shape, *[stride // FLOAT_BYTES for stride in windows.strides])
 

@@ -114,10 +114,12 @@ def build_convolution(layer: Layer) -> Run:
     bias = _get_bias(layer.tensors.get("bias"), len(weight)).reshape(groups, -1)
     terms = _to_channels_last(weight).reshape(*bias.shape, -1)
     product = layer.kernels.build_product(terms, bias, rectify=layer.rectify)
-    return _build_sliding(layer, product, groups=groups, dilation=layer["dilation"])
+    return _build_sliding_window_op(layer, product, groups=groups, dilation=layer["dilation"])
 
 
-def _build_sliding(layer: Layer, reduce: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0) -> Run:
+def _build_sliding_window_op(
+    layer: Layer, reduce: Product, *, groups: int = 0, dilation: int = 1, fill: float = 0.0
+) -> Run:
     """Build an op that reduces each sliding window. By default, each channel is its own group."""
     cut = partial(cut_image, kernel=layer["kernel_size"], stride=layer["stride"], padding=layer["padding"])
 
@@ -191,7 +193,7 @@ def build_lstm(layer: Layer) -> Run:
         cell = layer.flush(activate("Sigmoid", keep) * cell + activate("Sigmoid", entry) * activate("Tanh", new))
         return layer.flush(activate("Sigmoid", show) * activate("Tanh", cell)), cell
 
-    return _build_recurrence(layer, step)
+    return _build_recurrent_layer(layer, step)
 
 
 def build_gru(layer: Layer) -> Run:
@@ -202,10 +204,10 @@ def build_gru(layer: Layer) -> Run:
         new = activate("Tanh", layer.flush(given[2] + reset * recalled[2]))
         return layer.flush((1 - keep) * new + keep * state), cell
 
-    return _build_recurrence(layer, step)
+    return _build_recurrent_layer(layer, step)
 
 
-def _build_recurrence(layer: Layer, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]) -> Run:
+def _build_recurrent_layer(layer: Layer, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]) -> Run:
     """Build a recurrent layer with a zero initial state. `step` gets the gates' input and hidden projections."""
     tensors, size = layer.tensors, layer["hidden_size"]
     enter = build_dense(layer.kernels, tensors["weight_ih_l0"], tensors.get("bias_ih_l0"))
@@ -305,7 +307,7 @@ def build_log_softmax(layer: Layer) -> Run:
 
 
 def build_max_pool(layer: Layer) -> Run:
-    return _build_sliding(layer, layer.kernels.find_maxima, fill=-np.inf)
+    return _build_sliding_window_op(layer, layer.kernels.find_maxima, fill=-np.inf)
 
 
 def build_average_pool(layer: Layer) -> Run:
@@ -315,7 +317,7 @@ def build_average_pool(layer: Layer) -> Run:
         weight = np.full((windows.shape[3], 1, terms), 1 / terms, np.float32)
         return layer.kernels.build_product(weight, np.zeros(weight.shape[:2], np.float32))(windows)
 
-    return _build_sliding(layer, average)
+    return _build_sliding_window_op(layer, average)
 
 
 def build_adaptive_average_pool(layer: Layer) -> Run:

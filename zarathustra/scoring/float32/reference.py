@@ -109,11 +109,11 @@ class Kernels:
         return flush(np.stack(halves, axis=3)).reshape(x.shape)
 
     def activate(self, op: str, x: Array) -> Array:
-        """Apply one of ACTIVATIONS to each element."""
+        """Apply the activation function named `op` (a key of ACTIVATIONS) to each element."""
         return flush(ACTIVATIONS[op](x))
 
     def combine(self, op: str, first: Array, second: Array, *, rectify: bool = False) -> Array:
-        """Apply one of COMBINATIONS to two arrays of one shape."""
+        """Apply the elementwise binary operation named `op` (a key of COMBINATIONS) to two arrays of the same shape."""
         return flush(COMBINATIONS[op](first, second), rectify=rectify)
 
     def sum_trees(self, forest: Forest, rows: Array) -> Array:
@@ -176,7 +176,10 @@ def multiply(left: Array, right: Array, start: Any) -> Array:
 
 
 def add_up(x: Array) -> Array:
-    """Sum over the last axis, and keep it. Element i goes to partial sum i mod 16."""
+    """Sum over the last axis in a fixed order, keeping that axis with size 1.
+
+    Element i goes to partial sum i mod 16.
+    """
     sums = np.zeros((*x.shape[:-1], LANES), np.float32)
     for start in range(0, x.shape[-1], LANES):
         part = x[..., start : start + LANES]
@@ -222,7 +225,7 @@ def tanh(x: Array) -> Array:
 
 
 def phi_slope(x: Array) -> Array:
-    """Return (Φ(x) - ½) / x, for x within ±MAX_DEVIATION."""
+    """Approximate (Φ(x) - ½) / x for x within ±MAX_DEVIATION, where Φ is the standard normal CDF."""
     return evaluate_polynomial(x * x, PHI_NUMERATOR) / evaluate_polynomial(x * x, PHI_DENOMINATOR)
 
 

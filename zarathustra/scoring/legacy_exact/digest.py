@@ -31,7 +31,12 @@ def name_engine(xp: Namespace = np) -> str:
 def compute_digests(xp: Namespace = np) -> dict[str, str]:
     """Run each op, function, random sampler and metric on known inputs, and return the results' digests by name."""
     with np.errstate(all="ignore"):
-        results = {**dict(_run_ops(xp)), **dict(_run_functions(xp)), **dict(_run_draws()), **dict(_run_metrics())}
+        results = {
+            **dict(_run_ops(xp)),
+            **dict(_run_functions(xp)),
+            **dict(_run_random_samplers()),
+            **dict(_run_metrics()),
+        }
     return {name: digest_array(values) for name, values in results.items()}
 
 
@@ -47,7 +52,7 @@ def _run_functions(xp: Namespace) -> Iterator[tuple[str, Any]]:
         yield name, getattr(functions, name)(xp, xp.asarray(np.abs(x) if name in ("log", "sqrt") else x))
 
 
-def _run_draws() -> Iterator[tuple[str, Any]]:
+def _run_random_samplers() -> Iterator[tuple[str, Any]]:
     stream = RandomStream(np.random.Philox(key=4))
     yield "draws", np.concatenate([stream.random((99,)), stream.integers(-9, 9, (99,)), stream.standard_normal((99,))])
 

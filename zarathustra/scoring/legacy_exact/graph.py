@@ -48,46 +48,48 @@ class Graph:
 
     def iter_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, NDArray[np.float64]]]]:
         """Yield each batch's slice of the samples and its outputs, shaped as in `run`. Raises Invalid(NOT_FINITE)."""
-        for batch, inputs in self._split(samples):
-            values = self._compute(inputs, self._steps)
-            yield batch, {name: self._finish(values[name]) for name in self._architecture.outputs}
+        for batch, inputs in self._split_batches(samples):
+            values = self._run_steps(inputs, self._steps)
+            yield batch, {name: self._flatten_output(values[name]) for name in self._architecture.outputs}
 
     def iter_late(self, samples: Samples) -> Iterator[tuple[slice, Callable[[slice], NDArray[np.float64]]]]:
-        """Yield each batch's slice of the samples, and a function that computes the final layer for some positions.
+        """Run all but the final layer in batches, and yield each batch's sample range and a function for its logits.
+
+        The function applies the final layer to the given positions.
 
         This avoids holding all logits of a language model at once. Positions are numbered across all samples of the
         batch. The function raises Invalid(NOT_FINITE).
         """
         last = self._steps[-1]
         (source,) = last.node.sources
-        for batch, inputs in self._split(samples):
-            given = self._compute(inputs, self._steps[:-1])[source]
+        for batch, inputs in self._split_batches(samples):
+            given = self._run_steps(inputs, self._steps[:-1])[source]
             rows = self._xp.reshape(given, (-1, given.shape[-1]))
 
             def read(positions: slice, rows: Array = rows) -> NDArray[np.float64]:
                 with np.errstate(all="ignore"):
-                    return self._finish(last.run(rows[positions]))
+                    return self._flatten_output(last.run(rows[positions]))
 
             yield batch, read
 
-    def _split(self, samples: Samples) -> Iterator[tuple[slice, dict[str, NDArray[Any]]]]:
+    def _split_batches(self, samples: Samples) -> Iterator[tuple[slice, dict[str, NDArray[Any]]]]:
         inputs = {item.id: samples[item.id] for item in self._architecture.inputs}
         count, size = len(next(iter(inputs.values()))), self._architecture.batch_size
         for start in range(0, count, size):
             batch = slice(start, min(start + size, count))
             yield batch, {name: values[batch] for name, values in inputs.items()}
 
-    def _compute(self, inputs: Mapping[str, NDArray[Any]], steps: Sequence[Step]) -> dict[str, Array]:
+    def _run_steps(self, inputs: Mapping[str, NDArray[Any]], steps: Sequence[Step]) -> dict[str, Array]:
         """Run `steps` on a batch, and return the values that have not been freed."""
         with np.errstate(all="ignore"):  # infinity and NaN are detected in the outputs
-            values = {name: self._prepare(value) for name, value in inputs.items()}
+            values = {name: self._prepare_input(value) for name, value in inputs.items()}
             for step in steps:
                 values[step.node.id] = step.run(*(values[source] for source in step.node.sources))
                 for name in step.dropped:
                     del values[name]
         return values
 
-    def _prepare(self, values: NDArray[Any]) -> Array:
+    def _prepare_input(self, values: NDArray[Any]) -> Array:
         given = self._xp.asarray(values)
         if values.dtype != np.int64:
             return round_to(given, TINY_ANCHOR)
@@ -95,7 +97,7 @@ class Graph:
             raise IndexError("an embedding index is negative")  # numpy would count from the end
         return given
 
-    def _finish(self, output: Array) -> NDArray[np.float64]:
+    def _flatten_output(self, output: Array) -> NDArray[np.float64]:
         """Flatten an output to samples × columns, and turn -0 into +0, as the sign of a zero sum varies by kernel."""
         columns = self._xp.reshape(output, (output.shape[0], -1)) + 0.0
         finished = np.asarray(self._xp.asarray(columns, device="cpu"))

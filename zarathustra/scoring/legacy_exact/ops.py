@@ -57,7 +57,7 @@ def _build_product(xp: Namespace, weight: Array, bias: Array | None) -> Run:
 
 
 def _add_bias(xp: Namespace, sums: Array, bias: Array | None) -> Array:
-    """Add the bias after the exact sums. It is not rounded to their grid, so adding it inside would be inexact."""
+    """Add the bias after the exact summation. The bias is not rounded like the terms, so it cannot be one of them."""
     if bias is not None:
         sums += xp.reshape(bias, (-1, *[1] * (sums.ndim - 1)))
     return sums
@@ -118,10 +118,10 @@ def _round_samples(xp: Namespace, x: Array, bits: int = VALUE_BITS) -> Array:
 
 
 def build_matrix_product(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
-    return partial(_multiply, xp)
+    return partial(_exact_matmul, xp)
 
 
-def _multiply(xp: Namespace, first: Array, second: Array) -> Array:
+def _exact_matmul(xp: Namespace, first: Array, second: Array) -> Array:
     """Exactly multiply two batches of activation matrices, splitting the available bits equally between them."""
     bits = count_bits(first.shape[-1])
     return xp.matmul(round_groups(xp, first, -1, bits // 2), round_groups(xp, second, -2, bits - bits // 2))
@@ -158,7 +158,7 @@ def build_lstm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
         cell = drop_tiny(kept * cell + entered * new)
         return activations.sigmoid(xp, gates[3 * size :]) * activations.tanh(xp, cell), cell
 
-    return _build_recurrence(xp, tensors, step)
+    return _build_recurrent_layer(xp, tensors, step)
 
 
 def build_gru(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
@@ -169,10 +169,10 @@ def build_gru(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
         new = activations.tanh(xp, given[2 * size :] + reset * recalled[2 * size :])
         return drop_tiny((1 - kept) * new + kept * state), cell
 
-    return _build_recurrence(xp, tensors, step)
+    return _build_recurrent_layer(xp, tensors, step)
 
 
-def _build_recurrence(
+def _build_recurrent_layer(
     xp: Namespace, tensors: Tensors, step: Callable[[Array, Array, Array, Array], tuple[Array, Array]]
 ) -> Run:
     """Build a recurrent layer with a zero initial state. It outputs each position's hidden state (within ±1)."""
@@ -241,12 +241,12 @@ def build_batch_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> R
     names = ("weight", "bias", "running_mean", "running_var")
     weight, bias, mean, variance = (_to_float64(xp, tensors[name]) for name in names)
     scale = weight / functions.sqrt(xp, variance + EPSILON)
-    return lambda x: drop_tiny(_scale(xp, scale, bias - mean * scale, 1, x))
+    return lambda x: drop_tiny(_scale_shift(xp, scale, bias - mean * scale, 1, x))
 
 
 def build_layer_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
     weight, bias = (_to_float64(xp, tensors[name]) for name in ("weight", "bias"))
-    return lambda x: _scale(xp, weight, bias, -1, normalise(xp, x, -1))
+    return lambda x: _scale_shift(xp, weight, bias, -1, normalise(xp, x, -1))
 
 
 def build_root_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> Run:
@@ -265,12 +265,12 @@ def build_group_norm(xp: Namespace, arguments: Arguments, tensors: Tensors) -> R
 
     def run(x: Array) -> Array:
         parts = xp.reshape(x, (x.shape[0], groups, -1, *x.shape[2:]))
-        return _scale(xp, weight, bias, 1, xp.reshape(normalise(xp, parts, tuple(range(2, parts.ndim))), x.shape))
+        return _scale_shift(xp, weight, bias, 1, xp.reshape(normalise(xp, parts, tuple(range(2, parts.ndim))), x.shape))
 
     return run
 
 
-def _scale(xp: Namespace, scale: Array, shift: Array, axis: int, x: Array) -> Array:
+def _scale_shift(xp: Namespace, scale: Array, shift: Array, axis: int, x: Array) -> Array:
     """Return x · scale + shift, with `scale` and `shift` broadcast along `axis`."""
     shape = [1] * x.ndim
     shape[axis] = -1
@@ -311,7 +311,7 @@ def build_adaptive_average_pool(xp: Namespace, arguments: Arguments, tensors: Te
     count = get_integer(arguments, "output_size")
 
     def run(x: Array) -> Array:
-        high, wide = (_choose_windows(xp, size, count, x) for size in x.shape[-2:])
+        high, wide = (_build_window_mask(xp, size, count, x) for size in x.shape[-2:])
         rounded = _round_samples(xp, x, count_bits(x.shape[-2] * x.shape[-1]))
         sums = xp.matmul(xp.matmul(high, rounded), wide.T)
         return sums / (xp.sum(high, axis=1, keepdims=True) * xp.sum(wide, axis=1))
@@ -319,7 +319,7 @@ def build_adaptive_average_pool(xp: Namespace, arguments: Arguments, tensors: Te
     return run
 
 
-def _choose_windows(xp: Namespace, size: int, count: int, x: Array) -> Array:
+def _build_window_mask(xp: Namespace, size: int, count: int, x: Array) -> Array:
     """Return the 0/1 membership matrix (windows × size) for adaptive pooling."""
     windows = xp.arange(count, device=x.device)[:, None]
     places = xp.arange(size, device=x.device)

@@ -98,18 +98,18 @@ class Guard:
         self._random = np.random.Generator(
             np.random.Philox(key=int.from_bytes(sub_seed(seed, NOISE_ROUND)[:16], "big"))
         )
-        self._original = _join_tensors(official)
+        self._original = _flatten_tensors(official)
         self._noisy = torch.empty_like(self._original)
         self._module = build_with(official.architecture, _split_like(self._noisy, official), torch.float64)
-        self._module.register_forward_pre_hook(self._repeat_noise)
-        shown = _find_exposed_nodes(official.architecture)
+        self._module.register_forward_pre_hook(self._rewind_noise)
+        shown = _find_noise_free_nodes(official.architecture)
         for node, layer in zip(official.architecture.nodes, self._module.layers, strict=True):
             if node.op not in QUIET_OPS:
-                layer.register_forward_pre_hook(self._disturb_inputs)
+                layer.register_forward_pre_hook(self._perturb_inputs)
             if node.op in ("Add", "Sub"):
-                layer.register_forward_hook(self._disturb_remainder)
+                layer.register_forward_hook(self._perturb_cancelling_sum)
             if node.op in SUBTRACTING_OPS and node.id not in shown:
-                layer.register_forward_hook(self._disturb_output)
+                layer.register_forward_hook(self._perturb_output)
 
     def score(self, evaluator: Evaluator, part: Part) -> list[Round]:
         """Score rounds, each with its own noise. Raises Invalid(UNSTABLE) if the noisy model cannot be scored."""
@@ -123,33 +123,39 @@ class Guard:
         """Sample new noise and return the perturbed module."""
         for start in range(0, self._original.numel(), PART):
             original = self._original[start : start + PART]
-            torch.mul(original, self._draw(original.shape), out=self._noisy[start : start + PART])
+            torch.mul(original, self._sample_noise(original.shape), out=self._noisy[start : start + PART])
         self._start = self._random.bit_generator.state
         return self._module
 
-    def _repeat_noise(self, *_: object) -> None:
+    def _rewind_noise(self, *_: object) -> None:
         """Rewind the random generator so that every batch of a round gets the same noise."""
         self._random.bit_generator.state = self._start
 
-    def _disturb_inputs(self, _: nn.Module, inputs: tuple[Tensor, ...]) -> tuple[Tensor, ...]:
-        return tuple(value * self._draw(value.shape[1:]) for value in inputs)
+    def _perturb_inputs(self, _: nn.Module, inputs: tuple[Tensor, ...]) -> tuple[Tensor, ...]:
+        return tuple(value * self._sample_noise(value.shape[1:]) for value in inputs)
 
-    def _disturb_output(self, _module: nn.Module, _inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
-        return output + (self._draw(output.shape[1:]) - 1)
+    def _perturb_output(self, _module: nn.Module, _inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
+        return output + (self._sample_noise(output.shape[1:]) - 1)
 
-    def _disturb_remainder(self, _module: nn.Module, inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
-        """Add noise to a sum only where its terms cancel. Elsewhere it would break ties between saturated values."""
+    def _perturb_cancelling_sum(self, _module: nn.Module, inputs: tuple[Tensor, ...], output: Tensor) -> Tensor:
+        """Add noise to the output of an addition, but only where its terms nearly cancel.
+
+        Elsewhere it would break ties between saturated values.
+        """
         largest = reduce(torch.maximum, (value.abs() for value in inputs))
-        noise = largest * (self._draw(output.shape[1:]) - 1)
+        noise = largest * (self._sample_noise(output.shape[1:]) - 1)
         return torch.where(2 * output.abs() < largest, output + noise, output)
 
-    def _draw(self, shape: Sequence[int]) -> Tensor:
+    def _sample_noise(self, shape: Sequence[int]) -> Tensor:
         noise = FACTORS[self._random.integers(0, 2, tuple(shape), np.int8)]
         return torch.from_numpy(noise).to(self._original.device)
 
 
-def _find_exposed_nodes(architecture: Architecture) -> set[str]:
-    """Return the nodes whose values reach the metric unchanged. Noise there would only break ties."""
+def _find_noise_free_nodes(architecture: Architecture) -> set[str]:
+    """Return the nodes whose values reach the metric unchanged, and so get no noise in the stability check.
+
+    Noise there would only break ties.
+    """
     shown = set(architecture.outputs)
     for node in reversed(architecture.nodes):
         if node.id in shown and node.op in MOVING_OPS:
@@ -157,7 +163,7 @@ def _find_exposed_nodes(architecture: Architecture) -> set[str]:
     return shown
 
 
-def _join_tensors(module: GraphModule) -> Tensor:
+def _flatten_tensors(module: GraphModule) -> Tensor:
     """Move a module's tensors into one flat tensor and return it. The module keeps views, to avoid a second copy."""
     named = name_tensors(module)
     none = torch.empty(0, dtype=torch.float64, device=module.architecture.engine)
@@ -183,7 +189,7 @@ def run_module(module: GraphModule, samples: Samples) -> Outputs:
     tensors = [torch.from_numpy(samples[item.id]) for item in module.architecture.inputs]
     with torch.inference_mode():
         batches = [
-            _compute(module, [tensor[start : start + size].to(engine) for tensor in tensors])
+            _forward(module, [tensor[start : start + size].to(engine) for tensor in tensors])
             for start in range(0, tensors[0].shape[0], size)
         ]
     joined = [np.concatenate([tensor.cpu().numpy() for tensor in parts]) for parts in zip(*batches, strict=True)]
@@ -194,6 +200,6 @@ def run_module(module: GraphModule, samples: Samples) -> Outputs:
     }
 
 
-def _compute(module: GraphModule, inputs: Sequence[Tensor]) -> tuple[Tensor, ...]:
+def _forward(module: GraphModule, inputs: Sequence[Tensor]) -> tuple[Tensor, ...]:
     outputs = module(*inputs)
     return outputs if isinstance(outputs, tuple) else (outputs,)

@@ -54,7 +54,7 @@ def build_every_op_evaluator() -> bytes:
 
 def build_tensors(architecture: Architecture) -> Tensors:
     """Build small, fixed weights for any architecture."""
-    return {name: _fill(spec) for name, spec in architecture.tensors.items()}
+    return {name: _build_fixed_tensor(spec) for name, spec in architecture.tensors.items()}
 
 
 def run_every_op(engine: str = CPU) -> str:
@@ -76,7 +76,7 @@ def run_every_op(engine: str = CPU) -> str:
     return hashlib.sha256(b"".join(values.tobytes() for values in computed)).hexdigest()[:12]
 
 
-def _fill(spec: TensorSpec) -> np.ndarray[Any, np.dtype[np.float32]]:
+def _build_fixed_tensor(spec: TensorSpec) -> np.ndarray[Any, np.dtype[np.float32]]:
     size = int(np.prod(spec.shape))
     return (0.25 + 0.5 * (np.arange(size) % 7) / 7).astype(np.float32).reshape(spec.shape) / np.float32(4)
 

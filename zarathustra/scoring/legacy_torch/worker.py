@@ -46,7 +46,10 @@ def validate_engine(architecture: Architecture) -> Architecture:
 
 
 def explain(error: Exception) -> Reason:
-    """Like `find_reason`, but also maps RuntimeError, which PyTorch raises for out-of-memory and other failures."""
+    """Map an exception from scoring to a reason code, including PyTorch's RuntimeError for lack of memory.
+
+    Re-raises unexpected exceptions, and any RuntimeError on a GPU.
+    """
     if not isinstance(error, RuntimeError):
         return find_reason(error)
     if has_gpu():

@@ -65,23 +65,26 @@ def export_pipeline(architecture: Architecture, tensors: Tensors, preprocessing:
     graph = GraphBuilder()
     graph.scope = "preprocessing"
     if isinstance(preprocessing, Tabular):
-        features = _add_table(graph, preprocessing)
+        features = _add_table_preprocessing(graph, preprocessing)
     else:
-        features = _add_images(graph, preprocessing)
+        features = _add_image_preprocessing(graph, preprocessing)
     (output,) = _add_model(graph, architecture, tensors, [features])
 
     graph.scope = "postprocessing"
     target, size = preprocessing.target, prod(architecture.output_shapes[0])
     if not target.classes:
-        _add_regression(graph, target, output)
+        _add_regression_output(graph, target, output)
         return graph.serialize({})
     logits = graph.add("Reshape", output, [SAME, size])
-    _add_classes(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
+    _add_class_outputs(graph, target, graph.add("Pad", logits, [0, 1, 0, 0]) if size == 1 else logits)
     return graph.serialize({"classes": json.dumps(target.classes, ensure_ascii=False)})
 
 
 def _add_model(graph: GraphBuilder, architecture: Architecture, tensors: Tensors, inputs: list[str]) -> list[str]:
-    """Add the network. As in scoring, an open architecture's outputs are clipped, and NaN becomes 0."""
+    """Append the model's own nodes to the ONNX graph.
+
+    As in scoring, an open architecture's outputs are clipped, and NaN becomes 0.
+    """
     outputs = list(add_network(graph, architecture, tensors, inputs))
     for position, bound in enumerate(architecture.output_bounds):
         numbers = graph.add("Where", graph.add("IsNaN", outputs[position]), 0.0, outputs[position])
@@ -89,26 +92,28 @@ def _add_model(graph: GraphBuilder, architecture: Architecture, tensors: Tensors
     return outputs
 
 
-def _add_table(graph: GraphBuilder, table: Tabular) -> str:
+def _add_table_preprocessing(graph: GraphBuilder, table: Tabular) -> str:
     inputs: dict[str, str] = {}
     for column in table.columns:
         if column.name not in inputs:
-            inputs[column.name] = _add_column(graph, column)
+            inputs[column.name] = _add_column_input(graph, column)
     features: list[str] = []
     for name, group in groupby(table.columns, lambda column: column.name):  # an array column is scaled in one step
         columns = list(group)
         if numbers := [one for one in columns if isinstance(one, NumberColumn)]:
-            features.append(_add_numbers(graph, inputs[name], numbers))
+            features.append(_add_standardization(graph, inputs[name], numbers))
         if raw := [one for one in columns if isinstance(one, RawColumn) and not one.categories]:
             features.append(_add_raw_numbers(graph, inputs[name], raw))
         features += [_add_one_hot(graph, inputs[name], one) for one in columns if isinstance(one, CategoryColumn)]
         features += [
-            _add_codes(graph, inputs[name], one) for one in columns if isinstance(one, RawColumn) and one.categories
+            _add_category_encoding(graph, inputs[name], one)
+            for one in columns
+            if isinstance(one, RawColumn) and one.categories
         ]
     return graph.add("Concat", *features, axis=1)
 
 
-def _add_column(graph: GraphBuilder, column: Column) -> str:
+def _add_column_input(graph: GraphBuilder, column: Column) -> str:
     """Declare the input for a raw column. Return it as rows × values, with dates as days since DATE_ORIGIN."""
     if isinstance(column, CategoryColumn) or list_labels(column):
         return graph.add("Unsqueeze", graph.add_input(column.name, object, doc="category, empty if missing"), [1])
@@ -121,8 +126,11 @@ def _add_column(graph: GraphBuilder, column: Column) -> str:
     return graph.add("Div", graph.add("Sub", values, ORIGIN_SECONDS), DAY_SECONDS)
 
 
-def _add_numbers(graph: GraphBuilder, values: str, columns: Sequence[NumberColumn]) -> str:
-    """Impute, standardize and clip in float64, where a large mean does not swallow small differences."""
+def _add_standardization(graph: GraphBuilder, values: str, columns: Sequence[NumberColumn]) -> str:
+    """Append ONNX nodes that impute, standardize and clip a numeric column.
+
+    They compute in float64, so that small differences survive a large mean.
+    """
     median, mean, scale, limit = np.array([(one.median, one.mean, one.scale, one.limit) for one in columns], float).T
     chosen = graph.add("Gather", values, [one.index or 0 for one in columns], axis=1)
     is_finite = graph.add("Less", graph.add("Abs", chosen), np.array(np.inf))
@@ -135,13 +143,17 @@ def _add_raw_numbers(graph: GraphBuilder, values: str, columns: Sequence[RawColu
     return graph.add("Where", graph.add("IsInf", chosen), np.nan, chosen)
 
 
-def _add_codes(graph: GraphBuilder, values: str, column: RawColumn) -> str:
-    """Find each bit of code + 1 with patterns that match all categories that have it: far fewer than one for each."""
+def _add_category_encoding(graph: GraphBuilder, values: str, column: RawColumn) -> str:
+    """Append ONNX nodes that map a column's strings to category indices, or to NaN if they are unknown.
+
+    Each bit of index + 1 is found with regular expressions that match all categories in which that bit is set. This
+    needs far fewer expressions than one per category.
+    """
     matches, weights = [], []
     for bit in range(len(column.categories).bit_length()):
         members = [one for number, one in enumerate(column.categories, start=1) if number >> bit & 1]
         for first in range(0, len(members), PATTERN_CATEGORIES):
-            pattern = _build_pattern(*members[first : first + PATTERN_CATEGORIES])
+            pattern = _build_category_regex(*members[first : first + PATTERN_CATEGORIES])
             matches.append(graph.add("RegexFullMatch", values, pattern=pattern))
             weights.append([2**bit])
     bits = graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
@@ -150,12 +162,12 @@ def _add_codes(graph: GraphBuilder, values: str, column: RawColumn) -> str:
 
 
 def _add_one_hot(graph: GraphBuilder, values: str, column: CategoryColumn) -> str:
-    matches = [graph.add("RegexFullMatch", values, pattern=_build_pattern(one)) for one in column.categories]
+    matches = [graph.add("RegexFullMatch", values, pattern=_build_category_regex(one)) for one in column.categories]
     return graph.cast(graph.add("Concat", *matches, axis=1), np.float32)
 
 
-def _build_pattern(*categories: str) -> str:
-    """Return an RE2 pattern for the spellings that `fold_text` maps to one of these categories."""
+def _build_category_regex(*categories: str) -> str:
+    """Return an RE2 pattern that matches these category names in any spelling that `fold_text` treats as equal."""
     return rf"(?i){SPACE}*(?:{'|'.join(map(_list_spellings, categories))})\.*{SPACE}*"
 
 
@@ -174,7 +186,7 @@ def _escape(character: str) -> str:
     return character if character.isalnum() else rf"\x{{{ord(character):x}}}"
 
 
-def _add_images(graph: GraphBuilder, images: ImagePreprocessing) -> str:
+def _add_image_preprocessing(graph: GraphBuilder, images: ImagePreprocessing) -> str:
     channels, height, width = images.shape
     doc = f"pixels from {images.low:g} to {images.high:g}"
     if channels == 1:
@@ -188,13 +200,13 @@ def _add_images(graph: GraphBuilder, images: ImagePreprocessing) -> str:
     return graph.cast(graph.cast(graph.add("Clip", scaled, 0.0, 1.0), np.float16), np.float32)
 
 
-def _add_regression(graph: GraphBuilder, target: Target, output: str) -> None:
+def _add_regression_output(graph: GraphBuilder, target: Target, output: str) -> None:
     values = graph.cast(graph.add("Reshape", output, [-1]), np.float64)
     scaled = graph.add("Mul", values, np.array(target.scale, float))
     graph.add_output(target.name, graph.add("Add", scaled, np.array(target.mean, float)), np.float64, doc="prediction")
 
 
-def _add_classes(graph: GraphBuilder, target: Target, logits: str) -> None:
+def _add_class_outputs(graph: GraphBuilder, target: Target, logits: str) -> None:
     names = graph.add("Gather", np.array(target.classes, object), graph.add("ArgMax", logits, axis=1, keepdims=0))
     graph.add_output(target.name, names, object, doc="most likely class")
     probabilities = graph.add("Softmax", logits, axis=1)

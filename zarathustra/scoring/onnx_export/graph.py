@@ -36,18 +36,18 @@ class GraphBuilder:
 
     def add_input(self, name: str, dtype: DTypeLike, shape: Sequence[int | None] = (), *, doc: str = "") -> str:
         """Declare an input and return its name. `shape` is that of one row; the dtype `object` means strings."""
-        self._inputs.append(_describe(self._claim(name), dtype, shape, doc))
+        self._inputs.append(_build_value_info(self._reserve_unique_name(name), dtype, shape, doc))
         return self._inputs[-1].name
 
     def add_output(self, name: str, value: str, dtype: DTypeLike, shape: Sequence[int] = (), *, doc: str = "") -> None:
         """Declare `value` as an output. Underscores are appended to the name if an input already has it."""
-        self._outputs.append(_describe(self._claim(name), dtype, shape, doc))
+        self._outputs.append(_build_value_info(self._reserve_unique_name(name), dtype, shape, doc))
         self._nodes.append(helper.make_node("Identity", [value], [self._outputs[-1].name]))
 
     def add(self, op: str, *operands: Operand, **attributes: Any) -> str:
         """Append a node and return the name of its first output."""
-        inputs = [one if isinstance(one, str) else self._store(one) for one in operands]
-        name = self._claim(f"{self.scope}/{op}_{len(self._nodes)}")
+        inputs = [one if isinstance(one, str) else self._add_constant(one) for one in operands]
+        name = self._reserve_unique_name(f"{self.scope}/{op}_{len(self._nodes)}")
         self._nodes.append(helper.make_node(op, inputs, [name], name=name, **attributes))
         return name
 
@@ -70,22 +70,22 @@ class GraphBuilder:
         helper.set_model_props(model, dict(properties))
         return model.SerializeToString()
 
-    def _store(self, value: NDArray[Any] | float | list[int]) -> str:
+    def _add_constant(self, value: NDArray[Any] | float | list[int]) -> str:
         if not isinstance(value, np.ndarray):
             value = np.array(value, np.int64 if isinstance(value, list) else np.float32)
         content = tuple(value.flat) if value.dtype == object else sha256(value.tobytes()).digest()
         key = value.dtype, value.shape, content
         if key not in self._constants:
-            name = self._claim(f"{self.scope}/constant_{len(self._constants)}")
+            name = self._reserve_unique_name(f"{self.scope}/constant_{len(self._constants)}")
             self._constants[key] = numpy_helper.from_array(value, name)
         return self._constants[key].name
 
-    def _claim(self, name: str) -> str:
+    def _reserve_unique_name(self, name: str) -> str:
         while name in self._names:
             name += "_"
         self._names.add(name)
         return name
 
 
-def _describe(name: str, dtype: DTypeLike, shape: Sequence[int | None], doc: str) -> ValueInfoProto:
+def _build_value_info(name: str, dtype: DTypeLike, shape: Sequence[int | None], doc: str) -> ValueInfoProto:
     return helper.make_tensor_value_info(name, helper.np_dtype_to_tensor_dtype(np.dtype(dtype)), [BATCH, *shape], doc)

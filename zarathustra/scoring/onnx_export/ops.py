@@ -82,28 +82,31 @@ def _add_linear(graph: GraphBuilder, x: str, weight: Weights, bias: Weights | No
 
 def _export_convolution(graph: GraphBuilder, layer: Layer) -> str:
     tensors = [layer.tensors[name] for name in ("weight", "bias") if name in layer.tensors]
-    return graph.add("Conv", layer.x, *tensors, group=layer.arguments["groups"], **_describe_window(layer))
+    return graph.add("Conv", layer.x, *tensors, group=layer.arguments["groups"], **_window_attributes(layer))
 
 
 def _export_transposed_convolution(graph: GraphBuilder, layer: Layer) -> str:
-    """A separate Pad crops and extends the result: ONNX Runtime refuses an output padding as large as the stride."""
+    """Export a transposed convolution, followed by a Pad node that crops or extends its result.
+
+    The Pad is separate because ONNX Runtime rejects an output padding as large as the stride.
+    """
     rank, padding, extra = len(layer.shape) - 1, layer.arguments["padding"], layer.arguments["output_padding"]
-    window = _describe_window(layer) | {"pads": [0] * 2 * rank}
+    window = _window_attributes(layer) | {"pads": [0] * 2 * rank}
     full = graph.add("ConvTranspose", layer.x, layer.tensors["weight"], group=layer.arguments["groups"], **window)
     y = graph.add("Pad", full, [0, 0, *[-padding] * rank, 0, 0, *[extra - padding] * rank])
-    return graph.add("Add", y, _get_per_channel(layer, "bias")) if layer.arguments["bias"] else y
+    return graph.add("Add", y, _get_per_channel_tensor(layer, "bias")) if layer.arguments["bias"] else y
 
 
-def _get_per_channel(layer: Layer, name: str) -> Weights:
+def _get_per_channel_tensor(layer: Layer, name: str) -> Weights:
     """Return a tensor with one value for each channel, shaped to broadcast over the spatial dimensions."""
     return layer.tensors[name].reshape(-1, *[1] * (len(layer.shape) - 1))
 
 
 def _export_pool(graph: GraphBuilder, layer: Layer, *, op: str, **attributes: int) -> str:
-    return graph.add(op, layer.x, **_describe_window(layer), **attributes)
+    return graph.add(op, layer.x, **_window_attributes(layer), **attributes)
 
 
-def _describe_window(layer: Layer) -> dict[str, list[int]]:
+def _window_attributes(layer: Layer) -> dict[str, list[int]]:
     """Return the ONNX attributes of a sliding window, which have one value for each spatial dimension."""
     rank, given = len(layer.shape) - 1, layer.arguments
     names = {"kernel_size": "kernel_shape", "stride": "strides", "dilation": "dilations"}
@@ -112,12 +115,12 @@ def _describe_window(layer: Layer) -> dict[str, list[int]]:
 
 
 def _export_adaptive_pool(graph: GraphBuilder, layer: Layer) -> str:
-    """ONNX has no adaptive pooling, so two matrix products average the rows and then the columns."""
-    rows, columns = (_build_averages(size, layer.arguments["output_size"]) for size in layer.shape[1:])
+    """Export adaptive average pooling, which ONNX lacks, as two matrix products that average rows and columns."""
+    rows, columns = (_build_averaging_matrix(size, layer.arguments["output_size"]) for size in layer.shape[1:])
     return graph.add("MatMul", graph.add("MatMul", rows, layer.x), columns.T)
 
 
-def _build_averages(size: int, windows: int) -> Weights:
+def _build_averaging_matrix(size: int, windows: int) -> Weights:
     matrix = np.zeros((windows, size), np.float32)
     for index in range(windows):
         start, stop = index * size // windows, -(-(index + 1) * size // windows)
@@ -135,13 +138,13 @@ def _export_layer_norm(graph: GraphBuilder, layer: Layer) -> str:
 
 
 def _export_group_norm(graph: GraphBuilder, layer: Layer) -> str:
-    """GroupNormalization is deprecated in this opset, so each group becomes a channel of an instance norm."""
+    """Export GroupNorm as an instance norm with one channel per group, as this opset deprecates GroupNormalization."""
     groups = layer.arguments["num_groups"]
     grouped = graph.add("Reshape", layer.x, [SAME, groups, int(np.prod(layer.shape)) // groups])
     identity = np.ones(groups, np.float32), np.zeros(groups, np.float32)
     normalized = _reshape_output(graph, graph.add("InstanceNormalization", grouped, *identity, epsilon=EPSILON), layer)
-    scaled = graph.add("Mul", normalized, _get_per_channel(layer, "weight"))
-    return graph.add("Add", scaled, _get_per_channel(layer, "bias"))
+    scaled = graph.add("Mul", normalized, _get_per_channel_tensor(layer, "weight"))
+    return graph.add("Add", scaled, _get_per_channel_tensor(layer, "bias"))
 
 
 def _export_rms_norm(graph: GraphBuilder, layer: Layer) -> str:
@@ -159,7 +162,7 @@ def _export_self_attention(graph: GraphBuilder, layer: Layer) -> str:
 
 
 def _export_attention(graph: GraphBuilder, layer: Layer) -> str:
-    """Grouped-query attention: MatMul broadcasts each key and value head over the query heads that share it."""
+    """Export grouped-query attention. MatMul broadcasts each key and value head over the query heads that share it."""
     size = layer.arguments["size"]
     key_width = layer.input_shapes[1][1]
 
@@ -187,7 +190,7 @@ def _export_rotary(graph: GraphBuilder, layer: Layer) -> str:
 
 
 def _export_recurrence(graph: GraphBuilder, layer: Layer, *, op: str, gates: Sequence[int], **attributes: int) -> str:
-    """`gates` lists torch's gates in the order in which ONNX stores them."""
+    """Export an LSTM or GRU layer. `gates` lists PyTorch's gate indices in the order in which ONNX stores them."""
 
     def reorder(name: str) -> Weights:
         parts = np.split(layer.tensors[name], len(gates))

@@ -50,7 +50,10 @@ def add_forest(graph: GraphBuilder, x: str, forest: Forest) -> str:
 
 
 def _list_categories(forest: Forest) -> dict[int, NDArray[np.intp]]:
-    """Return the codes that go right, by node. A split without any keeps its infinite threshold."""
+    """Return, for each categorical split, the category codes that go to its right child.
+
+    A split with no such codes is left out, and keeps its infinite threshold.
+    """
     bits = np.unpackbits(forest.members, bitorder="little")
     sets = {node: forest.sets[node].item() for node in np.flatnonzero(forest.sets["count"]).tolist()}
     codes = {node: np.flatnonzero(bits[first : first + count]) for node, (first, count) in sets.items()}

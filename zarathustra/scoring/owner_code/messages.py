@@ -42,7 +42,10 @@ class Kind(IntEnum):
 
 @dataclass(frozen=True)
 class Deal:
-    """Identifies a round's data rows: `key` seeds the split of rows among all `rounds`, and `number` picks one."""
+    """Selects the data rows for one round of an evaluation.
+
+    `key` seeds a random split of the rows among all `rounds`, and `number` is this round's index.
+    """
 
     key: bytes
     number: int
@@ -90,7 +93,10 @@ def encode_result(official: Round, noisy: Micro) -> bytes:
 
 
 def parse_result(body: bytes, job: RoundJob) -> tuple[Round, Micro]:
-    """Parse a RESULT message into the round and its score under noise. Raises Invalid(CRASH) if malformed."""
+    """Parse a Python evaluator's RESULT message into the round's result and its score in the stability check.
+
+    Raises Invalid(CRASH) if malformed.
+    """
     count = 0 if job.loss_range is None else job.samples
     if len(body) != 1 + INTEGER.itemsize * (2 + count):
         raise Invalid(Reason.CRASH, "the evaluator's result is malformed")

@@ -123,7 +123,10 @@ def run_noisy(job: RoundJob, model: Model) -> Micro:
 
 
 def measure(result: object, job: RoundJob) -> Round:
-    """Convert the return value of `evaluate` to a `Round`. Raises Invalid(BAD_SCORE) unless a score or losses."""
+    """Convert the return value of the owner's `evaluate` function into the result of a round.
+
+    Raises Invalid(BAD_SCORE) unless the value is one finite score or, with LOSS_RANGE, one finite loss per sample.
+    """
     values = np.asarray(result)
     if values.dtype.kind not in "fiu" or not np.isfinite(values).all():
         raise Invalid(Reason.BAD_SCORE, "evaluate must return finite numbers")

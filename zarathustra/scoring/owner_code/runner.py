@@ -87,7 +87,7 @@ class OwnerCode:
         return self._zygote
 
     async def stop(self) -> None:
-        """Kill the zygote and its children. Idempotent."""
+        """Kill the fork server and its sandboxed children. Idempotent."""
         if self._next is not None:
             self._next.close()
         zygote, self._zygote, self._next = self._zygote, None, None
@@ -103,7 +103,11 @@ class OwnerCode:
         is_exact: bool = False,
         rounds: range | None = None,
     ) -> ModelRun:
-        """Score `rounds` (default: all). Raises like `run_round`, or Invalid(UNSTABLE) if the stability check fails."""
+        """Score a model by running the owner's Python evaluator for each of `rounds` (default: all).
+
+        Raises Invalid with the reason if a round fails, Invalid(UNSTABLE) if the stability check fails, and Retry if
+        this machine cannot finish a round.
+        """
         results: list[Round] = []
         failures: list[Invalid] = []
         shift = 0
@@ -181,7 +185,7 @@ class Conversation:
         """Serve the child's model calls until it sends its result or exits."""
         with suppress(*ENDED):
             while (message := await link.read_answer(max_bytes=MAX_MESSAGE_BYTES))[:1] == bytes([Kind.CALL]):
-                await link.answer(await self._answer(message))
+                await link.answer(await self._forward_model_call(message))
             self._last = message
 
     async def end_child(self, zygote: JailedProcess) -> int:
@@ -191,7 +195,7 @@ class Conversation:
         await zygote.end_child()
         return 0
 
-    async def _answer(self, call: bytes) -> bytes:
+    async def _forward_model_call(self, call: bytes) -> bytes:
         """Forward a call to the model, unless an earlier call failed or the call limit is exceeded."""
         self._calls += 1
         if self._refusal is None and self._calls > 2 * self._job.calls:  # the run with noise counts too
@@ -249,7 +253,7 @@ def _find_reason(code: bytes, allowed: frozenset[Reason]) -> Reason:
 
 
 def _validate_greeting(greeting: bytes) -> None:
-    """Raise Retry if the child's greeting reports that sandboxing failed."""
+    """Raise Retry if the child process's first message reports that sandboxing failed."""
     cause = parse_object(greeting, max_bytes=MAX_GREETING_BYTES).get("message")
     if cause is not None:
         raise Retry(Reason.SANDBOX_UNAVAILABLE, str(cause)[:MAX_DETAIL_LENGTH])

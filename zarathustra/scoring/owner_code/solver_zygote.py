@@ -1,4 +1,4 @@
-"""Zygote for Python evaluators that import SciPy, which takes seconds to load and may not be installed.
+"""Fork server (zygote) for Python evaluators that import SciPy, which is slow to load and may not be installed.
 
 `runner` starts it the same way as `zygote`. Modules that SciPy imports lazily must be loaded here too.
 """

@@ -141,7 +141,7 @@ def _hash_to_g2(digest: Digest, tag: bytes) -> Point:
 def _parse_key(key: BlsPublicKey) -> Point:
     """Decompress a BLS public key. Raises Invalid(BAD_KEY) if it is the identity or outside the subgroup."""
     try:
-        point = pubkey_to_G1(_exactly(key, COORDINATE_LENGTH))
+        point = pubkey_to_G1(_require_length(key, COORDINATE_LENGTH))
     except ValueError as error:
         raise Invalid(Reason.BAD_KEY, "key is not a point of G1") from error
     if is_inf(point) or not subgroup_check(point):
@@ -152,7 +152,7 @@ def _parse_key(key: BlsPublicKey) -> Point:
 def _parse_signature(signature: BlsSignature) -> Point:
     """Decompress a BLS signature. Raises Invalid(BAD_SIGNATURE) if it is the identity or outside the subgroup."""
     try:
-        point = signature_to_G2(_exactly(signature, 2 * COORDINATE_LENGTH))
+        point = signature_to_G2(_require_length(signature, 2 * COORDINATE_LENGTH))
     except ValueError as error:
         raise Invalid(Reason.BAD_SIGNATURE, "signature is not a point of G2") from error
     if is_inf(point) or not subgroup_check(point):
@@ -160,7 +160,7 @@ def _parse_signature(signature: BlsSignature) -> Point:
     return point
 
 
-def _exactly(value: bytes, length: int) -> Any:
+def _require_length(value: bytes, length: int) -> Any:
     """Raise ValueError unless an encoded point has the canonical length. py_ecc would accept any length."""
     if len(value) != length:
         raise ValueError(f"point has {len(value)} bytes")

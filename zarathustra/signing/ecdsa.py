@@ -30,7 +30,7 @@ def recover_address(digest: Digest, signature: EcdsaSignature) -> Address:
     Any well-formed signature recovers to *some* address: compare it with the expected one.
     """
     validate_length("digest", digest, 32)
-    _validate_form(signature)
+    _validate_signature_encoding(signature)
     raw = signature[:64] + bytes([signature[64] - V_OFFSET])
     try:
         key = PublicKey.from_signature_and_message(raw, digest, hasher=None)
@@ -44,7 +44,7 @@ def compute_address(secret: EcdsaSecretKey) -> Address:
     return _address_of(PrivateKey(secret.reveal()).public_key)
 
 
-def _validate_form(signature: EcdsaSignature) -> None:
+def _validate_signature_encoding(signature: EcdsaSignature) -> None:
     if len(signature) != SIGNATURE_LENGTH:
         raise Invalid(Reason.BAD_SIGNATURE, "ECDSA signature has the wrong length", length=len(signature))
     r, s = int.from_bytes(signature[:32], "big"), int.from_bytes(signature[32:64], "big")

@@ -50,6 +50,9 @@ class BlsSecretKey(SecretKey):
 
 
 class EcdsaSecretKey(SecretKey):
-    """A secp256k1 secret key. An operator's signs its evaluations and Kafka records, and gives its id."""
+    """A secp256k1 secret key.
+
+    It signs an operator's evaluations and Kafka records, and determines the operator's id.
+    """
 
     ORDER = SECP256K1_ORDER

@@ -42,7 +42,7 @@ def save_bls_keystore(
     path: Path, secret: BlsSecretKey, password: str, *, cost: KeystoreCost = KeystoreCost.STRONG
 ) -> None:
     """Encrypt a BLS key into a new EIP-2335 file. Raises FileExistsError instead of overwriting a key."""
-    write_private(path, _encrypt(secret.reveal(), _normalize(password), EIP2335, cost))
+    write_private(path, _encrypt(secret.reveal(), _normalize_password(password), EIP2335, cost))
 
 
 def load_bls_keystore(path: Path, password: str, backend: BlsBackend) -> BlsSecretKey:
@@ -51,9 +51,11 @@ def load_bls_keystore(path: Path, password: str, backend: BlsBackend) -> BlsSecr
     Blocks for about a second. Raises Invalid(BAD_SETTING) if the file is missing, readable by others or malformed, or
     if the password is wrong. Raises Invalid(BAD_KEY) if the key is invalid or does not match `pubkey`.
     """
-    content = _read_private(path)
-    secret = BlsSecretKey(_decrypt(path, content, EIP2335, *map(_normalize, _list_variants(password))))
-    _validate_named(path, content.get("pubkey"), backend.public_key(secret))
+    content = _read_keystore_file(path)
+    secret = BlsSecretKey(
+        _decrypt(path, content, EIP2335, *map(_normalize_password, _list_password_variants(password)))
+    )
+    _validate_public_field(path, content.get("pubkey"), backend.public_key(secret))
     return secret
 
 
@@ -65,20 +67,24 @@ def save_ecdsa_keystore(
 
 
 def load_ecdsa_keystore(path: Path, password: str) -> EcdsaSecretKey:
-    """Decrypt an ECDSA key from a web3 v3 keystore and check its `address`. Raises like `load_bls_keystore`."""
-    content = _read_private(path)
+    """Decrypt an ECDSA key from a web3 v3 keystore, and check it against the file's `address` field.
+
+    Raises Invalid(BAD_SETTING) if the file is missing, readable by others or malformed, or if the password is wrong.
+    Raises Invalid(BAD_KEY) if the key is invalid or does not match `address`.
+    """
+    content = _read_keystore_file(path)
     # Accents have several encodings. geth uses the password as typed, and ethers normalizes it, so try both.
     spellings = dict.fromkeys(
-        spelling for one in _list_variants(password) for spelling in (one, unicodedata.normalize("NFKC", one))
+        spelling for one in _list_password_variants(password) for spelling in (one, unicodedata.normalize("NFKC", one))
     )
     secret = EcdsaSecretKey(_decrypt(path, content, V3, *(spelling.encode() for spelling in spellings)))
-    _validate_named(path, content.get("address"), compute_address(secret))
+    _validate_public_field(path, content.get("address"), compute_address(secret))
     return secret
 
 
 def read_bls_public_key(path: Path) -> BlsPublicKey:
     """Read the `pubkey` field of an EIP-2335 keystore without decrypting it. Raises Invalid(BAD_SETTING)."""
-    return BlsPublicKey(_read_named(path, "pubkey", length=48))
+    return BlsPublicKey(_read_hex_field(path, "pubkey", length=48))
 
 
 def read_address(path: Path) -> Address:
@@ -87,24 +93,24 @@ def read_address(path: Path) -> Address:
     The address is not verified; `load_ecdsa_keystore` does that. Raises Invalid(BAD_SETTING) if the file is invalid or
     has no address.
     """
-    return Address(_read_named(path, "address", length=20))
+    return Address(_read_hex_field(path, "address", length=20))
 
 
 def find_address(path: Path) -> Address | None:
     """Read the `address` field of a web3 v3 keystore, or return None if it has none, like Foundry's keystores."""
-    named = _find_named(path, "address", length=20)
+    named = _find_hex_field(path, "address", length=20)
     return None if named is None else Address(named)
 
 
-def _read_named(path: Path, field: str, *, length: int) -> bytes:
-    named = _find_named(path, field, length=length)
+def _read_hex_field(path: Path, field: str, *, length: int) -> bytes:
+    named = _find_hex_field(path, field, length=length)
     if named is None:
         raise Invalid(Reason.BAD_SETTING, f"keystore has no {field} field", path=path)
     return named
 
 
-def _find_named(path: Path, field: str, *, length: int) -> bytes | None:
-    text = str(_read_private(path).get(field) or "").removeprefix("0x")
+def _find_hex_field(path: Path, field: str, *, length: int) -> bytes | None:
+    text = str(_read_keystore_file(path).get(field) or "").removeprefix("0x")
     if not text:
         return None
     try:
@@ -129,7 +135,7 @@ def _decrypt(path: Path, content: dict[str, Any], version: int, *passwords: byte
         raise Invalid(Reason.BAD_SETTING, "keystore has the wrong version", path=path, expected=version)
     try:
         crypto = content["crypto"]
-        _validate_cost(crypto["kdfparams"] if version == V3 else crypto["kdf"]["params"])
+        _validate_kdf_cost(crypto["kdfparams"] if version == V3 else crypto["kdf"]["params"])
         if version == EIP2335:  # eth_keyfile compares this checksum as a string
             crypto["checksum"]["message"] = crypto["checksum"]["message"].lower().removeprefix("0x")
         for password in passwords:
@@ -153,7 +159,7 @@ def _try_password(keystore: dict[str, Any], password: bytes) -> bytes | None:
         raise
 
 
-def _validate_cost(kdf_params: dict[str, Any]) -> None:
+def _validate_kdf_cost(kdf_params: dict[str, Any]) -> None:
     """Raise ValueError if the key derivation would take too much time or memory, or has invalid parameters."""
     numbers = {name: kdf_params[name] for name in ("dklen", "n", "r", "p", "c") if name in kdf_params}
     if not all(type(number) is int and number > 0 for number in numbers.values()):
@@ -167,15 +173,18 @@ def _validate_cost(kdf_params: dict[str, Any]) -> None:
         raise ValueError("the key derivation is too expensive")
 
 
-def _validate_named(path: Path, named: object, derived: bytes) -> None:
+def _validate_public_field(path: Path, named: object, derived: bytes) -> None:
     """Check a keystore's public key or address against the decrypted key, since the checksum does not cover it."""
     text = str(named or "").lower().removeprefix("0x")
     if text and text != derived.hex():
         raise Invalid(Reason.BAD_KEY, "keystore's address or pubkey does not match its secret key", path=path)
 
 
-def _list_variants(password: str) -> list[str]:
-    """Return the passwords to try. One from a file is also tried stripped, which is how release 0.2.0 read it."""
+def _list_password_variants(password: str) -> list[str]:
+    """Return the spellings of a password to try.
+
+    A password from a file is also tried without surrounding whitespace, because release 0.2.0 stripped it.
+    """
     return (
         [password, password.strip()]
         if isinstance(password, FileSecret) and password != password.strip()
@@ -183,7 +192,7 @@ def _list_variants(password: str) -> list[str]:
     )
 
 
-def _normalize(password: str) -> bytes:
+def _normalize_password(password: str) -> bytes:
     """Normalise a password as EIP-2335 says: NFKD, without control characters, UTF-8."""
     text = unicodedata.normalize("NFKD", password)
     return "".join(char for char in text if unicodedata.category(char) != "Cc").encode()
@@ -197,7 +206,7 @@ def write_private(path: Path, text: str) -> None:
     create_file(path, text.encode(), mode=PRIVATE)  # synced: the key may soon be registered on chain
 
 
-def _read_private(path: Path) -> dict[str, Any]:
+def _read_keystore_file(path: Path) -> dict[str, Any]:
     try:
         with path.open("rb") as file:
             # Check the open file, so that it cannot be swapped between the check and the read.
@@ -217,8 +226,10 @@ def _parse_object(path: Path, text: bytes) -> dict[str, Any]:
         raise Invalid(Reason.BAD_SETTING, f"keystore is not JSON: {error}", path=path) from error
     if not isinstance(content, dict):
         raise Invalid(Reason.BAD_SETTING, "keystore is not a JSON object", path=path)
-    return _lower_names(content)  # tools capitalize field names differently
+    return _lowercase_keys(content)  # tools capitalize field names differently
 
 
-def _lower_names(content: dict[str, Any]) -> dict[str, Any]:
-    return {name.lower(): _lower_names(value) if isinstance(value, dict) else value for name, value in content.items()}
+def _lowercase_keys(content: dict[str, Any]) -> dict[str, Any]:
+    return {
+        name.lower(): _lowercase_keys(value) if isinstance(value, dict) else value for name, value in content.items()
+    }

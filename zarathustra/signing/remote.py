@@ -50,7 +50,10 @@ class RemoteSigner:
         addresses: Sequence[str],
         certificates: Certificates | None = None,
     ) -> None:
-        """Raises Invalid(BAD_SETTING) if an address or a certificate file is invalid."""
+        """Configure the client without connecting.
+
+        Raises Invalid(BAD_SETTING) for a bad address or certificate file.
+        """
         self._records = records
         self._path = signer_path(domain, records.operator_id)
         self._addresses = [parse_address(text, has_certificates=certificates is not None) for text in addresses]
@@ -63,17 +66,20 @@ class RemoteSigner:
     async def sign_vote(self, vote: Vote, input_hash: bytes) -> BlsSignature:
         """Have the remote signer sign a vote. Raises Retry(SIGNER_UNREACHABLE), or the signer's own error."""
         key = encode_key(vote.task_id, vote.attempt, input_hash)
-        return BlsSignature(await self._ask("POST", "/sign", key + encode_choice(vote), seconds=SIGN_SECONDS))
+        return BlsSignature(await self._request("POST", "/sign", key + encode_choice(vote), seconds=SIGN_SECONDS))
 
     async def find_vote(self, task_id: TaskId, attempt: Attempt, input_hash: bytes) -> Vote | None:
-        """Return the vote that the remote signer has recorded for this attempt, or None. Raises like `sign_vote`."""
+        """Return the vote that the remote signer has recorded for this attempt, or None.
+
+        Raises Retry(SIGNER_UNREACHABLE), or the signer's own error.
+        """
         key = encode_key(task_id, attempt, input_hash)
-        choice = await self._ask("POST", "/find", key)
+        choice = await self._request("POST", "/find", key)
         return decode_vote(key, choice)[0] if choice else None
 
     async def fetch_public_key(self) -> BlsPublicKey:
-        """Return the BLS public key of the active signer. Raises like `sign_vote`."""
-        return BlsPublicKey(await self._ask("GET", ""))
+        """Return the BLS public key of the active signer. Raises Retry if no active signer responds."""
+        return BlsPublicKey(await self._request("GET", ""))
 
     def sign_evaluation(self, evaluation: Evaluation) -> EcdsaSignature:
         return self._records.sign_evaluation(evaluation)
@@ -81,12 +87,12 @@ class RemoteSigner:
     def sign_envelope(self, topic: str, value: bytes) -> EcdsaSignature:
         return self._records.sign_envelope(topic, value)
 
-    async def _ask(self, method: str, route: str, body: bytes = b"", *, seconds: float = FIND_SECONDS) -> bytes:
+    async def _request(self, method: str, route: str, body: bytes = b"", *, seconds: float = FIND_SECONDS) -> bytes:
         """Send a request to each signer in turn until the active one responds. Raises the last error if none does."""
         missed = Retry(Reason.SIGNER_UNREACHABLE, "no signer address is configured")
         for address in tuple(self._addresses):
             try:
-                answer = await self._ask_one(address, method, route, body, seconds)
+                answer = await self._request_from_signer(address, method, route, body, seconds)
             except Retry as error:
                 missed = error
                 continue
@@ -95,7 +101,9 @@ class RemoteSigner:
             return answer
         raise missed
 
-    async def _ask_one(self, address: SignerAddress, method: str, route: str, body: bytes, seconds: float) -> bytes:
+    async def _request_from_signer(
+        self, address: SignerAddress, method: str, route: str, body: bytes, seconds: float
+    ) -> bytes:
         try:
             async with (
                 self._connect(address, seconds) as session,

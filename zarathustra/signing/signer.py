@@ -58,10 +58,10 @@ class Signer(RecordSigner, Protocol):
 
 
 class EcdsaSigner:
-    """Signs evaluations and Kafka records with a local ECDSA key. Performers and aggregators need no more."""
+    """Signs evaluations and Kafka records with a local ECDSA key, for services that do not need to vote."""
 
     def __init__(self, key: EcdsaSecretKey, domain: Domain) -> None:
-        """`domain` is AttestationCenter's EIP-712 domain."""
+        """Create a signer for `domain`, the EIP-712 domain of the AttestationCenter contract."""
         self._key = key
         self._domain = domain
         self._operator_id = OperatorId(compute_address(key))
@@ -80,7 +80,10 @@ class EcdsaSigner:
 
 
 class LocalSigner:
-    """A `Signer` that holds both keys in this process. The caller is responsible for closing the vote log."""
+    """A `Signer` that holds the BLS and ECDSA keys in this process.
+
+    The caller is responsible for closing the slashing-protection database (`vote_log`).
+    """
 
     def __init__(
         self,
@@ -91,7 +94,10 @@ class LocalSigner:
         backend: BlsBackend,
         vote_log: VoteLog,
     ) -> None:
-        """`domain` is AttestationCenter's EIP-712 domain, and `vote_log` must belong to `bls_key`."""
+        """Create a signer for `domain`, the EIP-712 domain of the AttestationCenter contract.
+
+        `vote_log` must be the slashing-protection database of `bls_key`.
+        """
         self._bls_key = bls_key
         self._records = EcdsaSigner(ecdsa_key, domain)
         self._domain = domain
@@ -114,7 +120,10 @@ class LocalSigner:
         return await asyncio.to_thread(self._vote_log.find, task_id, attempt, input_hash)
 
     def has_voted(self, task_id: TaskId, attempt: Attempt, input_hash: bytes) -> bool:
-        """Return whether the vote log has a vote for this attempt. It blocks on disk I/O, so call it in a thread."""
+        """Return whether the slashing-protection database has a vote for this attempt.
+
+        It blocks on disk I/O, so call it in a thread.
+        """
         return self._vote_log.find(task_id, attempt, input_hash) is not None
 
     async def learn_votes(self, votes: Sequence[tuple[Vote, bytes]]) -> None:

@@ -51,7 +51,7 @@ class VoteLog:
     """Slashing-protection database: an append-only SQLite file of votes. Thread-safe, and locked while open."""
 
     def __init__(self, path: Path, public_key: BlsPublicKey) -> None:
-        """Open or create the vote log for a BLS key.
+        """Open or create the slashing-protection database for a BLS key.
 
         Raises Invalid(BAD_SETTING) if another process has it open, if a newer release wrote it in an unknown format, or
         if it belongs to another key and so lacks this key's votes.
@@ -60,7 +60,7 @@ class VoteLog:
         self._lock = threading.Lock()  # not every build of SQLite lets threads share a connection
         self._connection = sqlite3.connect(path, timeout=0, isolation_level=None, check_same_thread=False)
         try:
-            self._take_ownership(path, public_key)
+            self._lock_and_bind_to_key(path, public_key)
         except BaseException:
             self._connection.close()
             raise
@@ -127,7 +127,7 @@ class VoteLog:
     def __exit__(self, *_: object) -> None:
         self.close()
 
-    def _take_ownership(self, path: Path, public_key: BlsPublicKey) -> None:
+    def _lock_and_bind_to_key(self, path: Path, public_key: BlsPublicKey) -> None:
         try:
             with noticing_full_disk("the vote log"):
                 self._lock_file()
@@ -150,7 +150,7 @@ class VoteLog:
             raise Invalid(Reason.BAD_SETTING, "the vote log belongs to another BLS key", path=path, owner=owner.hex())
 
     def _check_version(self, path: Path) -> None:
-        """Reject a vote log in a newer format, and stamp an older one with the current version."""
+        """Reject a database in a newer format, and mark an older database with the current format version."""
         [(found,)] = self._connection.execute("PRAGMA user_version").fetchall()
         if found > VERSION:
             raise Invalid(

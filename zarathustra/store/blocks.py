@@ -103,7 +103,10 @@ class DirectoryBlocks:
         return Upload(self, self._incoming / secrets.token_hex(16))
 
     def get_again(self, block_id: BlockId) -> bytes:
-        """Read a block and refresh its last-used time so that garbage collection keeps it. Raises like `get`."""
+        """Read a block and refresh its last-used time so that garbage collection keeps it.
+
+        Raises Retry(UNAVAILABLE) if the block is missing, and Retry(CID_MISMATCH) if it is corrupt.
+        """
         self.give_again(block_id.digest)
         return self.get(block_id)
 
@@ -146,7 +149,10 @@ class DirectoryBlocks:
                     yield StoredBlock(bytes.fromhex(entry.name), status.st_size, status.st_mtime)
 
     def count(self) -> int:
-        """Count the stored blocks. Only lists directories, because performers call this before each proposal."""
+        """Count the stored blocks.
+
+        This only lists directories, as it runs before each evaluation result is published.
+        """
         return sum(len(os.listdir(shard)) for shard in self._blocks.iterdir())
 
     def remove_given_before(self, digest: bytes, moment: float) -> bool:

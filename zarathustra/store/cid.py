@@ -102,11 +102,13 @@ def canonical_cid(text: str) -> Cid:
 
 
 def choose_data(named: Cid | None, data: bytes) -> Cid | None:
-    """Return the CID of a task's data set: the evaluator's (`named`), unless the project's gate contract overrides it.
+    """Return the CID of the data set to evaluate on: `named`, from the evaluator file, unless `data` overrides it.
 
-    A gate has only 32 bytes, so `data` is a bare digest and the codec comes from `named`. If the evaluator has no data
-    set, the result is None and the gate only controls timing. A malformed `named` is returned unchanged and fails when
-    it is fetched.
+    The override comes from the project's gate, a contract that the owner chose to supply the evaluation data.
+
+    A gate stores only 32 bytes, so `data` is a bare digest and the codec comes from `named`. If the evaluator has no
+    data set, the result is None and the gate only controls timing. A malformed `named` is returned unchanged and fails
+    when it is fetched.
     """
     if named is None or not data:
         return named

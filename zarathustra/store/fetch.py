@@ -116,17 +116,20 @@ class Fetcher:
         self._session = None
 
     async def fetch(self, cid: Cid | str, *, max_bytes: int) -> bytes:
-        """Download and verify a file; see `port.ArtefactReader`."""
+        """Download a file by CID, verifying the hash of every block.
+
+        Raises Invalid if the file itself is invalid or too large, and Retry(UNAVAILABLE) if no endpoint serves it.
+        """
         root = parse_cid(cid)
         reader = FileReader(root, max_bytes=max_bytes)
         await self._read_file(root, reader)
         return reader.content()
 
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
-        """Prefetch a file into our own node and return its size; see `port.ArtefactSource`."""
+        """Prefetch a file into our own IPFS node without keeping it in memory, and return its size."""
         root = parse_cid(cid)
         reader = FileReader(root, max_bytes=max_bytes, keeps_content=False)
-        await self._read_file(root, reader, keep=self._keep_block)
+        await self._read_file(root, reader, keep=self._cache_block)
         return reader.size
 
     async def _read_file(self, root: BlockId, reader: FileReader, keep: Keep | None = None) -> None:
@@ -139,7 +142,7 @@ class Fetcher:
             raise Retry(Reason.UNAVAILABLE, "fetch took too long", **details) from error
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Download and verify one block; see `port.BlockReader`."""
+        """Download one IPFS block and verify its hash. Raises Retry(UNAVAILABLE) if no endpoint serves it."""
         return await self._fetch_block(block_id, list(self._endpoints))
 
     async def probe(self) -> None:
@@ -176,7 +179,7 @@ class Fetcher:
                 if keep is not None and order[0] != self._endpoints[0] and not await keep(block_id, block):
                     keep = None
 
-    async def _keep_block(self, block_id: BlockId, block: bytes) -> bool:
+    async def _cache_block(self, block_id: BlockId, block: bytes) -> bool:
         """Cache a block on our own node, as its source may be slow or gone next time. Return whether it worked."""
         own, form = self._endpoints[0], aiohttp.FormData()
         if own.kind is not EndpointKind.RPC or self._session is None:
@@ -214,7 +217,9 @@ class Fetcher:
                 if endpoint in failures or time.monotonic() - started > self._limits.slow_seconds:
                     order.remove(endpoint)
                     order.append(endpoint)
-        raise Retry(Reason.UNAVAILABLE, "no endpoint serves the block", cid=block_id.cid, **_describe(failures))
+        raise Retry(
+            Reason.UNAVAILABLE, "no endpoint serves the block", cid=block_id.cid, **_describe_failures(failures)
+        )
 
     async def _request_block(self, endpoint: Endpoint, block_id: BlockId) -> bytes:
         if self._session is None:
@@ -283,7 +288,7 @@ async def read_bounded(response: aiohttp.ClientResponse, limit: int) -> bytes:
     return bytes(body)
 
 
-def _describe(failures: Mapping[Endpoint, Failure]) -> dict[str, object]:
+def _describe_failures(failures: Mapping[Endpoint, Failure]) -> dict[str, object]:
     answers = ", ".join(f"{endpoint.label} {failure.value}" for endpoint, failure in failures.items())
     is_absent = all(failure in (Failure.NOT_FOUND, Failure.NOT_IN_TIME) for failure in failures.values())
     return {"answers": answers, "is_absent": is_absent}

@@ -15,12 +15,12 @@ def collect_garbage(blocks: DirectoryBlocks, *, before: float) -> list[bytes]:
     missing pinned block (possible after a pin that took minutes) is skipped so that it cannot prevent collection
     forever.
     """
-    needed = _find_needed(blocks)
+    needed = _find_reachable_blocks(blocks)
     unneeded = [stored for stored in blocks.stored() if stored.given_at < before and stored.digest not in needed]
     return [stored.digest for stored in unneeded if blocks.remove_given_before(stored.digest, before)]
 
 
-def _find_needed(blocks: DirectoryBlocks) -> set[bytes]:
+def _find_reachable_blocks(blocks: DirectoryBlocks) -> set[bytes]:
     """Return the digests of all blocks reachable from pins. Raw blocks have no children, so they are not read.
 
     Visited blocks are tracked with their codec, because one file may contain another file's root as a raw block.

@@ -1,4 +1,4 @@
-"""In-memory content store for the simnet and tests. It produces the same CIDs as real IPFS nodes."""
+"""In-memory content store for tests and the simulated network. It produces the same CIDs as real IPFS nodes."""
 
 from zarathustra.core.errors import Invalid, Retry
 from zarathustra.core.limits import MAX_ARTEFACT_BYTES
@@ -44,7 +44,7 @@ class MemoryStore:
         self._pins[root] = "" if end is None else choose_name(self._pins.get(root), end)
 
     async def release(self, head: PinEnd) -> int:
-        """Remove the pins that have expired at `head`, and return how many."""
+        """Remove the pins that have expired by block number `head`, and return how many."""
         ended = [root for root, name in self._pins.items() if has_ended(name, head)]
         for root in ended:
             del self._pins[root]

@@ -19,20 +19,25 @@ def name_end(chain_id: int, block: int) -> PinEnd:
 
 
 def has_ended(name: str, head: PinEnd) -> bool:
-    """Return whether the named pin has expired at `head`. Pins of other chains or programs never expire."""
-    return _has_chain_of(head, name) and name <= head
+    """Return whether the pin with this name has expired by block number `head`.
+
+    Pins of other chains or programs never expire.
+    """
+    return _is_same_chain(head, name) and name <= head
 
 
 def choose_name(held: str | None, end: PinEnd) -> str:
-    """Return the pin name that keeps a file until at least `end`. `held` is its current name, or None if unpinned.
+    """Return the pin name that keeps a file pinned until at least `end`.
+
+    `held` is the name of the file's current pin, or None if it has none.
 
     Another program's pin keeps its name. A file that two chains need is pinned permanently, because their expiries
     cannot be compared.
     """
-    if held is None or _has_chain_of(end, held):
+    if held is None or _is_same_chain(end, held):
         return max(held or "", end)
     return "" if held.startswith(OURS) else held
 
 
-def _has_chain_of(end: PinEnd, name: str) -> bool:
+def _is_same_chain(end: PinEnd, name: str) -> bool:
     return name.startswith(end[: end.rindex("/") + 1])

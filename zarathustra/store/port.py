@@ -35,7 +35,9 @@ class ArtefactWriter(Protocol):
         ...
 
     async def pin(self, cid: Cid | str, *, max_bytes: int = ..., end: PinEnd | None = None) -> None:
-        """Pin a file, first copying any blocks that our own node lacks. Raises like `fetch`, and Retry.
+        """Pin a file, first copying any blocks that our own node lacks.
+
+        Raises Invalid if the file itself is invalid or too large, and Retry if it cannot be fetched or stored.
 
         Afterwards our node can serve the whole file by itself. `release` removes the pin at the latest `end` it was
         given. The pin is permanent if it has no `end`, if another program pinned the file, or if the node does not
@@ -74,6 +76,7 @@ class ArtefactSource(ArtefactReader, BlockReader, Protocol):
     async def prepare(self, cid: Cid | str, *, max_bytes: int) -> int:
         """Prefetch a file into our own IPFS node without keeping it in memory, and return its size.
 
-        The node caches the blocks on disk, so a later `fetch` does not depend on a slow peer. Raises like `fetch`.
+        The node caches the blocks on disk, so a later `fetch` does not depend on a slow peer. Raises Invalid if the
+        file itself is invalid or too large, and Retry(UNAVAILABLE) if no endpoint serves it.
         """
         ...

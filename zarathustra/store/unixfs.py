@@ -146,13 +146,13 @@ class Walk:
         """Verify and parse the block at `position`. Raises Invalid(OVERSIZE | CID_MISMATCH | BAD_DAG | BAD_CID)."""
         if len(block) > MAX_BLOCK_BYTES:
             raise Invalid(Reason.OVERSIZE, "block is too large", cid=position.block_id.cid, length=len(block))
-        self._count_bytes(block)
+        self._enforce_byte_limit(block)
         validate_block(position.block_id, block)
         node = parse_node(block) if position.block_id.codec is Codec.DAG_PB else FileNode(block, len(block), (), ())
         self._validate_size(position, node.size)
-        return Opened(node.data, node.size, self._place_children(position, node))
+        return Opened(node.data, node.size, self._compute_child_positions(position, node))
 
-    def _count_bytes(self, block: bytes) -> None:
+    def _enforce_byte_limit(self, block: bytes) -> None:
         """Reject DAGs whose blocks are mostly padding: 4096 such blocks would cost 8 GB for a one-byte file."""
         self._block_bytes += len(block)
         limit = self._max_bytes + MAX_BLOCK_BYTES
@@ -171,7 +171,7 @@ class Walk:
                 held=size,
             )
 
-    def _place_children(self, position: Position, node: FileNode) -> tuple[Position, ...]:
+    def _compute_child_positions(self, position: Position, node: FileNode) -> tuple[Position, ...]:
         self._positions += len(node.links)
         if self._positions > MAX_BLOCKS:
             raise Invalid(Reason.BAD_DAG, "too many blocks", limit=MAX_BLOCKS)
@@ -205,7 +205,10 @@ class FileReader:
         return tuple(self._waiting)
 
     def supply(self, block_id: BlockId, block: bytes) -> None:
-        """Add a block listed by `wanted`. Raises like `Walk.open`, after which the reader is unusable."""
+        """Add a block listed by `wanted`.
+
+        Raises Invalid if the block is corrupt, malformed or over a limit. The reader is then unusable.
+        """
         for position in self._waiting.pop(block_id):
             opened = self._walk.open(position, block)
             if position.size is None:
@@ -228,7 +231,10 @@ class FileReader:
 
 
 def iter_file(root: BlockId, get: BlockGetter, *, max_bytes: int) -> Iterator[bytes]:
-    """Stream a file's bytes in order, holding one block in memory at a time. Raises like `Walk.open` and `get`."""
+    """Stream a file's bytes in order, holding one block in memory at a time.
+
+    Raises Invalid if a block is corrupt, malformed or over a limit. Errors of `get` propagate.
+    """
     walk = Walk(root, max_bytes=max_bytes)
     stack = [walk.root]
     while stack:

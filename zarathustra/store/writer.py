@@ -64,7 +64,7 @@ class Writer:
         self._pinned = PinnedSize()
 
     async def add(self, data: bytes, *, is_pinned: bool = True) -> Cid:
-        """Store `data` as CIDv1 with raw leaves, and pin it; see `port.ArtefactWriter`.
+        """Store `data` on the IPFS node as CIDv1 with raw leaves, pin it unless told otherwise, and return its CID.
 
         Raises Retry(UNAVAILABLE) if the node does not respond, Retry(STORE_FULL) if it is out of space, and
         Retry(CID_MISMATCH) if it built a different DAG (check its settings).
@@ -80,7 +80,7 @@ class Writer:
         return expected
 
     async def pin(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES, end: PinEnd | None = None) -> None:
-        """Pin a file, copying missing blocks from the source; see `port.ArtefactWriter`."""
+        """Pin a file on the IPFS node, first copying any blocks that the node lacks from the source."""
         pin = partial(_pin, cid=parse_cid(cid).cid, end=end)
         try:
             await self._change_pin(pin)  # succeeds only if the node has the whole file, so nothing else has to be done
@@ -89,20 +89,20 @@ class Writer:
             await self._change_pin(pin)
 
     async def release(self, head: PinEnd) -> int:
-        """Remove expired pins; see `port.ArtefactWriter`."""
-        pins = await self._call(_list_names)
+        """Remove the IPFS node's expired pins, and return how many."""
+        pins = await self._call(_list_pin_names)
         ended = [partial(_unpin, cid=cid, head=head) for cid, name in pins.items() if has_ended(name, head)]
         return sum([await self._change_pin(unpin) for unpin in ended])
 
     async def copy(self, cid: Cid | str, *, max_bytes: int = MAX_ARTEFACT_BYTES) -> None:
-        """Copy a file's missing blocks from the source to the node; see `port.ArtefactWriter`."""
+        """Copy a file's missing blocks from the source to the IPFS node, without pinning the file."""
         reader = FileReader(parse_cid(cid), max_bytes=max_bytes, keeps_content=False)
         while wanted := reader.wanted():
             for block_id in wanted:
                 reader.supply(block_id, await self._ensure_block(block_id))
 
     async def validate_room(self, length: int, *, is_pinned: bool = False) -> None:
-        """Check that the node has space for a file; see `port.ArtefactWriter`."""
+        """Raise Retry(STORE_FULL) if the IPFS node has no space for a file of this length."""
         free = await self._call(lambda client: self._fetch_free_space(client, length, is_pinned))
         if free is not None and length > free:
             raise Retry(Reason.STORE_FULL, "node has no room", node=self._address, length=length, free=free)
@@ -142,7 +142,7 @@ class Writer:
         try:
             return await asyncio.to_thread(lambda: ask(self._client()))
         except (ipfs_errors.Error, OSError) as error:  # `requests` raises OSErrors, and the client maps only some
-            if _get_status(error) == INSUFFICIENT_STORAGE:
+            if _get_http_status(error) == INSUFFICIENT_STORAGE:
                 raise Retry(Reason.STORE_FULL, "node has no room", node=self._address) from error
             raise Retry(
                 Reason.UNAVAILABLE, "IPFS request failed", node=self._address, error=type(error).__name__
@@ -159,7 +159,7 @@ class Writer:
         return client
 
 
-def _get_status(error: Exception) -> int | None:
+def _get_http_status(error: Exception) -> int | None:
     """Return the HTTP status behind a client error, or None if there was no response."""
     from ipfshttpclient import exceptions as ipfs_errors
 
@@ -182,7 +182,7 @@ def _pin(client: "ipfshttpclient.Client", cid: str, end: PinEnd | None) -> None:
         if end is not None and _pin_until(client, cid, end):
             return
     except ErrorResponse as error:
-        if _get_status(error) != BAD_REQUEST:  # older content stores respond with 400
+        if _get_http_status(error) != BAD_REQUEST:  # older content stores respond with 400
             raise
     client.pin.add(cid, offline=True)
 
@@ -193,22 +193,22 @@ def _pin_until(client: "ipfshttpclient.Client", cid: str, end: PinEnd) -> bool:
     Returns False if the node does not report pin names (Kubo before 0.38), because the expiry could then never be
     extended.
     """
-    held = _list_names(client, cid).get(cid)
+    held = _list_pin_names(client, cid).get(cid)
     name = choose_name(held, end)
     if name != held:
         client.pin.add(cid, offline=True, opts={"name": name})
-    return name == held or _list_names(client, cid).get(cid) != ""
+    return name == held or _list_pin_names(client, cid).get(cid) != ""
 
 
 def _unpin(client: "ipfshttpclient.Client", cid: str, head: PinEnd) -> bool:
-    """Remove an expired pin, unless another performer has extended or removed it in the meantime."""
-    is_over = has_ended(_list_names(client, cid).get(cid, ""), head)
+    """Remove an expired pin, unless another process has extended or removed it in the meantime."""
+    is_over = has_ended(_list_pin_names(client, cid).get(cid, ""), head)
     if is_over:
         client.pin.rm(cid)
     return is_over
 
 
-def _list_names(client: "ipfshttpclient.Client", *cids: str) -> dict[str, str]:
+def _list_pin_names(client: "ipfshttpclient.Client", *cids: str) -> dict[str, str]:
     """Return pin names by CID, for the given `cids` or else for all pins."""
     from ipfshttpclient.exceptions import ErrorResponse
 

@@ -59,7 +59,7 @@ def get_logger(**bound: object) -> Logger:
 def _render_as_text(
     _logger: structlog.typing.WrappedLogger, _method: str, event: structlog.typing.EventDict
 ) -> tuple[tuple[str], dict[str, Any]]:
-    """Turn an event into the arguments of a call of the standard library's logger."""
+    """Convert a structlog event into the arguments for a call to a standard library logger."""
     message, exc_info = event.pop("event"), event.pop("exc_info", None)
     fields = " ".join(f"{name}={value}" for name, value in event.items())
     return (escape(f"{message} ({fields})" if fields else message),), {"exc_info": exc_info}
@@ -84,5 +84,5 @@ def _route_library_logs(processors: list[structlog.typing.Processor], stream: Te
 def _hex_bytes(
     _logger: structlog.typing.WrappedLogger, _method: str, event: structlog.typing.EventDict
 ) -> structlog.typing.EventDict:
-    """Render bytes as hex: they are ids, and people search for them in that form."""
+    """Render the bytes values of a log event as hex, because they are ids that people search for in that form."""
     return {name: "0x" + value.hex() if isinstance(value, bytes) else value for name, value in event.items()}

@@ -24,19 +24,19 @@ class Metrics:
         self.ready = self.gauge("ready", "1 if the service is ready, otherwise 0")
 
     def counter(self, name: str, help_text: str, labels: Sequence[str] = ()) -> Counter:
-        return Counter(self._full(name), help_text, labels, registry=self.registry)
+        return Counter(self._full_name(name), help_text, labels, registry=self.registry)
 
     def gauge(self, name: str, help_text: str, labels: Sequence[str] = ()) -> Gauge:
-        return Gauge(self._full(name), help_text, labels, registry=self.registry)
+        return Gauge(self._full_name(name), help_text, labels, registry=self.registry)
 
     def histogram(self, name: str, help_text: str, labels: Sequence[str] = ()) -> Histogram:
-        return Histogram(self._full(name), help_text, labels, registry=self.registry, buckets=SECONDS_BUCKETS)
+        return Histogram(self._full_name(name), help_text, labels, registry=self.registry, buckets=SECONDS_BUCKETS)
 
     def render(self) -> bytes:
         """Return the metrics in Prometheus' text format."""
         return generate_latest(self.registry)
 
-    def _full(self, name: str) -> str:
+    def _full_name(self, name: str) -> str:
         return build_full_name(self.service, name)
 
 

@@ -27,7 +27,7 @@ class OtlpTracer:
     """A `tracing.Tracer` that samples every span, ignoring the sampling flags of untrusted senders."""
 
     def __init__(self, service: str, processor: SpanProcessor) -> None:
-        self._ids = _TraceIds()
+        self._ids = _TraceIdGenerator()
         resource = Resource({"service.namespace": "zarathustra", "service.name": service})
         provider = TracerProvider(ALWAYS_ON, resource, id_generator=self._ids)
         provider.add_span_processor(processor)
@@ -36,31 +36,34 @@ class OtlpTracer:
 
     @contextmanager
     def open_span(self, name: str, task_id: bytes, sender: bytes | None = None) -> Iterator[None]:
-        """See `tracing.Tracer`."""
-        with use_span(self._start(name, task_id, self._parse(sender)), end_on_exit=True):
+        """Record a span in a task's trace while the `with` block runs.
+
+        `sender` is the `traceparent` header of the Kafka record that caused the span, if any.
+        """
+        with use_span(self._start_span(name, task_id, self._parse_traceparent(sender)), end_on_exit=True):
             yield
 
     def note_sending(self, name: str, task_id: bytes) -> bytes:
-        """See `tracing.Tracer`."""
-        span = self._start(name, task_id, get_current_span().get_span_context())
+        """Record a zero-length span for an outgoing Kafka record, and return the record's `traceparent` header."""
+        span = self._start_span(name, task_id, get_current_span().get_span_context())
         span.end()
         carrier: dict[str, str] = {}
         self._format.inject(carrier, set_span_in_context(span))
         return carrier.get(HEADER, "").encode()  # empty with OTEL_SDK_DISABLED
 
-    def _start(self, name: str, task_id: bytes, parent: SpanContext) -> Span:
+    def _start_span(self, name: str, task_id: bytes, parent: SpanContext) -> Span:
         """Start a span in the task's trace. A parent from a different trace is ignored."""
         self._ids.trace_id = int.from_bytes(task_id[:TRACE_ID_BYTES], "big")
         is_parent = parent.trace_id == self._ids.trace_id
         context = set_span_in_context(NonRecordingSpan(parent), Context()) if is_parent else Context()
         return self._tracer.start_span(name, context, attributes={"task_id": f"0x{task_id.hex()}"})
 
-    def _parse(self, sender: bytes | None) -> SpanContext:
+    def _parse_traceparent(self, sender: bytes | None) -> SpanContext:
         carrier = {} if sender is None else {HEADER: sender.decode("ascii", errors="replace")}
         return get_current_span(self._format.extract(carrier, Context())).get_span_context()
 
 
-class _TraceIds(RandomIdGenerator):
+class _TraceIdGenerator(RandomIdGenerator):
     """Id generator that gives a root span the preset `trace_id` instead of a random one."""
 
     trace_id = 0

@@ -18,18 +18,21 @@ class Tracer(Protocol):
         """Return a context manager for a span. `sender` is the `traceparent` of the record that caused it, if any."""
 
     def note_sending(self, name: str, task_id: bytes) -> bytes:
-        """Add a zero-length span under the task's current span, and return its `traceparent` header."""
+        """Record a zero-length span for an outgoing Kafka record, and return the record's `traceparent` header.
+
+        The span is a child of the task's current span.
+        """
 
 
 class SilentTracer:
-    """A `Tracer` that does nothing."""
+    """A no-op `Tracer`, used when tracing is turned off."""
 
     def open_span(self, name: str, task_id: bytes, sender: bytes | None = None) -> AbstractContextManager[None]:
-        """See `Tracer`."""
+        """Return a context manager that records nothing, because tracing is off."""
         return nullcontext()
 
     def note_sending(self, name: str, task_id: bytes) -> bytes:
-        """See `Tracer`."""
+        """Return an empty `traceparent` header for an outgoing Kafka record, because tracing is off."""
         return b""
 
 
@@ -37,7 +40,7 @@ SILENT: Final = SilentTracer()
 
 
 def open_tracer(service: str, url: str | None) -> Tracer:
-    """Return a tracer that sends the spans of `service` to the collector at `url`; without one, SILENT.
+    """Return a tracer that sends the spans of `service` to the OTLP collector at `url`, or a no-op one without a URL.
 
     Raises Invalid(BAD_SETTING) if the libraries are not installed.
     """

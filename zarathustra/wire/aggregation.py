@@ -106,7 +106,7 @@ def _encode_task(task: Task) -> pb.AggregationTask:
 
 def _decode_task(state: pb.AggregationState) -> Task:
     values = {name: getattr(state.task, name) for name in TASK_FIELDS}
-    values |= {"status": _read_member(TaskStatus, state.task.status), "set_version": SetVersion(state.set_version)}
+    values |= {"status": _read_enum_member(TaskStatus, state.task.status), "set_version": SetVersion(state.set_version)}
     values["input"] = TaskInput(**{field.name: values[field.name] for field in fields(TaskInput)})
     return Task(**{field.name: values[field.name] for field in fields(Task)})
 
@@ -128,7 +128,9 @@ def _encode_ballot(vote: Vote, ballot: Ballot) -> pb.AggregationBallot:
 def _decode_ballot(task_id: TaskId, message: pb.AggregationBallot) -> tuple[Vote, Ballot]:
     vote = Vote(task_id, Attempt(message.attempt), message.evaluation_hash, message.approved)
     signatures = {
-        OperatorId(entry.operator): HeldSignature(BlsSignature(entry.signature), _read_member(Standing, entry.standing))
+        OperatorId(entry.operator): HeldSignature(
+            BlsSignature(entry.signature), _read_enum_member(Standing, entry.standing)
+        )
         for entry in message.signatures
     }
     return vote, Ballot(
@@ -138,8 +140,8 @@ def _decode_ballot(task_id: TaskId, message: pb.AggregationBallot) -> tuple[Vote
     )
 
 
-def _read_member(kind: type[T], number: int) -> T:
-    """Return the enum member for `number`, or the first member if it comes from a newer release.
+def _read_enum_member(kind: type[T], number: int) -> T:
+    """Return the enum member for `number`, or the first member if only a newer release knows the number.
 
     The fallback makes the aggregator read the task, or verify the signature, again.
     """

@@ -36,7 +36,9 @@ def encode(value: object) -> bytes:
 
 
 def decode(record_type: str, data: bytes) -> events.ChainEvent | events.Retracted | messages.Message:
-    """Parse the payload of a bus record, given its `type` header. Raises Invalid(UNPARSABLE) if it is malformed.
+    """Parse the protobuf payload of a Kafka record, given its `type` header.
+
+    Raises Invalid(UNPARSABLE) if it is malformed.
 
     Raises Unknown(UNKNOWN_TYPE) for a record type, event kind or enum member that a newer release added.
     """
@@ -68,7 +70,7 @@ def decode_event(data: bytes) -> events.ChainEvent:
 
 
 def record_type(value: object) -> str:
-    """Return the `type` header for the bus record that carries `value`."""
+    """Return the `type` header for the Kafka record that carries `value`."""
     return type(value).__name__
 
 
@@ -83,11 +85,11 @@ RECORD_TYPES: Mapping[str, type] = {
 
 def _to_message(value: Any) -> Message:
     message = _message_class(type(value).__name__)()
-    _fill(message, value)
+    _fill_message(message, value)
     return message
 
 
-def _fill(message: Message, value: Any) -> None:
+def _fill_message(message: Message, value: Any) -> None:
     if isinstance(getattr(value, "fact", None), events.LaterFact):
         message.MergeFromString(value.fact.event)
         return
@@ -98,10 +100,10 @@ def _fill(message: Message, value: Any) -> None:
 @cache
 def _field_writers(value_class: type) -> tuple[tuple[str, Callable[[Message, Any], None]], ...]:
     descriptor = _message_class(value_class.__name__).DESCRIPTOR
-    return tuple((field.name, _writer(descriptor, field.name)) for field in dataclasses.fields(value_class))
+    return tuple((field.name, _build_field_writer(descriptor, field.name)) for field in dataclasses.fields(value_class))
 
 
-def _writer(descriptor: Any, name: str) -> Callable[[Message, Any], None]:
+def _build_field_writer(descriptor: Any, name: str) -> Callable[[Message, Any], None]:
     """Return a function that sets one message field. A union in the dataclass maps to a oneof in the message."""
     oneof = descriptor.oneofs_by_name.get(name)
     if oneof is not None:
@@ -118,7 +120,7 @@ def _writer(descriptor: Any, name: str) -> Callable[[Message, Any], None]:
 def _fill_nested(message: Message, name: str, item: Any) -> None:
     nested = getattr(message, name)
     nested.SetInParent()  # without this, an empty message would not be set in its oneof
-    _fill(nested, item)
+    _fill_message(nested, item)
 
 
 def _int_to_bytes(number: int) -> bytes:
@@ -139,17 +141,17 @@ def _from_message(value_class: type[T], message: Message) -> T:
 @cache
 def _field_readers(value_class: type) -> dict[str, Callable[[Message], Any]]:
     hints = get_type_hints(value_class)
-    return {field.name: _reader(field.name, hints[field.name]) for field in dataclasses.fields(value_class)}
+    return {field.name: _build_field_reader(field.name, hints[field.name]) for field in dataclasses.fields(value_class)}
 
 
-def _reader(name: str, hint: Any) -> Callable[[Message], Any]:
+def _build_field_reader(name: str, hint: Any) -> Callable[[Message], Any]:
     kind = _plain_type(hint)
     if get_origin(kind) in (Union, types.UnionType):
         return lambda message: _read_oneof(message, name, get_args(kind))
     if dataclasses.is_dataclass(kind) and isinstance(kind, type):
         return lambda message: _from_message(kind, getattr(message, name))
     if issubclass(kind, IntEnum):
-        return lambda message: _read_member(kind, getattr(message, name))
+        return lambda message: _read_enum_member(kind, getattr(message, name))
     if kind is int:
         return lambda message: _read_int(getattr(message, name))
     return lambda message: getattr(message, name)
@@ -166,7 +168,7 @@ def _read_oneof(message: Message, name: str, choices: tuple[type, ...]) -> Any:
     return _from_message(value_class, nested)
 
 
-def _read_member(kind: type[IntEnum], number: int) -> IntEnum:
+def _read_enum_member(kind: type[IntEnum], number: int) -> IntEnum:
     try:
         return kind(number)
     except ValueError as error:

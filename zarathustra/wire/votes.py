@@ -17,7 +17,10 @@ _APPROVED: Final = {b"\x00": False, b"\x01": True}
 
 
 def encode_key(task_id: TaskId, attempt: Attempt, input_hash: bytes) -> bytes:
-    """Encode the key that identifies a vote. Raises Invalid(UNPARSABLE) if a hash is not 32 bytes long."""
+    """Encode the task id, attempt and input hash, which together identify what an operator may vote on only once.
+
+    Raises Invalid(UNPARSABLE) if a hash is not 32 bytes long.
+    """
     validate_length("task_id", task_id, 32)
     validate_length("input_hash", input_hash, 32)
     return task_id + bytes([attempt]) + input_hash

@@ -2,13 +2,6 @@
 # ruff: noqa
 from typing import Any
 
-from zarathustra.sdk.project.folder import *
-from zarathustra.sdk.creating.folders import create_project as create_project
-from zarathustra.sdk.creating.folders import create_from_data as create_from_data
-from zarathustra.sdk.creating.folders import SCAFFOLD as SCAFFOLD
-from zarathustra.sdk.creating.folders import EXACT_TOLERANCE as EXACT_TOLERANCE
-from zarathustra.sdk.contributing.kit import pull_project as pull_project
-from zarathustra.sdk.project.download import fetch_files as fetch_files
-from zarathustra.sdk.project.download import fetch_named as fetch_named
+from zarathustra.sdk.owning.folder import *
 
 def __getattr__(name: str) -> Any: ...

@@ -186,7 +186,7 @@ def decode_struct(abi: Abi, function: str, data: bytes, value_class: type[T]) ->
 def decode_structs(abi: Abi, function: str, data: bytes, value_class: type[T]) -> tuple[T, ...]:
     """Decode a function's array of structs into instances of `value_class`. Raises Retry(RPC_ERROR)."""
     outputs = abi.functions[function].outputs
-    return tuple(_build(value_class, outputs[0].components, value) for value in _decode(outputs, data)[0])
+    return tuple(_build_dataclass(value_class, outputs[0].components, value) for value in _decode(outputs, data)[0])
 
 
 def decode_fact(entry: Entry, topics: Sequence[bytes], data: bytes) -> Fact:
@@ -198,7 +198,7 @@ def decode_fact(entry: Entry, topics: Sequence[bytes], data: bytes) -> Fact:
 def decode_fact_of(fact_class: type[T], entry: Entry, topics: Sequence[bytes], data: bytes) -> T:
     """Decode a log of the event `entry` into the dataclass `fact_class`. Raises Retry(RPC_ERROR)."""
     values = decode_event(entry, topics, data)
-    fact: T = _build(fact_class, entry.inputs, list(values.values()))
+    fact: T = _build_dataclass(fact_class, entry.inputs, list(values.values()))
     return fact
 
 
@@ -313,11 +313,11 @@ def _from_abi(parameter: Parameter, value: Any, hint: Any) -> Any:
     if parameter.type == "address":
         return bytes.fromhex(value.removeprefix("0x"))
     if dataclasses.is_dataclass(hint):
-        return _build(hint, parameter.components, value)
-    return _to_member(hint, value) if isinstance(hint, type) else value
+        return _build_dataclass(hint, parameter.components, value)
+    return _convert_to_field_type(hint, value) if isinstance(hint, type) else value
 
 
-def _to_member(kind: type, value: Any) -> Any:
+def _convert_to_field_type(kind: type, value: Any) -> Any:
     """Convert a decoded value to a field's type, such as an enum. Raises Retry(RPC_ERROR) for an unknown member."""
     try:
         return kind(value)
@@ -327,7 +327,7 @@ def _to_member(kind: type, value: Any) -> Any:
         ) from error
 
 
-def _build(value_class: Any, parameters: Sequence[Parameter], values: Sequence[Any]) -> Any:
+def _build_dataclass(value_class: Any, parameters: Sequence[Parameter], values: Sequence[Any]) -> Any:
     hints = get_plain_hints(value_class)
     fields: dict[str, Any] = {}
     for parameter, value in zip(parameters, values, strict=True):

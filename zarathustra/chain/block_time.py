@@ -18,7 +18,7 @@ async def fetch_block_seconds(rpc: Rpc) -> float:
     """Return the usual time between two blocks, which is always positive. Raises Retry if no node answers.
 
     It is the median over several spans of the last 256 blocks, so one halt of the chain does not distort it. A chain
-    with too few blocks to measure counts as having one a second.
+    with too few blocks to measure is assumed to produce one block per second.
     """
     head = await fetch_head(rpc)
     step = min(max(1, head.number // SPANS), SPAN_BLOCKS)

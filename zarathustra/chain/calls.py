@@ -61,7 +61,10 @@ class ViewCall(NamedTuple):
 
 
 async def fetch_view(rpc: Rpc, view: ViewCall) -> Any:
-    """Call a view function at the latest block; return its result for `ViewCall.parse`. Raises as `fetch_views`."""
+    """Call a view function at the latest block, and return the raw result for `ViewCall.parse`.
+
+    Raises Invalid(REVERTED) if the call reverts, and Retry if no node responds.
+    """
     with explain_reverts("the contract call reverted"), validate_results(view.check):
         return format_data(await rpc.w3.eth.call(view.to_transaction(), LATEST))
 
@@ -135,7 +138,7 @@ def parse_header(answer: Any) -> Header:
 
 @contextmanager
 def explain_reverts(action: str) -> Iterator[None]:
-    """Re-raise a CallReverted as the error that `explain_revert` builds."""
+    """Context manager that turns a contract revert into Invalid(REVERTED), with the decoded Solidity error."""
     try:
         yield
     except CallReverted as error:

@@ -110,7 +110,8 @@ class SendingContract:
     ) -> "Executed":
         """Call a contract function in a transaction, and return once it is mined.
 
-        See `Sender.send` for `may_restart`, `Sender.send_once` for `journal`, and `Transaction` for `least_gas`.
+        With `may_restart=False`, the call is not resent if another transaction takes its nonce. A `journal` records the
+        broadcast, so that a payment is made only once. `least_gas` is a minimum gas limit.
         """
         data = encode_call(self._abi, function, *arguments)
         transaction = Transaction(self._address, data, value, least_gas or OPENING_GAS.get(function, 0))
@@ -118,14 +119,14 @@ class SendingContract:
             mined = await self._sender.send_once(transaction, journal)
         else:
             mined = await self._sender.send(transaction, may_restart=may_restart)
-        return Executed(mined.receipt, self._read_facts(mined.logs))
+        return Executed(mined.receipt, self._decode_own_events(mined.logs))
 
     async def simulate(self, function: str, *arguments: object, value: Wei = NO_VALUE) -> tuple[Any, ...]:
         """Simulate a function call from the sender at the latest block, and return its decoded results."""
         data = encode_call(self._abi, function, *arguments)
         return decode_result(self._abi, function, await self._sender.simulate(Transaction(self._address, data, value)))
 
-    def _read_facts(self, logs: Iterable[Log]) -> tuple[Fact, ...]:
+    def _decode_own_events(self, logs: Iterable[Log]) -> tuple[Fact, ...]:
         own = [log for log in logs if log.address == self._address and log.topics]
         known = [(self._abi.events.get(log.topics[0]), log) for log in own]
         return tuple(
@@ -151,10 +152,13 @@ def find_fact(executed: Executed, fact_class: type[F]) -> F:
     raise LookupError(f"transaction emitted no {fact_class.__name__}")
 
 
-async def _send_where_due(
+async def _send_each_if_due(
     nothing: str, calls: Iterable[tuple[SendingContract, str, tuple[object, ...]]]
 ) -> list[Executed]:
-    """Send each call, skipping those that revert with the error named `nothing`. Raises that error if all do."""
+    """Send each call, skipping those that revert with the Solidity error whose name is in `nothing`.
+
+    Raises that error if every call was skipped.
+    """
     done, refusals = [], []
     for contract, function, arguments in calls:
         try:
@@ -189,7 +193,7 @@ class GovernanceContract:
         ).receipt
 
     async def seal_operator_set(self) -> SetVersion:
-        """Seal the active operators as the next version of the operator set."""
+        """Snapshot (seal) the active operators and their stakes as the next version of the operator set."""
         return find_fact(await self._contract.send("sealOperatorSet"), OperatorSetSealed).version
 
     async def deregister_operator(self, operator: OperatorId) -> Receipt:
@@ -227,15 +231,15 @@ class GovernanceContract:
         return (await self._contract.send("readBacking", operator)).receipt
 
     async def fetch_backing(self, operator: OperatorId) -> Wei:
-        """Return the voting power that `read_backing` would record now, without sending a transaction."""
+        """Return the voting power that an operator's restaked funds would give now, by simulating `readBacking`."""
         return Wei((await self._contract.simulate("readBacking", operator))[0])
 
     async def slash_backing(self, operator: OperatorId, case_id: bytes) -> Receipt:
-        """Execute a pending slash of an operator's restaked funds at the stake source. Anyone may call."""
+        """Execute a pending slash of an operator's restaked funds, for example in EigenLayer. Anyone may call."""
         return (await self._contract.send("slashBacking", operator, case_id)).receipt
 
     async def release_slot(self, operator: OperatorId) -> Receipt:
-        """Free the slot of an operator whose unbonding is over, and credit its stake to its owner. Anyone may call."""
+        """Remove an operator whose unbonding period is over, and credit its stake to its owner. Anyone may call."""
         return (await self._contract.send("releaseSlot", operator)).receipt
 
     async def withdraw(self, to: Address) -> Receipt:
@@ -244,7 +248,10 @@ class GovernanceContract:
 
 
 class CenterContract:
-    """Sends transactions to AttestationCenter. Certificates are posted by `operator_sender` instead."""
+    """Sends transactions to AttestationCenter, the contract that manages evaluation tasks and their verdicts.
+
+    Certificates are posted by `operator_sender` instead.
+    """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
         self._contract = SendingContract(sender, deployment.get_contract(abi.ATTESTATION_CENTER))
@@ -255,11 +262,11 @@ class CenterContract:
         return (await self._contract.send("fixSeed", task_id, header.encoded)).receipt
 
     async def dispute(self, task_id: TaskId, *, bond: Wei) -> Receipt:
-        """Dispute an IMPROVED verdict whose reward is still withheld."""
+        """Dispute the operators' verdict that a model won, while its reward is still withheld."""
         return (await self._contract.send("dispute", task_id, value=bond)).receipt
 
     async def resolve(self, task_id: TaskId, *, is_overturned: bool) -> Receipt:
-        """Rule on a dispute, by upholding or overturning the verdict. Only the resolver may call."""
+        """Uphold or overturn a disputed verdict. Only the network's appointed dispute resolver may call."""
         return (await self._contract.send("resolve", task_id, is_overturned)).receipt
 
     async def expire_task(self, task_id: TaskId) -> Receipt:
@@ -271,13 +278,13 @@ class CenterContract:
         return (await self._contract.send("proveConflict", first, second, header.encoded)).receipt
 
     async def claim(self, operator: OperatorId, up_to: int) -> Receipt:
-        """Claim an operator's fees for settlements below `up_to` in every market, as credit for its rewards receiver.
+        """Credit an operator's evaluation fees to its rewards receiver, for settled tasks numbered below `up_to`.
 
         Sends one transaction per market with unclaimed fees, and returns the last receipt.
         """
         calls: list[tuple[SendingContract, str, tuple[object, ...]]] = [(self._contract, "claim", (operator, up_to))]
         calls += [(self._contract, "claimIn", (number, operator, up_to)) for number in self._later_markets]
-        return (await _send_where_due("NothingToClaim", calls))[-1].receipt
+        return (await _send_each_if_due("NothingToClaim", calls))[-1].receipt
 
 
 class MarketContract:
@@ -292,7 +299,7 @@ class MarketContract:
         self._sender = sender
         self._deployment = deployment
 
-    def _of(self, project_id: ProjectId) -> SendingContract:
+    def _bind_market(self, project_id: ProjectId) -> SendingContract:
         """Return the market contract that holds a project. Raises Invalid(NOT_FOUND)."""
         return SendingContract(self._sender, self._deployment.get_market(project_id))
 
@@ -301,8 +308,8 @@ class MarketContract:
     ) -> ProjectId:
         """Create a project in the newest market, and put its reward pool and fee budget in escrow.
 
-        An ERC-20 token must be approved first. A `gate` contract is set in the same transaction and applies until the
-        project closes; this needs contracts 0.3.0.
+        An ERC-20 token must be approved first. A `gate`, the contract that chooses each submission's test data, is set
+        in the same transaction and applies until the project closes; this needs contracts 0.3.0.
         """
         newest = SendingContract(self._sender, self._deployment.markets[self._deployment.newest_market])
         value = Wei(params.pool + params.budget) if params.token == COIN else NO_VALUE
@@ -315,22 +322,25 @@ class MarketContract:
     ) -> Receipt:
         """Add funds to a project's reward pool and fee budget. `value` is their sum if it pays in ETH, else 0."""
         amounts = project_id, pool, budget
-        market = self._of(project_id)
+        market = self._bind_market(project_id)
         return (await market.send("topUp", *amounts, value=value, may_restart=False, journal=journal)).receipt
 
     async def close_project(self, project_id: ProjectId) -> Receipt:
         """Close a project to new submissions. Pending submissions are still evaluated and paid."""
-        return (await self._of(project_id).send("closeProject", project_id)).receipt
+        return (await self._bind_market(project_id).send("closeProject", project_id)).receipt
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt:
         """Credit a closed or cancelled project's escrow to its owner once no submission is pending."""
-        return (await self._of(project_id).send("withdrawEscrow", project_id)).receipt
+        return (await self._bind_market(project_id).send("withdrawEscrow", project_id)).receipt
 
     async def commit(
         self, project_id: ProjectId, commitment: bytes, *, value: Wei, journal: Journal | None = None
     ) -> SubmissionIndex:
-        """Commit to a model without revealing it, and return the submission's index. `value` is the bond if in ETH."""
-        market, gas = self._of(project_id), await self._fetch_commit_gas(project_id)
+        """Submit a model's hash and pay the bond, without revealing the model. Return the submission's index.
+
+        `value` is the bond if the project pays in ETH.
+        """
+        market, gas = self._bind_market(project_id), await self._fetch_commit_gas(project_id)
         mined = await market.send(
             "commit", project_id, commitment, value=value, may_restart=False, journal=journal, least_gas=gas
         )
@@ -343,22 +353,22 @@ class MarketContract:
 
         `signature` is the author's single-use consent. `value` is the bond if the project pays in ETH, else 0.
         """
-        market, gas = self._of(project_id), await self._fetch_commit_gas(project_id)
+        market, gas = self._bind_market(project_id), await self._fetch_commit_gas(project_id)
         mined = await market.send("commitFor", project_id, commitment, author, signature, value=value, least_gas=gas)
         return find_fact(mined, SubmissionCommitted).index
 
     async def _fetch_commit_gas(self, project_id: ProjectId) -> int:
-        """Return a gas limit that covers a commit into the last slot of the queue."""
-        ((max_pending, *_),) = await self._of(project_id).simulate("limits")
+        """Return a gas limit that is enough for `commit` even if the submission queue fills up in the meantime."""
+        ((max_pending, *_),) = await self._bind_market(project_id).simulate("limits")
         return COMMIT_GAS + PENDING_GAS * min(int(max_pending), MAX_COUNTED_PENDING)
 
     async def validate_commit(self, project_id: ProjectId, *, value: Wei) -> None:
         """Simulate `commit` and raise the same errors, without sending a transaction."""
-        await self._of(project_id).simulate("commit", project_id, bytes(32), value=value)
+        await self._bind_market(project_id).simulate("commit", project_id, bytes(32), value=value)
 
     async def reveal(self, project_id: ProjectId, index: SubmissionIndex, parameters_cid: Cid, salt: bytes) -> Receipt:
         """Reveal the model CID and the salt behind a submission's commitment."""
-        return (await self._of(project_id).send("reveal", project_id, index, parameters_cid, salt)).receipt
+        return (await self._bind_market(project_id).send("reveal", project_id, index, parameters_cid, salt)).receipt
 
     async def validate_reveal(
         self,
@@ -374,7 +384,7 @@ class MarketContract:
         No transaction is sent, but the RPC node sees the arguments.
         """
         function, consent = ("reveal", ()) if signature is None else ("revealFor", (signature,))
-        await self._of(project_id).simulate(function, project_id, index, parameters_cid, salt, *consent)
+        await self._bind_market(project_id).simulate(function, project_id, index, parameters_cid, salt, *consent)
 
     async def reveal_for(
         self,
@@ -386,51 +396,62 @@ class MarketContract:
     ) -> Receipt:
         """Reveal another account's submission, with `signature` as its consent. Needs contracts 0.2.0."""
         return (
-            await self._of(project_id).send("revealFor", project_id, index, parameters_cid, salt, signature)
+            await self._bind_market(project_id).send("revealFor", project_id, index, parameters_cid, salt, signature)
         ).receipt
 
     async def forfeit(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
-        """Give up an overtaken submission at its turn, for one fee, without revealing it. Needs contracts 0.3.0."""
-        return (await self._of(project_id).send("forfeit", project_id, index)).receipt
+        """Abandon an unrevealed submission for one evaluation fee, instead of losing the whole bond.
+
+        The submission must be first in the queue, and the champion must have changed since its commit. Needs contracts
+        0.3.0.
+        """
+        return (await self._bind_market(project_id).send("forfeit", project_id, index)).receipt
 
     async def extend(
         self, project_id: ProjectId, index: SubmissionIndex, tasks: int, token: Address, fee: Wei
     ) -> Receipt:
-        """Prepay the project's `fee` for each of `tasks` further tasks. Needs contracts 0.3.0.
+        """Prepay `tasks` more evaluations of a submission that has no verdict yet, so that it stays in the queue.
 
-        An ERC-20 must be approved first. Unused fees are credited to the contributor when the submission is final.
+        Each costs the project's `fee`, and an ERC-20 token must be approved first. Unused fees are credited to the
+        contributor when the submission is final. Needs contracts 0.3.0.
         """
         value = Wei(tasks * fee) if token == COIN else NO_VALUE
-        market = self._of(project_id)
+        market = self._bind_market(project_id)
         return (await market.send("extend", project_id, index, tasks, value=value, may_restart=False)).receipt
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt:
         """Run up to `max_steps` of the steps that are due in a project's submission queue."""
-        return (await self._of(project_id).send("advance", project_id, max_steps)).receipt
+        return (await self._bind_market(project_id).send("advance", project_id, max_steps)).receipt
 
     async def advance_if_due(self, project_id: ProjectId) -> None:
         """Run one step of a project's submission queue if one is due. Otherwise send nothing."""
-        if (await self._of(project_id).simulate("advance", project_id, 1))[0]:
+        if (await self._bind_market(project_id).simulate("advance", project_id, 1))[0]:
             await self.advance(project_id, 1)
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
         """Credit a withheld reward once it can no longer be disputed. Anyone may call."""
-        return (await self._of(project_id).send("release", project_id, index)).receipt
+        return (await self._bind_market(project_id).send("release", project_id, index)).receipt
 
     async def set_metadata(self, project_id: ProjectId, metadata_cid: Cid) -> Receipt:
         """Replace a project's metadata, such as its description. Only the project's owner may call."""
-        return (await self._of(project_id).send("setMetadata", project_id, metadata_cid)).receipt
+        return (await self._bind_market(project_id).send("setMetadata", project_id, metadata_cid)).receipt
 
     async def set_gate(self, project_id: ProjectId, gate: Address, until: BlockNumber) -> Receipt:
-        """Set a project's gate contract, once and before the baseline is settled. Owner only; needs contracts 0.2.0."""
-        return (await self._of(project_id).send("setGate", project_id, gate, until)).receipt
+        """Set a project's gate: a contract that decides when submissions are revealed, and on which test data.
+
+        Only the owner may call, once, before the baseline's evaluation is settled. Needs contracts 0.2.0.
+        """
+        return (await self._bind_market(project_id).send("setGate", project_id, gate, until)).receipt
 
     async def set_sponsor(self, project_id: ProjectId, sponsor: Address, places: int) -> Receipt:
-        """Let a sponsor pay for up to `places` pending submissions. Owner only; needs contracts 0.2.0."""
-        return (await self._of(project_id).send("setSponsor", project_id, sponsor, places)).receipt
+        """Allow a sponsor to pay other accounts' bonds for up to `places` pending submissions.
+
+        Only the project's owner may call. Needs contracts 0.2.0.
+        """
+        return (await self._bind_market(project_id).send("setSponsor", project_id, sponsor, places)).receipt
 
     async def withdraw(self, token: Address, to: Address) -> Wei:
         """Withdraw the sender's credit in a token from all markets to the address `to`, and return the amount."""
         markets = [SendingContract(self._sender, market) for market in self._deployment.markets.values()]
-        paid = await _send_where_due("NothingToWithdraw", [(market, "withdraw", (token, to)) for market in markets])
+        paid = await _send_each_if_due("NothingToWithdraw", [(market, "withdraw", (token, to)) for market in markets])
         return Wei(sum(find_fact(mined, Withdrawn).amount for mined in paid))

@@ -28,7 +28,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class DataNamed:
-    """The `DataNamed` event: the evaluation data that a project's gate chose for a submission."""
+    """The event that records which test data the project owner's gate contract chose for a submission."""
 
     project_id: ProjectId
     index: SubmissionIndex
@@ -36,7 +36,10 @@ class DataNamed:
 
 
 class GateReader:
-    """Reads projects' gate contracts, and the data they chose, from events. Raises Retry if no node responds."""
+    """Reads gates from events. A gate is an owner's contract that chooses each submission's test data.
+
+    Methods raise Retry if no node responds.
+    """
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -45,11 +48,14 @@ class GateReader:
         self._gates = BoundedDict[ProjectId, GateNamed | None](MAX_REMEMBERED_GATES)
 
     async def find_gate(self, project_id: ProjectId, project: StoredProject) -> GateNamed | None:
-        """Return a project's gate, or None. It is cached once the baseline is settled, when it can no longer change."""
+        """Return the address of the contract that chooses a project's test data (its gate), or None.
+
+        The result is cached once the baseline's evaluation is settled, because it can then no longer change.
+        """
         if project_id in self._gates:
             return self._gates[project_id]
         head = await fetch_head(self._rpc)
-        named = await self._find(GateNamed, project.created_at, head.number, project_id)
+        named = await self._find_first_event(GateNamed, project.created_at, head.number, project_id)
         if project.status is not ProjectStatus.BASELINE:
             self._gates[project_id] = named
         return named
@@ -57,11 +63,14 @@ class GateReader:
     async def find_data(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber, last: BlockNumber
     ) -> bytes:
-        """Return the data that the gate chose for a submission in blocks `first` to `last`, or b"" if none."""
-        found = await self._find(DataNamed, first, last, project_id, index)
+        """Return the test data that the owner's gate contract chose for a submission, or b"" if it chose none.
+
+        Only blocks `first` to `last` are searched.
+        """
+        found = await self._find_first_event(DataNamed, first, last, project_id, index)
         return b"" if found is None else found.data
 
-    async def _find(
+    async def _find_first_event(
         self, event_class: type[T], first: BlockNumber, last: BlockNumber, project_id: ProjectId, *subject: int
     ) -> T | None:
         """Return a project's first event of one type, optionally filtered by further topics.

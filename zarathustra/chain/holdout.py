@@ -18,7 +18,10 @@ CLAIMS_PER_CALL: Final = 500  # stays far below the gas that nodes allow a view
 
 
 def require_holdout(deployment: Deployment, project_id: ProjectId) -> Contract:
-    """Return the Holdout of a project's market. Raises Invalid(EARLIER_CONTRACTS) if that market has none."""
+    """Return the Holdout contract, which runs competitions, for a project's market.
+
+    Raises Invalid(EARLIER_CONTRACTS) if that market has none.
+    """
     contract = deployment.find_holdout(project_id)
     if contract is None:
         raise Invalid(Reason.EARLIER_CONTRACTS, "this network's contracts do not support hidden test sets")
@@ -40,25 +43,25 @@ class HoldoutReader:
         return view.parse_struct(await fetch_view(self._rpc, view), Competition)
 
     async def fetch_claim(self, project_id: ProjectId, number: int) -> Claim:
-        """Return one claim. Raises Retry if this node has not seen it yet."""
+        """Return an entrant's claim to have beaten the baseline. Raises Retry if this node has not seen it yet."""
         page = await self.fetch_claim_page(project_id, number, 1)
         if not page:
             raise Retry(Reason.RPC_ERROR, "the node does not know the claim yet", number=number)
         return page[0]
 
     async def fetch_claims(self, project_id: ProjectId) -> list[Claim]:
-        """Return all claims of a competition; claim n is at position n − 1."""
+        """Return all claims to have won a competition, in order. Claims are numbered from 1."""
         count = (await self.fetch_competition(project_id)).claims
         firsts = range(1, count + 1, CLAIMS_PER_CALL)
         return [claim for first in firsts for claim in await self.fetch_claim_page(project_id, first, CLAIMS_PER_CALL)]
 
     async def fetch_claim_page(self, project_id: ProjectId, first: int, count: int) -> tuple[Claim, ...]:
-        """Return up to `count` claims, starting with number `first`."""
+        """Return up to `count` of the entrants' claims to have won a competition, starting with number `first`."""
         view = self._build_view(project_id, "claimsOf", project_id, first, count)
         return view.parse_structs(await fetch_view(self._rpc, view), Claim)
 
     async def fetch_entry(self, project_id: ProjectId, author: Address, commitment: bytes) -> Registration:
-        """Return when a commitment was registered, and the number of its claim."""
+        """Return when a model's hash was registered for a competition, and the number of the claim made with it."""
         view = self._build_view(project_id, "entryOf", project_id, author, commitment)
         return Registration(*view.parse(await fetch_view(self._rpc, view)))
 
@@ -83,32 +86,38 @@ class HoldoutContract:
 
     async def open(self, project_id: ProjectId, seal: bytes, deadline: int) -> Receipt:
         """Open a competition by storing the test set's hash (its seal) and the deadline. Only the owner may call."""
-        return (await self._of(project_id).send("open", project_id, seal, deadline)).receipt
+        return (await self._bind_holdout(project_id).send("open", project_id, seal, deadline)).receipt
 
     async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
         """Release the hidden test set by publishing the digest from its CID. This starts the claim period."""
-        return (await self._of(project_id).send("release", project_id, data)).receipt
+        return (await self._bind_holdout(project_id).send("release", project_id, data)).receipt
 
     async def validate_release(self, project_id: ProjectId, data: bytes) -> None:
-        """Raise as `release` would, without sending a transaction."""
-        await self._of(project_id).simulate("release", project_id, data)
+        """Simulate publishing a competition's test set. Raises Invalid(REVERTED) if the contract would reject it."""
+        await self._bind_holdout(project_id).simulate("release", project_id, data)
 
     async def register(self, project_id: ProjectId, author: Address, commitment: bytes) -> Receipt:
-        """Register an author's commitment to a model."""
-        return (await self._of(project_id).send("register", project_id, author, commitment)).receipt
+        """Enter a model in a competition by recording its commitment (a salted hash) for `author`."""
+        return (await self._bind_holdout(project_id).send("register", project_id, author, commitment)).receipt
 
     async def claim(self, project_id: ProjectId, commitment: bytes, gain: Micro, *, value: Wei) -> int:
-        """Claim a gain and return the claim's number. `value` is the bond if the project pays in ETH, else 0."""
-        mined = await self._of(project_id).send("claim", project_id, commitment, gain, value=value)
+        """Claim that a registered model beats the baseline by at least `gain`, and return the claim's number.
+
+        `value` is the bond if the project pays in ETH, else 0.
+        """
+        mined = await self._bind_holdout(project_id).send("claim", project_id, commitment, gain, value=value)
         return find_fact(mined, ClaimMade).number
 
     async def enter(self, project_id: ProjectId) -> SubmissionIndex:
-        """Commit the sender's claim, which must be the best one, to the market."""
-        return find_fact(await self._of(project_id).send("enter", project_id), ClaimEntered).index
+        """Turn the sender's claim into a submission for the operators to verify, and return its index.
+
+        The claim must be the competition's best one.
+        """
+        return find_fact(await self._bind_holdout(project_id).send("enter", project_id), ClaimEntered).index
 
     async def refund(self, project_id: ProjectId, number: int) -> Receipt:
-        """Pay what is left of a claim's bond to its author."""
-        return (await self._of(project_id).send("refund", project_id, number)).receipt
+        """Pay a competition entrant back the part of its claim's bond that was not lost."""
+        return (await self._bind_holdout(project_id).send("refund", project_id, number)).receipt
 
-    def _of(self, project_id: ProjectId) -> SendingContract:
+    def _bind_holdout(self, project_id: ProjectId) -> SendingContract:
         return SendingContract(self._sender, require_holdout(self._deployment, project_id))

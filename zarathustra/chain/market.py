@@ -103,7 +103,7 @@ class MarketReader:
         """Return a project's current state together with the parameters that its owner published."""
         stored = await self.fetch_stored_project(project_id)
         params = await self._history.fetch_params(
-            project_id, stored.created_at, lambda params: _is_stored(params, stored)
+            project_id, stored.created_at, lambda params: _matches_storage(params, stored)
         )
         return Project(
             status=stored.status,
@@ -175,7 +175,9 @@ class MarketReader:
         return await self.fetch_reveal_end(project_id, index) is not None
 
     async def fetch_is_overtaken(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
-        """Return whether a pending submission risks one fee instead of its bond, because the champion has changed.
+        """Return whether the champion has changed since a pending submission was committed.
+
+        Its contributor then risks only one evaluation fee instead of the whole bond.
 
         Always false before contracts 0.3.0, which have no such rule.
         """
@@ -184,13 +186,13 @@ class MarketReader:
         return bool(await self._fetch_value(self._deployment.get_market(project_id), "isOvertaken", project_id, index))
 
     async def fetch_prepaid_tasks(self, project_id: ProjectId, index: SubmissionIndex) -> int | None:
-        """Return how many prepaid tasks of a submission have not started; None before contracts 0.3.0."""
+        """Return how many extra evaluations a contributor has prepaid and not used; None before contracts 0.3.0."""
         if not self._deployment.get_release(project_id).protects_contributors:
             return None
         return int(await self._fetch_value(self._deployment.get_market(project_id), "prepaidTasks", project_id, index))
 
     async def fetch_is_extension_due(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
-        """Return whether a revealed challenger is on its last task, and `extend` can buy it another."""
+        """Return whether a revealed submission is on its last evaluation task, and `extend` can prepay another."""
         if index == BASELINE_INDEX or await self.fetch_prepaid_tasks(project_id, index) != 0:
             return False
         submission = await self.fetch_stored_submission(project_id, index)
@@ -214,7 +216,7 @@ class MarketReader:
         return await self._gates.find_gate(project_id, await self.fetch_stored_project(project_id))
 
     async def find_data(self, project_id: ProjectId, index: SubmissionIndex) -> bytes:
-        """Return the evaluation data that the project's gate chose for a submission, or b"" if there is none yet."""
+        """Return the test data that the owner's gate contract chose for a submission, or b"" if there is none yet."""
         if await self.find_gate(project_id) is None:
             return b""
         stored, head = await asyncio.gather(self.fetch_stored_submission(project_id, index), fetch_head(self._rpc))
@@ -237,7 +239,7 @@ class MarketReader:
     async def fetch_limits(self, project_id: ProjectId | None = None) -> MarketLimits:
         """Return the limits fixed at deployment for a project's market, or by default for the newest market."""
         newest = self._deployment.newest_market
-        return await self._fetch_limits_of(newest if project_id is None else market_of(project_id))
+        return await self._fetch_market_limits(newest if project_id is None else market_of(project_id))
 
     async def find_submission(
         self, project_id: ProjectId, commitment: bytes, first: BlockNumber
@@ -249,7 +251,7 @@ class MarketReader:
 
     async def fetch_withheld_rewards(self) -> Sequence[WithheldPlace]:
         """Return all rewards that are currently withheld for their dispute period."""
-        limits = [await self._fetch_limits_of(market) for market in self._deployment.markets]
+        limits = [await self._fetch_market_limits(market) for market in self._deployment.markets]
         head = await fetch_head(self._rpc)
         longest = max(one.max_dispute_blocks + one.resolve_blocks for one in limits) + RELEASE_MARGIN
         first = BlockNumber(max(0, head.number - longest))
@@ -262,7 +264,7 @@ class MarketReader:
         ]
 
     async def fetch_moved_projects(self, first: BlockNumber, last: BlockNumber) -> set[ProjectId]:
-        """Return the projects whose queue may need `advance` because of events in blocks `first` to `last`."""
+        """Return the projects whose submission queue changed in blocks `first` to `last`, and may need `advance`."""
         return await self._history.fetch_moved_between(first, last)
 
     async def fetch_parameters_cid(self, project_id: ProjectId, index: SubmissionIndex) -> Cid:
@@ -303,18 +305,18 @@ class MarketReader:
         return view.parse_struct(await self._fetch(view), OperatorRecord)
 
     async def fetch_latest_set_version(self) -> SetVersion:
-        """Return the version of the newest sealed operator set; 0 before the first."""
+        """Return the version of the newest on-chain snapshot of the operator set, or 0 if there is none."""
         return SetVersion(await self._fetch_value(self._governance, "latestVersion"))
 
     async def fetch_settlement_count(self) -> int:
-        """Return the total number of settlements, which is the upper bound for an operator's fee claim."""
+        """Return how many evaluation tasks have been settled. An operator can claim fees up to that number."""
         return int(await self._fetch_value(self._center, "settlementCount"))
 
     async def fetch_balance(self, account: Address) -> Wei:
         """Return an account's ETH balance, in wei."""
         return Wei(await self._rpc.w3.eth.get_balance(cast("Any", account), LATEST))
 
-    async def _fetch_limits_of(self, market: int) -> MarketLimits:
+    async def _fetch_market_limits(self, market: int) -> MarketLimits:
         view = ViewCall(self._deployment.markets[market], "limits")
         return view.parse_struct(await self._fetch(view), MarketLimits)
 
@@ -326,7 +328,7 @@ class MarketReader:
         return await fetch_view(self._rpc, view)
 
 
-def _is_stored(params: ProjectParams, stored: StoredProject) -> bool:
+def _matches_storage(params: ProjectParams, stored: StoredProject) -> bool:
     """Return whether project parameters match the contract's storage, in both the terms hash and the plain fields."""
     return terms_hash(params) == stored.terms_hash and all(
         getattr(params, name) == getattr(stored, name) for name in STORED_FIELDS

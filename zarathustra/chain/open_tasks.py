@@ -22,7 +22,7 @@ REORG_DEPTH: Final = 64
 OpenedAt = dict[TaskId, BlockNumber]
 
 
-class _Seen(NamedTuple):
+class _OpenTasksSnapshot(NamedTuple):
     """Cached state: the tasks that were open before block `next`, in opening order."""
 
     next: BlockNumber
@@ -38,7 +38,7 @@ class OpenTasks:
         self._opens = center.abi.get_event(OPENS).hash
         self._filter = LogFilter((center.address,), (self._opens, *(center.abi.get_event(end).hash for end in ENDS)))
         self._pace = Pace()
-        self._seen = _Seen(deployment.deployed_at, {})
+        self._seen = _OpenTasksSnapshot(deployment.deployed_at, {})
 
     async def fetch(self, head: BlockNumber) -> Sequence[TaskId]:
         """Return the tasks that are open at block `head`, oldest first."""
@@ -48,11 +48,11 @@ class OpenTasks:
         logs = [log for span in spans for log in span.logs]
         deep = BlockNumber(max(first, head - REORG_DEPTH))
         known = {task_id: opened_at for task_id, opened_at in seen.tasks.items() if opened_at >= oldest}
-        known = self._follow(known, [log for log in logs if log.block_number < deep])
-        self._seen = _Seen(deep, known)
-        return list(self._follow(known, [log for log in logs if log.block_number >= deep]))
+        known = self._apply_task_logs(known, [log for log in logs if log.block_number < deep])
+        self._seen = _OpenTasksSnapshot(deep, known)
+        return list(self._apply_task_logs(known, [log for log in logs if log.block_number >= deep]))
 
-    def _follow(self, tasks: OpenedAt, logs: Sequence[Log]) -> OpenedAt:
+    def _apply_task_logs(self, tasks: OpenedAt, logs: Sequence[Log]) -> OpenedAt:
         """Apply task open and close logs to a set of open tasks, and return the new set."""
         tasks = dict(tasks)
         for log in logs:

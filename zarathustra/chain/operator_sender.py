@@ -1,4 +1,4 @@
-"""Sends an operator's transactions: certificates, conflict proofs and keeper calls."""
+"""Sends an operator's transactions: signed verdicts, proofs of conflicting votes, and maintenance (keeper) calls."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -75,8 +75,8 @@ class CertifiedTask:
     certificate: Certificate
 
 
-class _Ready(NamedTuple):
-    """A certificate that is ready to post, with the poster's slot and the seed block's header."""
+class _CertificateToPost(NamedTuple):
+    """A certificate that is ready to post, with the sender's index in the operator set and the seed block's header."""
 
     certificate: CertificateIssued
     slot: Slot
@@ -84,7 +84,7 @@ class _Ready(NamedTuple):
 
 
 class HoldoutCall(NamedTuple):
-    """A permissionless call to a market's Holdout contract: `skip`, `settle`, `refund` or `sweep`."""
+    """A maintenance call that anyone may make to the competition contract: `skip`, `settle`, `refund` or `sweep`."""
 
     market: int
     function: str
@@ -92,14 +92,17 @@ class HoldoutCall(NamedTuple):
 
 
 class HoldoutSender:
-    """Sends keeper calls to Holdout. They run no entrant's code, but all except `skip` may call a token contract."""
+    """Sends maintenance calls to the competition contract (Holdout).
+
+    They run no entrant's code, but all except `skip` may call a token contract.
+    """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
         self._sender = sender
         self._holdouts = deployment.holdouts
 
     async def is_due(self, call: HoldoutCall) -> bool:
-        """Simulate a keeper call, and return whether it would have any effect now."""
+        """Simulate a maintenance call, and return whether it would have any effect now."""
         holdout = SendingContract(self._sender, self._holdouts[call.market])
         try:
             return await holdout.simulate(call.function, *call.arguments) != (0,)
@@ -107,7 +110,7 @@ class HoldoutSender:
             return False
 
     async def send(self, call: HoldoutCall) -> Receipt | None:
-        """Make the call; return None if it is no longer due, because another account made it.
+        """Send a maintenance call to the competition contract. Return None if it is no longer needed.
 
         Raises Invalid(GAS_CAP) if it needs more than MAX_KEEPER_GAS, and Invalid(NO_EFFECT) if it reverts.
         """
@@ -125,7 +128,7 @@ class ChainTaskSender:
         self._sender = sender
         self._curve = curve
         self._center = SendingContract(sender, center)
-        self._certificates = SharedSender(self._post, most=MAX_TOGETHER)
+        self._certificates = SharedSender(self._post_certificates, most=MAX_TOGETHER)
         self._deployment = deployment
         self._governance = SendingContract(sender, deployment.get_contract(abi.GOVERNANCE))
 
@@ -135,8 +138,11 @@ class ChainTaskSender:
         return OperatorId(self._sender.address)
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
-        """Post a certificate, possibly batched with others, and return its receipt. See `port.TaskSender`."""
-        return await self._certificates.send(_Ready(certificate, slot, header))
+        """Post the operators' signed verdict (a certificate) on chain, and return the receipt once it is mined.
+
+        Concurrent certificates may share a transaction. Raises Invalid(REVERTED) with the contract error's name.
+        """
+        return await self._certificates.send(_CertificateToPost(certificate, slot, header))
 
     async def prove_conflict(self, found: ConflictFound, slot: Slot, header: SeedHeader) -> Receipt | None:
         """Slash an operator for two conflicting votes. Return None if there is nothing to slash.
@@ -144,7 +150,7 @@ class ChainTaskSender:
         Raises Invalid(REVERTED, error=WrongInputHash) if the votes are for a different task input.
         """
         votes = [self._build_vote(vote, slot) for vote in (found.first, found.second)]
-        return await _send_unless(self._center, "NothingToSlash", "proveConflict", *votes, header.encoded)
+        return await _send_unless_done(self._center, "NothingToSlash", "proveConflict", *votes, header.encoded)
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
         """Advance a project's submission queue within the keeper's gas cap. Return None if no step is due.
@@ -173,38 +179,44 @@ class ChainTaskSender:
 
     async def expire_task(self, task_id: TaskId) -> Receipt | None:
         """Expire an overdue task. Return None if it is already final. Raises Invalid(REVERTED) before its deadline."""
-        return await _send_unless(self._center, "TaskNotOpen", "expireTask", task_id)
+        return await _send_unless_done(self._center, "TaskNotOpen", "expireTask", task_id)
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
         """Release a withheld reward. Return None if already released. Raises Invalid(REVERTED) if it is too early."""
-        return await _send_unless(self._market_of(project_id), "NothingWithheld", "release", project_id, index)
+        return await _send_unless_done(self._market_of(project_id), "NothingWithheld", "release", project_id, index)
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:
         """Close an expired project. Return None if already closed. Raises Invalid(REVERTED) if it is too early."""
-        return await _send_unless(self._market_of(project_id), "ProjectNotOpen", "closeProject", project_id)
+        return await _send_unless_done(self._market_of(project_id), "ProjectNotOpen", "closeProject", project_id)
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt | None:
-        """Credit a closed project's escrow to its absent owner. Return None if it is empty or it is too early."""
+        """Credit a closed project's remaining funds to an owner who has not withdrawn them.
+
+        Returns None if there are none, or if it is too early.
+        """
         try:
             market = self._market_of(project_id)
-            return await _send_unless(market, "NothingToWithdraw", "withdrawEscrow", project_id)
+            return await _send_unless_done(market, "NothingToWithdraw", "withdrawEscrow", project_id)
         except Invalid as error:
             if error.details.get("error") != "NotProjectOwner":
                 raise
             return None
 
     async def seal_operator_set(self) -> Receipt | None:
-        """Seal a new operator set. Return None if the last one was sealed too recently."""
-        return await _send_unless(self._governance, "SealedTooRecently", "sealOperatorSet")
+        """Snapshot the operators and their stakes on chain. Return None if the last snapshot is too recent."""
+        return await _send_unless_done(self._governance, "SealedTooRecently", "sealOperatorSet")
 
     async def send_capped(self, contract: abi.Contract, function: str, args: Sequence[object], gas: int) -> Receipt:
-        """Send a call that runs third-party code, with a gas limit. Raises Invalid: GAS_CAP, NO_EFFECT."""
+        """Send a call that runs third-party code, with the fixed gas limit `gas`.
+
+        Raises Invalid(GAS_CAP) if the call needs more gas, and Invalid(NO_EFFECT) if it reverts.
+        """
         return (await _send_capped(self._sender, contract, function, *args, gas=gas)).receipt
 
     def _market_of(self, project_id: ProjectId) -> SendingContract:
         return SendingContract(self._sender, self._deployment.get_market(project_id))
 
-    async def _post(self, ready: Sequence[_Ready]) -> Receipt:
+    async def _post_certificates(self, ready: Sequence[_CertificateToPost]) -> Receipt:
         """Post certificates in one transaction. All must be for one market, and contracts 0.1.0 accept only one.
 
         For a batch, the contract verifies only the sum of the signatures. We still include each one, so that anyone can
@@ -247,8 +259,8 @@ async def _send_capped(
         raise Invalid(Reason.NO_EFFECT, f"{function} reverted", **error.details) from error
 
 
-async def _send_unless(contract: SendingContract, done: str, function: str, *arguments: object) -> Receipt | None:
-    """Send a call. Return None if it reverts with the error named `done`, meaning that there is nothing to do."""
+async def _send_unless_done(contract: SendingContract, done: str, function: str, *arguments: object) -> Receipt | None:
+    """Send a call, or return None if it reverts with the Solidity error whose name is in `done`."""
     try:
         return (await contract.send(function, *arguments)).receipt
     except Invalid as error:

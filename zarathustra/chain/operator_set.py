@@ -1,4 +1,4 @@
-"""Parses a sealed operator set, which AvsGovernance stores as the bytecode of a data contract.
+"""Parses a sealed operator set: a snapshot of operators and stakes, which is stored as a data contract's bytecode.
 
 The layout, with lengths in bytes:
 

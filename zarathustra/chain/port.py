@@ -65,7 +65,7 @@ class Deployment:
 
     @cached_property
     def holdouts(self) -> Mapping[int, Contract]:
-        """The Holdout of every market that has one, by the market's number."""
+        """The competition contract (Holdout) of every market that has one, by market number."""
         markets = [(FIRST_MARKET, self.release, self.holdout)]
         markets += [(market.number, market.release, market.holdout) for market in self.later_markets]
         return {
@@ -92,7 +92,10 @@ class Deployment:
         return next((market.release for market in self.later_markets if market.number == number), self.release)
 
     def find_holdout(self, project_id: ProjectId) -> Contract | None:
-        """Return the Holdout of a project's market, or None if it has none. The project need not be a competition."""
+        """Return the competition contract (Holdout) of a project's market, or None if the market has none.
+
+        The project need not be a competition.
+        """
         return self.holdouts.get(market_of(project_id))
 
     def has_project(self, chain_id: int, market: Address, project_id: ProjectId) -> bool:
@@ -127,7 +130,7 @@ class Receipt:
 
 @dataclass(frozen=True)
 class Posting:
-    """The transaction in which the contract accepted a certificate, and its sender."""
+    """The transaction that posted the operators' signed verdict (a certificate) on chain, and its sender."""
 
     receipt: Receipt
     sender: Address
@@ -165,11 +168,14 @@ class TaskReader(Protocol):
         ...
 
     async def fetch_operator_set(self, version: SetVersion) -> OperatorSet:
-        """Return a sealed operator set. Sets are immutable, and the contract has subgroup-checked their BLS keys."""
+        """Return one version of the operator set: an immutable snapshot of the operators, their stakes and keys.
+
+        The contract has already subgroup-checked the BLS keys.
+        """
         ...
 
     async def fetch_latest_version(self) -> SetVersion:
-        """Return the version of the newest sealed operator set, or 0 if there is none."""
+        """Return the version of the newest on-chain snapshot of the operator set, or 0 if there is none."""
         ...
 
     async def fetch_open_tasks(self) -> Sequence[TaskId]:
@@ -181,11 +187,11 @@ class TaskReader(Protocol):
         ...
 
     async def fetch_turn_blocks(self) -> int:
-        """Return the length, in blocks, of each operator's turn to post a certificate."""
+        """Return for how many blocks each operator is the designated sender of certificates, in the rotation."""
         ...
 
     async def fetch_min_operators(self) -> int:
-        """Return the minimum number of operators that a sealed set needs before tasks can open."""
+        """Return the minimum size of the operator set, below which no evaluation task can open."""
         ...
 
 
@@ -193,7 +199,9 @@ class TaskSender(Protocol):
     """Interface for sending an operator's transactions. It manages the nonces, so create only one per key."""
 
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
-        """Post a certificate and wait until it is mined. Raises Invalid(REVERTED) with the contract error's name.
+        """Post the operators' signed verdict (a certificate) on chain, and wait until it is mined.
+
+        Raises Invalid(REVERTED) with the contract error's name.
 
         `slot` is our slot in the task's operator set, and `header` is its seed block's. Concurrent certificates may
         share a transaction, in which case the receipt has this certificate's share of the gas.
@@ -232,7 +240,7 @@ class TaskSender(Protocol):
         ...
 
     async def seal_operator_set(self) -> Receipt | None:
-        """Call `sealOperatorSet`. Return None if the last operator set was sealed too recently."""
+        """Snapshot the operators and their stakes on chain. Return None if the last snapshot is too recent."""
         ...
 
     @property

@@ -95,12 +95,18 @@ class ChainTaskReader:
         return (await fetch_head(self._rpc)).timestamp_s
 
     async def fetch_seed_header(self, number: BlockNumber) -> SeedHeader:
-        """Return the header of a task's seed block. See `port.TaskReader` for errors."""
+        """Return the header of the block from which a task's random seed is derived.
+
+        Raises Retry(NO_SEED) if the node lacks the block, and Invalid(NO_RANDOMNESS) if it has no PREVRANDAO.
+        """
         return await fetch_seed_header(self._rpc, number)
 
     async def fetch_task(self, task_id: TaskId) -> Task:
-        """Return a task with its input. Raises Retry(RPC_ERROR) if the node's events do not match the input root."""
-        stored = await self._fetch_stored(task_id)
+        """Return an evaluation task, with the CIDs of its input files.
+
+        Raises Retry(RPC_ERROR) if the node's events do not match the input's hash in contract storage.
+        """
+        stored = await self._fetch_stored_task(task_id)
         task_input = self._inputs.get(stored.input_root)
         if task_input is None:
             task_input = await self._fetch_input(task_id, stored)
@@ -120,7 +126,7 @@ class ChainTaskReader:
             return known
 
         head = await fetch_head(self._rpc)
-        sealed = await self._fetch_sealed(version, head)
+        sealed = await self._fetch_sealed_set(version, head)
         with validate_results(lambda result: _parse_set(parse_data(result), version, sealed)):
             operators = _parse_set(await fetch_code(self._rpc, sealed.pointer, head.block_hash), version, sealed)
         if head.number - sealed.sealed_at >= CACHE_DEPTH:
@@ -128,7 +134,7 @@ class ChainTaskReader:
         return operators
 
     async def fetch_latest_version(self) -> SetVersion:
-        """Return the version of the newest sealed operator set, or 0 if there is none."""
+        """Return the version of the newest on-chain snapshot of the operator set, or 0 if there is none."""
         view = ViewCall(self._governance, "latestVersion")
         return SetVersion(view.parse(await fetch_view(self._rpc, view))[0])
 
@@ -145,11 +151,11 @@ class ChainTaskReader:
         last = BlockNumber(min(head.number, task.deadline))
         async for span in scan_spans(self._rpc, log_filter, task.seed_block, last, pace=self._pace):
             for log in span.logs:
-                if _is_of(decode_fact_of(fact_class, event, log.topics, log.data), vote):
-                    return await self._fetch_posting_of(log)
+                if _event_matches_vote(decode_fact_of(fact_class, event, log.topics, log.data), vote):
+                    return await self._fetch_certificate_transaction(log)
         return None
 
-    async def _fetch_posting_of(self, log: Log) -> Posting:
+    async def _fetch_certificate_transaction(self, log: Log) -> Posting:
         def parse(answer: Any) -> Posting:
             logs = [parse_log(one) for one in parse_items(answer, "logs")]
             certificates = sum(one.address == log.address and one.topics[0] in self._concluding for one in logs)
@@ -163,18 +169,18 @@ class ChainTaskReader:
         return posting
 
     async def fetch_turn_blocks(self) -> int:
-        """Return the length, in blocks, of each operator's turn to post a certificate."""
+        """Return for how many blocks each operator is the designated sender of certificates, in the rotation."""
         return (await self._fetch_parameters()).turn_blocks
 
     async def fetch_min_operators(self) -> int:
-        """Return the minimum number of operators that a sealed set needs before tasks can open."""
+        """Return the minimum size of the operator set, below which no evaluation task can open."""
         return (await self._fetch_parameters()).min_operators
 
     async def _fetch_parameters(self) -> CenterParameters:
         view = ViewCall(self._center, "parameters")
         return view.parse_struct(await fetch_view(self._rpc, view), CenterParameters)
 
-    async def _fetch_stored(self, task_id: TaskId) -> StoredTask:
+    async def _fetch_stored_task(self, task_id: TaskId) -> StoredTask:
         view = ViewCall(self._center, "getTask", (task_id,))
         stored = view.parse_struct(await fetch_view(self._rpc, view), StoredTask)
         if stored.status is TaskStatus.NONE:
@@ -220,7 +226,7 @@ class ChainTaskReader:
         self._inputs[stored.input_root] = task_input
         return task_input
 
-    async def _fetch_sealed(self, version: SetVersion, head: Header) -> SealedSet:
+    async def _fetch_sealed_set(self, version: SetVersion, head: Header) -> SealedSet:
         view = ViewCall(self._governance, "sealedSet", (version,))
         answers = await fetch_views(self._rpc, head.block_hash, [view])
         sealed = view.parse_struct(answers[0], SealedSet)
@@ -237,11 +243,14 @@ def _parse_set(code: bytes, version: SetVersion, sealed: SealedSet) -> OperatorS
 
 
 def _hash_model(index: SubmissionIndex, parameters_cid: Cid, terms: bytes) -> bytes:
-    """Return the hash that represents a model in a task's input root: its CID's, or the terms' for the baseline."""
+    """Return the hash that stands for a model in a task's input hash.
+
+    That is the hash of the model's CID or, for the baseline, the hash of the project's terms.
+    """
     return terms if index == BASELINE_INDEX else cid_hash(parameters_cid)
 
 
-def _is_of(fact: TaskSubmitted | TaskRejected, vote: Vote) -> bool:
+def _event_matches_vote(fact: TaskSubmitted | TaskRejected, vote: Vote) -> bool:
     named = (fact.task_id, fact.attempt, fact.evaluation_hash)
     return named == (vote.task_id, vote.attempt, vote.evaluation_hash)
 

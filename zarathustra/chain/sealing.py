@@ -1,4 +1,4 @@
-"""Preview the next operator set, so that a keeper pays for a seal only if it changes something.
+"""Previews the next snapshot (seal) of the operator set, so that gas is spent on it only if something changes.
 
 A seal returns only its version, and a simulation discards what it stored. So a single `eth_call` runs a small program
 that seals and then reads the result:
@@ -22,14 +22,14 @@ NO_SEAL: Final = frozenset({"SealedTooRecently", "NoOperators"})
 
 
 class SealReader:
-    """Simulates the next seal at the head block. Raises Retry when no RPC node responds."""
+    """Simulates taking the next snapshot of the operator set. Raises Retry if no RPC node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
         self._governance = deployment.get_contract(abi.GOVERNANCE)
 
     async def fetch_next_operators(self) -> tuple[Operator, ...] | None:
-        """Return the operators of the set that a seal would give now; None if it is too early for one."""
+        """Return the operators that a new snapshot of the operator set would hold, or None if it is too early."""
         request = build_request(None, build_program(self._governance))
         try:
             blob = bytes(await self._rpc.w3.eth.call(request, LATEST))
@@ -42,7 +42,7 @@ class SealReader:
 
 
 def build_program(governance: Contract) -> bytes:
-    """Build code that seals the next set and returns it as it would be stored."""
+    """Build EVM bytecode for `eth_call` that snapshots the operator set and returns the stored snapshot."""
     seal, read = (governance.abi.functions[name].selector.hex() for name in ("sealOperatorSet", "sealedSet"))
     address = governance.address.hex()
     return bytes.fromhex(

@@ -1,4 +1,4 @@
-"""What the contracts say about one operator, all read at one block."""
+"""Reads an operator's on-chain state at one block: its registration, and how far it has claimed its fees."""
 
 from dataclasses import dataclass
 
@@ -12,7 +12,10 @@ from zarathustra.core.types import BlockNumber, OperatorId, SetVersion
 
 @dataclass(frozen=True)
 class Standing:
-    """An operator at one block. `operator`: its first signing address, by which the contracts know it for ever."""
+    """An operator's registration and fee claims at one block.
+
+    `operator` is its first signing address, which remains its id in the contracts after a key rotation.
+    """
 
     operator: OperatorId
     block: BlockNumber
@@ -23,14 +26,14 @@ class Standing:
 
     @property
     def unclaimed(self) -> int:
-        """How many settlements may hold fees for the operator that it has not claimed."""
+        """The number of settled tasks since the operator's last fee claim. Any of them may have earned it a fee."""
         return self.settlements - self.claimed
 
 
 async def fetch_standing(rpc: Rpc, deployment: Deployment, signing_address: OperatorId) -> Standing:
-    """Return the standing of the operator that has, or had, this signing address; status NONE if there is none.
+    """Return the registration and fee claims of the operator that has, or had, this signing address.
 
-    Raises Retry when no node answers.
+    The status is NONE if there is no such operator. Raises Retry if no node responds.
     """
     governance = deployment.get_contract(abi.GOVERNANCE)
     center = deployment.get_contract(abi.ATTESTATION_CENTER)

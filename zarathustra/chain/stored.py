@@ -129,7 +129,7 @@ class StoredTask:
 
     @property
     def deadline(self) -> BlockNumber:
-        """The task's deadline: the first block after its last attempt."""
+        """The block at which the task expires: the first one after its last evaluation attempt."""
         return BlockNumber(self.seed_block + self.max_attempts * self.attempt_blocks)
 
 

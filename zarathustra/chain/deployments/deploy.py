@@ -122,8 +122,8 @@ async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, numb
     The market uses the newest contracts, so it has a Holdout even if the first market has none. It copies the first
     market's limits. It cannot open tasks until `administration.admit_market` is executed.
 
-    The key must send nothing else meanwhile. Raises like `deploy`, and Invalid(EARLIER_CONTRACTS) if the deployment
-    does not support several markets.
+    The key must send nothing else meanwhile. Raises Invalid(BAD_SETTING | REVERTED | WRONG_DEPLOYMENT) for the same
+    causes as `deploy`, and Invalid(EARLIER_CONTRACTS) if the deployment does not support several markets.
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
     nonce = await sender.fetch_next_nonce()

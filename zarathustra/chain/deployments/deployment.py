@@ -270,7 +270,7 @@ def parse_document(document: Any) -> DeploymentRecord:
         raise ValueError(f"format is {found!r}; this version reads {', '.join(FORMATS)}")
     has_markets = found == MARKETS_FORMAT or (found == HOLDOUT_FORMAT and "markets" in document)
     validate_names("deployment", document, (*FIELDS, "markets") if has_markets else FIELDS, optional=("markets",))
-    contracts = _parse_named(document["contracts"], abi.CONTRACTS)
+    contracts = _parse_contracts_by_name(document["contracts"], abi.CONTRACTS)
     record = DeploymentRecord(
         chain_id=parse_count("chain_id", document["chain_id"]),
         deployer=parse_account("deployer", document["deployer"]),
@@ -317,11 +317,11 @@ def _parse_market(document: Any) -> MarketRecord:
     return MarketRecord(
         number=parse_count("number", document["number"]),
         deployed_at=BlockNumber(parse_count("deployed_at", document["deployed_at"])),
-        contracts=_parse_named(document["contracts"], MARKET_CONTRACTS),
+        contracts=_parse_contracts_by_name(document["contracts"], MARKET_CONTRACTS),
     )
 
 
-def _parse_named(document: Any, names: Sequence[str]) -> dict[str, DeployedContract]:
+def _parse_contracts_by_name(document: Any, names: Sequence[str]) -> dict[str, DeployedContract]:
     validate_names("contracts", document, [name for name in names if name not in OPTIONAL_CONTRACTS])
     contracts = {name: _parse_contract(name, document[name]) for name in names if name in document}
     if len({contract.address for contract in contracts.values()}) != len(contracts):
@@ -354,7 +354,7 @@ def _parse_parameters(document: Mapping[str, Any], *, has_timelock: bool) -> Dep
     validate_names("parameters", document["parameters"], names)
     return DeploymentParameters(
         admin=_parse_admin(roles, document["timelock_delay_s"], has_timelock=has_timelock),
-        guardian=_get_only(roles, Role.GUARDIAN),
+        guardian=_get_sole_holder(roles, Role.GUARDIAN),
         resolver=parse_account("resolver", document["resolver"]),
         treasury=parse_account("treasury", document["treasury"]),
         **parse_plain_parameters({name: document["parameters"][name] for name in names}),
@@ -365,7 +365,7 @@ def _parse_admin(roles: RoleHolders, delay_s: Any, *, has_timelock: bool) -> Add
     if has_timelock != (delay_s is not None):
         raise ValueError("timelock_delay_s must be a number if contracts has a Timelock, and null otherwise")
     if not has_timelock:
-        return _get_only(roles, Role.DEFAULT_ADMIN)
+        return _get_sole_holder(roles, Role.DEFAULT_ADMIN)
     return TimelockParameters(
         proposers=roles.get(Role.PROPOSER, ()),
         executors=roles.get(Role.EXECUTOR, ()),
@@ -373,7 +373,7 @@ def _parse_admin(roles: RoleHolders, delay_s: Any, *, has_timelock: bool) -> Add
     )
 
 
-def _get_only(roles: RoleHolders, role: Role) -> Address:
+def _get_sole_holder(roles: RoleHolders, role: Role) -> Address:
     holders = roles.get(role, ())
     if len(holders) != 1:
         raise ValueError(f"roles: {role.name} needs one holder")

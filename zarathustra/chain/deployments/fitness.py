@@ -40,14 +40,18 @@ async def validate_chain(rpc: Rpc) -> int:
     calls = [Call("eth_getBlockByNumber", (format_quantity(number), False), _parse_block) for number in numbers]
     blocks: list[_Block] = await rpc.call_many(calls)
     if any(len(set(block.randomness)) < MIN_DISTINCT_BYTES for block in blocks):
-        raise _refuse("the chain's blocks have no randomness (PREVRANDAO), so anybody can predict the test data")
+        raise _unfit_chain_error(
+            "the chain's blocks have no randomness (PREVRANDAO), so anybody can predict the test data"
+        )
     if len({block.randomness for block in blocks}) < len(blocks):
-        raise _refuse(
+        raise _unfit_chain_error(
             "several blocks have the same randomness (PREVRANDAO), as on Optimism and Base, so contributors can know "
             "the test data before they commit"
         )
     if not all(block.is_provable for block in blocks):
-        raise _refuse("no seed can be proven: the chain's headers are not Ethereum's, or are newer than this release")
+        raise _unfit_chain_error(
+            "no seed can be proven: the chain's headers are not Ethereum's, or are newer than this release"
+        )
     return len(numbers)
 
 
@@ -58,13 +62,15 @@ async def _validate_evm(rpc: Rpc, head: Header) -> None:
         answer = bytes(await rpc.w3.eth.call(probe, pin_block(head.block_hash)))
     number, parent_hash = int.from_bytes(answer[:32]), answer[32:]
     if number not in (head.number, head.number + 1):  # some nodes run a call in the next block
-        raise _refuse(
+        raise _unfit_chain_error(
             "block.number in contracts differs from the node's block number, as on Arbitrum, so no task could settle",
             in_contracts=number,
             at_node=head.number,
         )
     if head.number and parent_hash != head.parent_hash:
-        raise _refuse("blockhash in contracts is not the block's hash, so no seed can be proven", block=head.number - 1)
+        raise _unfit_chain_error(
+            "blockhash in contracts is not the block's hash, so no seed can be proven", block=head.number - 1
+        )
 
 
 def _parse_block(answer: Any) -> _Block:
@@ -75,5 +81,5 @@ def _parse_block(answer: Any) -> _Block:
     return _Block(randomness, is_provable=bool(randomness) and keccak(encode_header(answer)) == block_hash)
 
 
-def _refuse(message: str, **details: object) -> Invalid:
+def _unfit_chain_error(message: str, **details: object) -> Invalid:
     return Invalid(Reason.UNFIT_CHAIN, message, **details)

@@ -39,7 +39,7 @@ def list_immutables(
             "epochBlocks": parameters.epoch_blocks,
             "unbondingBlocks": parameters.unbonding_blocks,
             "activationDelay": parameters.activation_delay,
-            **_list_domain(chain_id, governance),
+            **_list_eip712_immutables(chain_id, governance),
         },
         abi.AVS_LOGIC: {"attestationCenter": center, "modelSubmission": market},
         abi.ATTESTATION_CENTER: {
@@ -49,7 +49,7 @@ def list_immutables(
             "modelSubmission": market,
             "resolver": parameters.resolver,
             "treasury": parameters.treasury,
-            **_list_domain(chain_id, center),
+            **_list_eip712_immutables(chain_id, center),
         },
         abi.HOLDOUT: {
             "market": market,
@@ -87,7 +87,7 @@ def fill_template(template: CodeTemplate, values: Immutables) -> bytes:
     return bytes(code)
 
 
-def _list_domain(chain_id: int, contract: Address) -> Immutables:
+def _list_eip712_immutables(chain_id: int, contract: Address) -> Immutables:
     """Return the immutables in which OpenZeppelin's EIP712 caches a contract's signing domain."""
     return {
         "_cachedDomainSeparator": domain_separator(chain_id, contract),

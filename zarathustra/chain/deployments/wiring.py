@@ -105,7 +105,7 @@ async def validate_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
     await _validate_code(rpc, head.block_hash, list_contracts(record))
     await _validate_code(rpc, head.block_hash, list_desks(record))
     await _validate_values(rpc, head.block_hash, record, list_fixed_values(record))
-    await _validate_numbers(rpc, head.block_hash, record)
+    await _validate_market_numbers(rpc, head.block_hash, record)
 
 
 async def validate_new_deployment(rpc: Rpc, record: DeploymentRecord) -> None:
@@ -158,7 +158,10 @@ def list_contracts(record: DeploymentRecord) -> list[tuple[str, DeployedContract
 
 
 def list_desks(record: DeploymentRecord) -> list[tuple[str, DeployedContract]]:
-    """Return the ProjectDesk contract of each market. Raises Invalid(WRONG_DEPLOYMENT) for an unknown release."""
+    """Return the address and code hash of each market's ProjectDesk, the contract that it delegatecalls.
+
+    Raises Invalid(WRONG_DEPLOYMENT) for an unknown release.
+    """
     markets = [(record.release, record.addresses)]
     markets += [(record.find_release_of(market), record.addresses | market.addresses) for market in record.markets]
     desks = [find_desk(release, record.chain_id, addresses, record.parameters) for release, addresses in markets]
@@ -175,7 +178,7 @@ async def _validate_code(rpc: Rpc, block: BlockHash, contracts: Sequence[tuple[s
             raise Invalid(Reason.WRONG_DEPLOYMENT, "code differs", **place, found=format_data(keccak(code)))
 
 
-async def _validate_numbers(rpc: Rpc, block: BlockHash, record: DeploymentRecord) -> None:
+async def _validate_market_numbers(rpc: Rpc, block: BlockHash, record: DeploymentRecord) -> None:
     """Raise Invalid(WRONG_DEPLOYMENT) if an additional market's number on chain differs from the one in the file."""
     center = record.get_contract(abi.ATTESTATION_CENTER)
     for market in record.deployment.later_markets:

@@ -31,11 +31,11 @@ Read = Callable[[Sequence[bytes], bytes], Any]
 
 
 def build_fact_decoder(entry: Entry, decode_entry: DecodeEntry = decode_fact) -> DecodeFact:
-    """Build a fast decoder for one event. Its results equal those of `decode_entry`, to which it falls back."""
+    """Build a fast decoder for one event's logs, which falls back to eth_abi and gives the same results."""
     fact_class = FACT_CLASSES[entry.name]
     decode_any: DecodeFact = partial(decode_entry, entry)
     try:
-        reads = _build_reads(entry, fact_class)
+        reads = _build_field_readers(entry, fact_class)
     except KeyError:  # the event has an unsupported type
         return decode_any
     topic_count = 1 + sum(parameter.is_indexed for parameter in entry.inputs)
@@ -53,30 +53,30 @@ def build_fact_decoder(entry: Entry, decode_entry: DecodeEntry = decode_fact) ->
     return decode
 
 
-def _build_reads(entry: Entry, fact_class: type) -> list[Read]:
+def _build_field_readers(entry: Entry, fact_class: type) -> list[Read]:
     """Return a reader for each of the event's inputs, in order. Raises KeyError for an unsupported type."""
     topics = iter(range(1, len(entry.inputs) + 1))
     places = iter(range(0, WORD * len(entry.inputs), WORD))
     reads: list[Read] = []
     for parameter, hint in zip(entry.inputs, get_plain_hints(fact_class).values(), strict=True):
         if parameter.is_indexed:
-            reads.append(_read_topic(next(topics), _choose_word(parameter.type, hint)))
+            reads.append(_build_topic_reader(next(topics), _choose_word_decoder(parameter.type, hint)))
         elif parameter.type in _TAILS:
-            reads.append(_read_tail(next(places), _TAILS[parameter.type]))
+            reads.append(_build_dynamic_reader(next(places), _TAILS[parameter.type]))
         else:
-            reads.append(_read_word(next(places), _choose_word(parameter.type, hint)))
+            reads.append(_build_word_reader(next(places), _choose_word_decoder(parameter.type, hint)))
     return reads
 
 
-def _read_topic(number: int, decode: DecodeWord) -> Read:
+def _build_topic_reader(number: int, decode: DecodeWord) -> Read:
     return lambda topics, _data: decode(topics[number])
 
 
-def _read_word(start: int, decode: DecodeWord) -> Read:
+def _build_word_reader(start: int, decode: DecodeWord) -> Read:
     return lambda _topics, data: decode(data[start : start + WORD])
 
 
-def _read_tail(start: int, decode: DecodeWord) -> Read:
+def _build_dynamic_reader(start: int, decode: DecodeWord) -> Read:
     """Build a reader for a `bytes` or `string` value whose offset is in the word at `start`."""
 
     def read(_topics: Sequence[bytes], data: bytes) -> Any:
@@ -91,7 +91,7 @@ def _read_tail(start: int, decode: DecodeWord) -> Read:
     return read
 
 
-def _choose_word(name: str, hint: Any) -> DecodeWord:
+def _choose_word_decoder(name: str, hint: Any) -> DecodeWord:
     """Return the decoder of an ABI type that fits in one 32-byte word. Raises KeyError for other types."""
     decode = _WORDS[name]
     if issubclass(hint, IntEnum):
@@ -99,7 +99,7 @@ def _choose_word(name: str, hint: Any) -> DecodeWord:
     return decode
 
 
-def _decode_uint(bits: int) -> DecodeWord:
+def _build_uint_decoder(bits: int) -> DecodeWord:
     def decode(word: bytes) -> int:
         number = int.from_bytes(word, "big")
         if number >> bits:
@@ -109,7 +109,7 @@ def _decode_uint(bits: int) -> DecodeWord:
     return decode
 
 
-def _decode_int(bits: int) -> DecodeWord:
+def _build_int_decoder(bits: int) -> DecodeWord:
     def decode(word: bytes) -> int:
         number = int.from_bytes(word, "big", signed=True)
         if number >> bits - 1 not in (0, -1):  # the upper bits must be a sign extension
@@ -129,10 +129,10 @@ def _decode_bool(word: bytes) -> bool:
     return (False, True)[_decode_bit(word)]
 
 
-_decode_bit: Final = _decode_uint(1)
+_decode_bit: Final = _build_uint_decoder(1)
 _WORDS: Final[dict[str, DecodeWord]] = {
-    **{f"uint{bits}": _decode_uint(bits) for bits in range(8, 257, 8)},
-    **{f"int{bits}": _decode_int(bits) for bits in range(8, 257, 8)},
+    **{f"uint{bits}": _build_uint_decoder(bits) for bits in range(8, 257, 8)},
+    **{f"int{bits}": _build_int_decoder(bits) for bits in range(8, 257, 8)},
     "address": _decode_address,
     "bool": _decode_bool,
     "bytes32": bytes,

@@ -99,18 +99,18 @@ class ChainFollower:
         block was reorged; the caller must then stop.
         """
         await self._publish_pending()
-        goal = await self._fetch_goal()
-        view = await self._fetch_view(goal)
+        goal = await self._fetch_target_blocks()
+        view = await self._fetch_tracked_blocks(goal)
         await self._retract_orphans(view, goal)
         await self._rewind_for_new_markets()
         steps = await self._backfill(goal)
-        is_done = await self._follow(goal, MAX_STEPS - steps)
-        await self._settle(goal)
+        is_done = await self._process_unfinalized(goal, MAX_STEPS - steps)
+        await self._drop_finalized_blocks(goal)
         return is_done
 
     # ---- finding the range to process
 
-    async def _fetch_goal(self) -> Goal:
+    async def _fetch_target_blocks(self) -> Goal:
         head = await self._source.fetch_latest()
         if head.number < self._confirmations:
             raise Retry(Reason.RPC_ERROR, "the node has no block with enough confirmations yet")
@@ -121,7 +121,7 @@ class ChainFollower:
             (final,) = await self._source.fetch_headers([target])
         return Goal(target, final)
 
-    async def _fetch_view(self, goal: Goal) -> View:
+    async def _fetch_tracked_blocks(self, goal: Goal) -> View:
         """Return the tracked blocks. After a fresh start, that is a single block from before the deployment.
 
         That block is treated as finalized, because a chain without it cannot contain this deployment.
@@ -132,7 +132,7 @@ class ChainFollower:
         first = BlockNumber(min(newest, max(self._source.deployment.deployed_at - 1, 0)))
         (header,) = await self._source.fetch_headers([first])
         view = jump(None, header)
-        self._set_view(view)
+        self._set_tracked_blocks(view)
         return view
 
     async def _retract_orphans(self, view: View, goal: Goal) -> None:
@@ -145,7 +145,7 @@ class ChainFollower:
             raise Retry(Reason.RPC_ERROR, "the node is behind the last finalized block", number=goal.target)
         newest = await self._find_canonical(known)
         if newest != known[-1]:
-            await self._apply(retreat(view, newest))
+            await self._apply_transition(retreat(view, newest))
 
     async def _rewind_for_new_markets(self) -> None:
         """Rewind to the deployment block of any market that was added to the deployment file since the checkpoint.
@@ -154,17 +154,17 @@ class ChainFollower:
         """
         if self._markets == self._list_markets():
             return
-        view = self._get_view()
+        view = self._get_tracked_blocks()
         new = [one.deployed_at for one in self._source.deployment.later_markets if one.number not in self._markets]
         first = min(new, default=view.tip.number + 1)
         if first <= view.tip.number:
-            await self._apply(retreat(view, view.anchor))  # these blocks could be reorged during the rescan
-            view = self._get_view()
+            await self._apply_transition(retreat(view, view.anchor))  # these blocks could be reorged during the rescan
+            view = self._get_tracked_blocks()
         if first <= view.anchor.number:
             (header,) = await self._source.fetch_headers([BlockNumber(first - 1)])
             view = jump(None, header)
         self._markets = self._list_markets()
-        self._set_view(view)
+        self._set_tracked_blocks(view)
 
     async def _find_canonical(self, known: Sequence[Header]) -> Header:
         """Return the newest of these headers that is still canonical. Raises Invalid(DEEP_FORK) if none is."""
@@ -183,42 +183,42 @@ class ChainFollower:
     async def _backfill(self, goal: Goal) -> int:
         """Publish events up to the finalized block, by block ranges. Return the number of ranges processed."""
         steps = 0
-        if goal.final is None or goal.final.number <= self._get_view().tip.number:
+        if goal.final is None or goal.final.number <= self._get_tracked_blocks().tip.number:
             return steps
-        first = BlockNumber(self._get_view().tip.number + 1)
+        first = BlockNumber(self._get_tracked_blocks().tip.number + 1)
         async with aclosing(_read_ahead(self._source.scan_final(first, goal.final.number))) as spans:
             async for span in spans:
                 if span.records:
                     await self._sink.publish(span.records)
-                self._set_view(jump(self._get_view(), span.last))
+                self._set_tracked_blocks(jump(self._get_tracked_blocks(), span.last))
                 await self._save()
                 steps += 1
                 if steps >= MAX_STEPS:
                     break
         return steps
 
-    async def _follow(self, goal: Goal, max_steps: int) -> bool:
+    async def _process_unfinalized(self, goal: Goal, max_steps: int) -> bool:
         """Process unfinalized blocks in batches, and return whether the target block was reached."""
         for _ in range(max_steps):
-            first = self._get_view().tip.number + 1
+            first = self._get_tracked_blocks().tip.number + 1
             last = min(first + BLOCKS_AT_ONCE - 1, goal.target)
             if first > last:
                 return True
             headers = await self._source.fetch_headers([BlockNumber(number) for number in range(first, last + 1)])
-            transition = extend(self._get_view(), await self._source.fetch_blocks(headers))
-            await self._apply(transition)
+            transition = extend(self._get_tracked_blocks(), await self._source.fetch_blocks(headers))
+            await self._apply_transition(transition)
             if transition.view.tip != headers[-1]:
                 return False  # a reorg happened in the meantime
-        return self._get_view().tip.number >= goal.target
+        return self._get_tracked_blocks().tip.number >= goal.target
 
-    async def _apply(self, transition: Transition) -> None:
-        self._set_view(transition.view, transition.records)
+    async def _apply_transition(self, transition: Transition) -> None:
+        self._set_tracked_blocks(transition.view, transition.records)
         await self._publish_pending()
 
-    async def _settle(self, goal: Goal) -> None:
+    async def _drop_finalized_blocks(self, goal: Goal) -> None:
         """Stop tracking finalized blocks, and save the checkpoint if it has changed."""
         if goal.final is not None:
-            self._set_view(finalize(self._get_view(), goal.final))
+            self._set_tracked_blocks(finalize(self._get_tracked_blocks(), goal.final))
         if self._checkpoint != self._saved:
             await self._save()
 
@@ -241,12 +241,12 @@ class ChainFollower:
 
     # ---- state
 
-    def _get_view(self) -> View:
+    def _get_tracked_blocks(self) -> View:
         if self._checkpoint is None:
             raise RuntimeError("the follower has no view yet")
         return self._checkpoint.view
 
-    def _set_view(self, view: View, pending: tuple[TimedRecord, ...] = ()) -> None:
+    def _set_tracked_blocks(self, view: View, pending: tuple[TimedRecord, ...] = ()) -> None:
         deployment = self._source.deployment
         place = deployment.chain_id, deployment.model_submission
         self._checkpoint = Checkpoint(*place, view, pending, self._markets)

@@ -57,27 +57,31 @@ class ChainHistory:
         if known is not None and is_stored(known):
             return known
         topics = (_to_topic(project_id),)
-        for fact in await self._fetch(self._deployment.get_market(project_id), ProjectCreated, created_at, topics):
+        for fact in await self._fetch_events_in_block(
+            self._deployment.get_market(project_id), ProjectCreated, created_at, topics
+        ):
             if is_stored(fact.params):
                 self._params[project_id] = fact.params
                 return fact.params
-        raise _missing("ProjectCreated", created_at)
+        raise _missing_event_error("ProjectCreated", created_at)
 
     async def fetch_revealed(
         self, project_id: ProjectId, index: SubmissionIndex, block: BlockNumber, expected: bytes
     ) -> Cid:
         """Return the model CID that a submission revealed in `block`. `expected` is the CID's hash in storage."""
         topics = (_to_topic(project_id), _to_topic(index))
-        for fact in await self._fetch(self._deployment.get_market(project_id), SubmissionRevealed, block, topics):
+        for fact in await self._fetch_events_in_block(
+            self._deployment.get_market(project_id), SubmissionRevealed, block, topics
+        ):
             if cid_hash(Cid(fact.parameters_cid)) == expected:
                 return Cid(fact.parameters_cid)
-        raise _missing("SubmissionRevealed", block)
+        raise _missing_event_error("SubmissionRevealed", block)
 
     async def fetch_opened(self, task_id: TaskId, block: BlockNumber) -> TaskOpened:
         """Return a task's `TaskOpened` event, which must be in `block`."""
-        for fact in await self._fetch(self._center, TaskOpened, block, (task_id,)):
+        for fact in await self._fetch_events_in_block(self._center, TaskOpened, block, (task_id,)):
             return fact
-        raise _missing("TaskOpened", block)
+        raise _missing_event_error("TaskOpened", block)
 
     async def fetch_settled(
         self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber, last: BlockNumber
@@ -87,7 +91,7 @@ class ChainHistory:
         market = self._deployment.get_market(project_id)
         async for fact in self._scan(market, SubmissionSettled, first, last, topics):
             return fact
-        raise _missing("SubmissionSettled", last)
+        raise _missing_event_error("SubmissionSettled", last)
 
     async def find_committed(
         self, project_id: ProjectId, commitment: bytes, first: BlockNumber, last: BlockNumber
@@ -105,7 +109,7 @@ class ChainHistory:
         return [fact async for fact in self._scan(market, fact_class, first, last, (_to_topic(project_id),))]
 
     async def fetch_withheld_between(self, first: BlockNumber, last: BlockNumber) -> list[RewardWithheld]:
-        """Return the `RewardWithheld` events of all markets in blocks `first` to `last`."""
+        """Return the events of rewards that were withheld for the dispute period, in blocks `first` to `last`."""
         markets = self._deployment.markets.values()
         return [fact for market in markets async for fact in self._scan(market, RewardWithheld, first, last)]
 
@@ -149,7 +153,7 @@ class ChainHistory:
             for log in span.logs:
                 yield log
 
-    async def _fetch(
+    async def _fetch_events_in_block(
         self, contract: Contract, fact_class: type[F], block: BlockNumber, topics: tuple[bytes, ...]
     ) -> list[F]:
         entry = contract.abi.get_event(fact_class.__name__)
@@ -162,5 +166,5 @@ def _to_topic(number: int) -> bytes:
     return number.to_bytes(32, "big")
 
 
-def _missing(event: str, block: BlockNumber) -> Retry:
+def _missing_event_error(event: str, block: BlockNumber) -> Retry:
     return Retry(Reason.RPC_ERROR, f"node lacks {event}", block=block)

@@ -119,7 +119,7 @@ class Pace:
         self.length = max(1, length // 2)
 
     def note_witness_refusal(self) -> None:
-        """Turn off the pruning probe for a while, because the provider rejects it."""
+        """Stop checking for pruned logs for a while, because the provider rejects the extra query."""
         self.is_witnessed = False
         self._served = 0
 
@@ -187,12 +187,12 @@ async def fetch_logs_between(
 
     span = {"fromBlock": format_quantity(first), "toBlock": format_quantity(last)}
     asked = Call("eth_getLogs", ({**log_filter.to_json(), **span},), parse)
-    checks = [_build_presence_call(last), *([] if witness is None else [_build_witness_call(witness, first)])]
+    checks = [_build_block_exists_call(last), *([] if witness is None else [_build_pruning_probe(witness, first)])]
     *_, logs = await rpc.call_many([*checks, asked])  # one batch, so that the same node serves all calls
     return logs  # type: ignore[no-any-return]
 
 
-def _build_presence_call(number: BlockNumber) -> Call:
+def _build_block_exists_call(number: BlockNumber) -> Call:
     def parse(answer: Any) -> None:
         if answer is None:
             raise Retry(Reason.STALE_HEAD, "node lacks the last block of a range", number=number)
@@ -200,8 +200,8 @@ def _build_presence_call(number: BlockNumber) -> Call:
     return Call("eth_getBlockByNumber", (format_quantity(number), False), parse)
 
 
-def _build_witness_call(witness: BlockHash, first: BlockNumber) -> Call:
-    """Build the pruning probe: an unfiltered log query for a block that is known to have logs."""
+def _build_pruning_probe(witness: BlockHash, first: BlockNumber) -> Call:
+    """Build a query that detects a pruned node: it asks for all logs of a block that is known to have some."""
 
     def parse(answer: Any) -> None:
         if answer in (None, []):
@@ -210,7 +210,7 @@ def _build_witness_call(witness: BlockHash, first: BlockNumber) -> Call:
     return Call("eth_getLogs", ({"blockHash": format_data(witness)},), parse)
 
 
-async def _find_witness(rpc: Rpc, first: BlockNumber, last: BlockNumber, pace: Pace) -> BlockHash | None:
+async def _find_block_with_logs(rpc: Rpc, first: BlockNumber, last: BlockNumber, pace: Pace) -> BlockHash | None:
     """Return the hash of the first block in a range that has any logs, or None.
 
     On a public chain nearly every block has logs, so the first request fetches only one header.
@@ -219,8 +219,8 @@ async def _find_witness(rpc: Rpc, first: BlockNumber, last: BlockNumber, pace: P
     start, length = pace.quiet.stop if first in pace.quiet else first, 1
     while start <= last:
         numbers = range(start, min(start + length, last + 1))
-        searches = [_build_witness_search(BlockNumber(number)) for number in numbers]
-        _, *found = await rpc.call_many([_build_presence_call(last), *searches])
+        searches = [_build_has_logs_call(BlockNumber(number)) for number in numbers]
+        _, *found = await rpc.call_many([_build_block_exists_call(last), *searches])
         witness = next((block_hash for block_hash in found if block_hash is not None), None)
         if witness is not None:
             return witness  # type: ignore[no-any-return]
@@ -229,7 +229,7 @@ async def _find_witness(rpc: Rpc, first: BlockNumber, last: BlockNumber, pace: P
     return None
 
 
-def _build_witness_search(number: BlockNumber) -> Call:
+def _build_has_logs_call(number: BlockNumber) -> Call:
     """Build a call that returns a block's hash if its bloom is not empty. A missing block raises HistoryPruned."""
 
     def parse(answer: Any) -> BlockHash | None:
@@ -260,7 +260,7 @@ async def scan_spans(
     while start <= last:
         end = BlockNumber(min(start + pace.length - 1, last))
         try:
-            logs = await _fetch_witnessed(rpc, log_filter, start, end, pace)
+            logs = await _fetch_with_pruning_probe(rpc, log_filter, start, end, pace)
         except HistoryPruned:  # a shorter range would start at the same block
             raise
         except Retry as error:
@@ -274,21 +274,21 @@ async def scan_spans(
         start, timeouts = BlockNumber(end + 1), 0
 
 
-async def _fetch_witnessed(
+async def _fetch_with_pruning_probe(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, pace: Pace
 ) -> tuple[Log, ...]:
-    """Fetch a range's logs together with the pruning probe, if the provider supports it and a block has logs."""
-    witness = await _find_witness(rpc, first, last, pace) if pace.is_witnessed else None
+    """Fetch a range's logs, with an extra query that detects a pruned node if the provider supports it."""
+    witness = await _find_block_with_logs(rpc, first, last, pace) if pace.is_witnessed else None
     try:
-        return await _fetch_whole(rpc, log_filter, first, last, witness)
+        return await _fetch_untruncated(rpc, log_filter, first, last, witness)
     except Refused as error:
         if witness is None or not _ADDRESS_WORD.search(error.message):
             raise
     pace.note_witness_refusal()
-    return await _fetch_whole(rpc, log_filter, first, last, None)
+    return await _fetch_untruncated(rpc, log_filter, first, last, None)
 
 
-async def _fetch_whole(
+async def _fetch_untruncated(
     rpc: Rpc, log_filter: LogFilter, first: BlockNumber, last: BlockNumber, witness: BlockHash | None
 ) -> tuple[Log, ...]:
     """Fetch a range's logs, and raise Retry(RPC_ERROR) if the node silently truncated them.

@@ -23,14 +23,16 @@ async def fetch_logs_in_receipts(rpc: Rpc, log_filter: LogFilter, block_hash: Bl
     If the provider does not support `eth_getBlockReceipts`, an unfiltered `eth_getLogs` is used instead.
     """
 
-    def prove(items: Iterable[Any]) -> tuple[Log, ...]:
+    def parse_and_check_bloom(items: Iterable[Any]) -> tuple[Log, ...]:
         logs = [parse_log(item) for item in items]
         if compute_bloom(item for log in logs for item in (log.address, *log.topics)) != bloom:
             raise Retry(Reason.RPC_ERROR, "the receipts do not match the block's bloom", block=block_hash.hex())
         return tuple(sorted(filter(log_filter.matches, logs), key=lambda log: log.log_index))
 
     def parse_receipts(answer: Any) -> tuple[Log, ...]:
-        return prove(log for receipt in _list_parts(answer, block_hash) for log in parse_items(receipt, "logs"))
+        return parse_and_check_bloom(
+            log for receipt in _validate_items_of_block(answer, block_hash) for log in parse_items(receipt, "logs")
+        )
 
     name = format_data(block_hash)
     found: tuple[Log, ...]
@@ -38,12 +40,14 @@ async def fetch_logs_in_receipts(rpc: Rpc, log_filter: LogFilter, block_hash: Bl
         found = await rpc.call("eth_getBlockReceipts", name, parse=parse_receipts)
     except Refused:
         found = await rpc.call(
-            "eth_getLogs", {"blockHash": name}, parse=lambda answer: prove(_list_parts(answer, block_hash))
+            "eth_getLogs",
+            {"blockHash": name},
+            parse=lambda answer: parse_and_check_bloom(_validate_items_of_block(answer, block_hash)),
         )
     return found
 
 
-def _list_parts(answer: Any, block_hash: BlockHash) -> list[Any]:
+def _validate_items_of_block(answer: Any, block_hash: BlockHash) -> list[Any]:
     """Check that a result is a list of receipts or logs from the given block, and return it."""
     if not isinstance(answer, list):
         raise Retry(Reason.RPC_ERROR, "the node returned malformed receipts", answer=repr(answer)[:80])

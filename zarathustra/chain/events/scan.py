@@ -108,11 +108,11 @@ class ChainScanner:
         ]
         found = await self._rpc.call_many(calls)
         return [
-            Block(header, await self._read_events(await self._fetch_doubted(header) if logs is None else logs))
+            Block(header, await self._read_events(await self._recheck_empty_block(header) if logs is None else logs))
             for header, logs in zip(headers, found, strict=True)
         ]
 
-    async def _fetch_doubted(self, header: Header) -> tuple[Log, ...]:
+    async def _recheck_empty_block(self, header: Header) -> tuple[Log, ...]:
         """Double-check a block that returned no logs despite its bloom filter: try other nodes, then its receipts."""
         bloom = self._blooms[header.block_hash]
         try:

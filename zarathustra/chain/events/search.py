@@ -66,10 +66,10 @@ class EventSearch:
         for opening in range(max(len(OPENINGS), reopened + 1)):
             task = task_id(self._deployment.chain_id, market.address, project_id, index, opening)
             logs += await self._scan(self._center, OF_TASK, first, (task,))
-        return await self._read(logs)
+        return await self._decode_with_timestamps(logs)
 
     async def find_claim(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> int | None:
-        """Return the number of the competition claim that entered the market as this submission, if there is one."""
+        """Return the number of the competition claim that this submission verifies, or None if there is none."""
         holdout = self._deployment.find_holdout(project_id)
         if holdout is None:
             return None
@@ -91,8 +91,10 @@ class EventSearch:
         return [fact for fact in map(self._decode, logs) if isinstance(fact, SubmissionCommitted)]
 
     async def find_named_files(self, first: BlockNumber) -> Sequence[Seen]:
-        """Return all reveals and metadata changes from block `first` on."""
-        return await self._read(await self._scan_markets(("SubmissionRevealed", "MetadataChanged"), first))
+        """Return the events that publish a file's CID, from block `first` on: model reveals and metadata changes."""
+        return await self._decode_with_timestamps(
+            await self._scan_markets(("SubmissionRevealed", "MetadataChanged"), first)
+        )
 
     async def find_metadata(self, project_id: ProjectId, first: BlockNumber) -> Cid | None:
         """Return the CID from a project's latest metadata change since block `first`, or None if there was none."""
@@ -103,7 +105,7 @@ class EventSearch:
     async def find_payments(self, account: Address, first: BlockNumber) -> Sequence[Seen]:
         """Return an account's `Credited` and `Withdrawn` events in all markets since block `first`."""
         topics = (account.rjust(WORD, b"\0"),)
-        return await self._read(await self._scan_markets(OF_ACCOUNT, first, topics))
+        return await self._decode_with_timestamps(await self._scan_markets(OF_ACCOUNT, first, topics))
 
     async def is_slashed(self, operator: OperatorId) -> bool:
         """Return whether an operator was slashed since the deployment."""
@@ -163,7 +165,7 @@ class EventSearch:
         spans = scan_spans(self._rpc, log_filter, first, last, pace=self._pace)
         return [log async for span in spans for log in span.logs]
 
-    async def _read(self, logs: Iterable[Log]) -> Sequence[Seen]:
+    async def _decode_with_timestamps(self, logs: Iterable[Log]) -> Sequence[Seen]:
         ordered = sorted(logs, key=lambda log: (log.block_number, log.log_index))
         numbers = sorted({log.block_number for log in ordered})
         headers: list[Header | None] = await self._rpc.call_many([build_header_call(number) for number in numbers])

@@ -71,12 +71,12 @@ def find_contract(record: DeploymentRecord, name: str) -> Contract:
 
 
 def admit(owner: Address) -> AdminCall:
-    """Allow an account to register one operator."""
+    """Build the call that allows an account to register one operator."""
     return AdminCall(abi.GOVERNANCE, "admit", (owner,), Authority.ADMISSION)
 
 
 def expel(owner: Address) -> AdminCall:
-    """Revoke an admission that has not been used."""
+    """Build the call that revokes an account's unused permission to register an operator."""
     return AdminCall(abi.GOVERNANCE, "expel", (owner,), Authority.ADMISSION)
 
 
@@ -91,7 +91,7 @@ def eject(operator: OperatorId) -> AdminCall:
 
 
 def set_center_parameters(parameters: CenterParameters) -> AdminCall:
-    """Set AttestationCenter's parameters."""
+    """Build the call that sets the parameters of AttestationCenter, such as the slashing rates."""
     return AdminCall(abi.ATTESTATION_CENTER, "setParameters", (parameters,), Authority.PARAMETERS)
 
 
@@ -111,17 +111,17 @@ def admit_market(number: int, avs_logic: Address) -> AdminCall:
 
 
 def pause() -> AdminCall:
-    """Pause new work for up to seven days."""
+    """Build the call that stops the contracts from accepting new work, for up to seven days."""
     return AdminCall(abi.ADMINISTRATION, "pause", (), Authority.PAUSE)
 
 
 def unpause() -> AdminCall:
-    """End the pause now."""
+    """Build the call that ends a pause of the contracts early."""
     return AdminCall(abi.ADMINISTRATION, "unpause", (), Authority.UNPAUSE)
 
 
 def resolve(task_id: TaskId, *, is_overturned: bool) -> AdminCall:
-    """Rule on a dispute."""
+    """Build the call that upholds or overturns a disputed verdict."""
     return AdminCall(abi.ATTESTATION_CENTER, "resolve", (task_id, is_overturned), Authority.RESOLVER)
 
 

@@ -52,7 +52,7 @@ _validators: ContextVar[Sequence[Parse]] = ContextVar("validators", default=())
 
 @contextmanager
 def validate_results(*validators: Parse) -> Iterator[None]:
-    """Validate the raw results of the next `Rpc.w3` request, or batch, with these functions: one for each call.
+    """Set the functions that validate the raw results of the next web3.py request or batch, one per call.
 
     They run inside the provider, so the next endpoint is tried if one raises Retry. web3.py has no argument that could
     carry them there, so they travel in a context variable.

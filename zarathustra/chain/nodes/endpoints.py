@@ -86,7 +86,7 @@ class Endpoint:
         self._failures += 1
         self.is_identified = False
         self.is_barred = error.reason in _BARRING
-        self.rests_until = now + self._choose_rest(error)
+        self.rests_until = now + self._compute_backoff(error)
 
     def note_lag(self, now: float) -> None:
         """Try this endpoint last for a while, because its latest block is far behind or implausible."""
@@ -110,7 +110,7 @@ class Endpoint:
         self._batch = min(length, self.get_batch(now))
         self._batch_until = now + REMEMBER_S
 
-    def _choose_rest(self, error: Retry) -> float:
+    def _compute_backoff(self, error: Retry) -> float:
         growth = 2.0 ** min(self._failures - 1, 10)
         if isinstance(error, RateLimited) and error.retry_after_s is not None:
             return max(error.retry_after_s, SHORTEST_REST_S * growth)
@@ -136,7 +136,7 @@ class Endpoints:
 
     def find_pause(self, now: float) -> float | None:
         """Return the seconds until the first rate-limited endpoint can be retried, or None if none is rate-limited."""
-        limited = [max(0.0, item.rests_until - now) for item in self.all if _is_limited(item)]
+        limited = [max(0.0, item.rests_until - now) for item in self.all if _is_rate_limited(item)]
         return min(limited, default=None)
 
     def judge_heads(self, now: float) -> None:
@@ -147,12 +147,12 @@ class Endpoints:
         known = sorted((item for item in self.all if item.head is not None), key=_get_head)
         for item in known:
             item.count_look()
-        while _is_last_doubtful(known):
+        while _is_highest_implausible(known):
             known.pop().note_lag(now)
             self._forget_heads_above(known)
         if not known:
             return
-        expected = self._find_expected(_get_head(known[-1]), now)
+        expected = self._find_lag_threshold(_get_head(known[-1]), now)
         for item in known:
             if _get_head(item) < expected:
                 item.note_lag(now)
@@ -164,7 +164,7 @@ class Endpoints:
         for item in believed:
             item.lags_until = 0.0
 
-    def _find_expected(self, best: BlockNumber, now: float) -> int:
+    def _find_lag_threshold(self, best: BlockNumber, now: float) -> int:
         """Return the lowest block number that does not count as lagging, given the highest one, `best`."""
         self._best_heads.append((now, best))
         while len(self._best_heads) > 1 and self._best_heads[1][0] <= now - FAR_BEHIND_S:
@@ -173,7 +173,7 @@ class Endpoints:
         return max(best - FAR_BEHIND_BLOCKS, earlier if since <= now - FAR_BEHIND_S else 0)
 
 
-def _is_last_doubtful(known: Sequence[Endpoint]) -> bool:
+def _is_highest_implausible(known: Sequence[Endpoint]) -> bool:
     """Return whether the highest reported block is implausible. `known` is sorted by block number, ascending."""
     if len(known) < 2:
         return False
@@ -192,5 +192,5 @@ def _get_head(endpoint: Endpoint) -> BlockNumber:
     return endpoint.head or BlockNumber(0)
 
 
-def _is_limited(endpoint: Endpoint) -> bool:
+def _is_rate_limited(endpoint: Endpoint) -> bool:
     return endpoint.failure is not None and endpoint.failure.reason is Reason.RATE_LIMITED

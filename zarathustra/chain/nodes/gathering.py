@@ -34,7 +34,7 @@ class GatheringRpc(Rpc):
         self._open: _Batch | None = None
 
     def require_block(self, number: BlockNumber) -> None:
-        """Require that reads of the latest state include this block. See `Rpc.require_block`."""
+        """Require that reads of the latest state come from a node that has this block."""
         self._rpc.require_block(number)
 
     async def call(self, method: str, *params: Any, parse: Parse = keep) -> Any:

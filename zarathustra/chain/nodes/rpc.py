@@ -79,7 +79,9 @@ class Rpc(Protocol):
         return result
 
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
-        """Make several calls in as few round trips as possible, and return the results in order. Raises like `call`.
+        """Make several calls in as few round trips as possible, and return the results in order.
+
+        Raises CallReverted if a call reverts, and Retry if no endpoint can serve the calls.
 
         All results come from one endpoint. If the batch has to be split, a new block may arrive between its parts.
         """
@@ -144,20 +146,22 @@ class HttpRpc(Rpc):
     async def call_many(self, calls: Sequence[Call]) -> list[Any]:
         """Make several calls with failover. Calls for a block that no node has yet are retried for a few seconds."""
         if _now() < self._required_until and any("latest" in call.params for call in calls):
-            _, *results = await self._ask_for_all([Call("eth_blockNumber", (), self._check_head), *calls])
+            _, *results = await self._call_retrying_on_lag(
+                [Call("eth_blockNumber", (), self._check_required_block), *calls]
+            )
             return results
-        return await self._ask_for_all(calls) if calls else []
+        return await self._call_retrying_on_lag(calls) if calls else []
 
-    async def _ask_for_all(self, calls: Sequence[Call]) -> list[Any]:
+    async def _call_retrying_on_lag(self, calls: Sequence[Call]) -> list[Any]:
         for pause_s in LAGS_S:
             try:
-                return await self._ask_in_turn(calls)
+                return await self._call_with_failover(calls)
             except Retry as error:
-                is_new = isinstance(error, Refused) and all(map(_names_block, calls))
+                is_new = isinstance(error, Refused) and all(map(_refers_to_block_hash, calls))
                 if error.reason is not Reason.STALE_HEAD and not is_new:
                     raise
             await asyncio.sleep(pause_s)
-        return await self._ask_in_turn(calls)
+        return await self._call_with_failover(calls)
 
     def require_block(self, number: BlockNumber) -> None:
         """For the next few seconds, reject reads of the latest state from nodes that do not have this block.
@@ -167,7 +171,7 @@ class HttpRpc(Rpc):
         """
         self._required, self._required_until = number, _now() + FOLLOWING_S
 
-    def _check_head(self, answer: Any) -> None:
+    def _check_required_block(self, answer: Any) -> None:
         if _parse_number(answer) < self._required:
             raise Retry(Reason.STALE_HEAD, "node lacks a block that another one has", number=self._required)
 
@@ -179,7 +183,7 @@ class HttpRpc(Rpc):
 
     # ---- choosing an endpoint
 
-    async def _ask_in_turn(self, calls: Sequence[Call]) -> list[Any]:
+    async def _call_with_failover(self, calls: Sequence[Call]) -> list[Any]:
         """Try each endpoint in order. If one is rate-limited, wait for it as long as the request timeout allows."""
         await self._wait_for_heads()
         deadline = _now() + self._timeout_s
@@ -188,7 +192,7 @@ class HttpRpc(Rpc):
             failures: list[Retry] = []
             for endpoint in self._endpoints.list_usable(_now()):
                 try:
-                    return await self._ask_endpoint(endpoint, calls)
+                    return await self._call_endpoint(endpoint, calls)
                 except Retry as error:
                     length = min(len(calls), endpoint.get_batch(_now()))
                     if has_waited and length > 1 and isinstance(error, RateLimited):
@@ -201,10 +205,10 @@ class HttpRpc(Rpc):
             await asyncio.sleep(pause_s)
             has_waited = True
 
-    async def _ask_endpoint(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
+    async def _call_endpoint(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
         try:
-            await self._identify(endpoint)
-            results = await self._ask_batches(endpoint, calls)
+            await self._check_chain_id(endpoint)
+            results = await self._send_in_batches(endpoint, calls)
         except CallReverted:  # a revert is a valid response
             self._note_success(endpoint)
             raise
@@ -215,10 +219,10 @@ class HttpRpc(Rpc):
         endpoint.note_success()
         self._endpoints.prefer(endpoint)
 
-    async def _identify(self, endpoint: Endpoint) -> None:
+    async def _check_chain_id(self, endpoint: Endpoint) -> None:
         """Check an endpoint's chain id on first use and after a failure. Raises Retry(BAD_SETTING) on a mismatch."""
         if self._chain_id is not None and not endpoint.is_identified:
-            await self._ask(endpoint, [build_identification(self._chain_id)])
+            await self._send_request(endpoint, [build_identification(self._chain_id)])
             endpoint.is_identified = True
 
     async def _watch_heads(self) -> None:
@@ -235,8 +239,8 @@ class HttpRpc(Rpc):
             return
         endpoint.is_identified = False  # the URL may now lead to a different node
         try:
-            await self._identify(endpoint)
-            (endpoint.head,) = await self._ask(endpoint, [Call("eth_blockNumber", (), _parse_number)])
+            await self._check_chain_id(endpoint)
+            (endpoint.head,) = await self._send_request(endpoint, [Call("eth_blockNumber", (), _parse_number)])
         except Retry as error:
             endpoint.note_failure(error, _now())
         except CallReverted:
@@ -249,37 +253,39 @@ class HttpRpc(Rpc):
 
     # ---- requests to one endpoint
 
-    async def _ask_batches(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
+    async def _send_in_batches(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
         """Send calls in batches of the size that the endpoint accepts. If it rate-limits us midway, wait and retry."""
         results: list[Any] = []
         while len(results) < len(calls):
             batch = calls[len(results) : len(results) + endpoint.get_batch(_now())]
             try:
-                results += await self._ask_batch(endpoint, batch)
+                results += await self._send_or_split_batch(endpoint, batch)
             except RateLimited as error:
                 pause_s = FIRST_REST_S if error.retry_after_s is None else error.retry_after_s
                 if not results or pause_s > self._timeout_s:
                     raise
                 await asyncio.sleep(pause_s)
-                results += await self._ask_batch(endpoint, batch)
+                results += await self._send_or_split_batch(endpoint, batch)
         return results
 
-    async def _ask_batch(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
+    async def _send_or_split_batch(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
         """Send calls as one batch. If the endpoint rejects the batch, split it in half and send each half."""
         try:
-            return await self._ask(endpoint, calls)
+            return await self._send_request(endpoint, calls)
         except Retry as error:
             half = len(calls) // 2
             if len(calls) > 2 and error.reason is Reason.RPC_TIMEOUT:  # splitting a pair would not make it faster
                 endpoint.note_batch(half, _now())  # shrink the next attempt; retrying now would take too long
             if not half or error.reason is not Reason.RPC_ERROR:
                 raise
-        results = await self._ask_batch(endpoint, calls[:half]) + await self._ask_batch(endpoint, calls[half:])
-        if not any(map(_names_block, calls)):  # otherwise a lagging node may have caused the failure
+        results = await self._send_or_split_batch(endpoint, calls[:half]) + await self._send_or_split_batch(
+            endpoint, calls[half:]
+        )
+        if not any(map(_refers_to_block_hash, calls)):  # otherwise a lagging node may have caused the failure
             endpoint.note_batch(len(calls) - half, _now())  # both halves worked, so the size was at fault
         return results
 
-    async def _ask(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
+    async def _send_request(self, endpoint: Endpoint, calls: Sequence[Call]) -> list[Any]:
         method = calls[0].method if len(calls) == 1 else "batch"
         started = time.perf_counter()
         is_success = False
@@ -336,7 +342,7 @@ def build_identification(chain_id: int) -> Call:
     return Call("eth_chainId", (), parse)
 
 
-def _names_block(call: Call) -> bool:
+def _refers_to_block_hash(call: Call) -> bool:
     """Return whether a call refers to a block by hash, which means that some node already has that block."""
     return any(isinstance(param, dict) and "blockHash" in param for param in call.params)
 

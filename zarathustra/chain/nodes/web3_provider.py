@@ -56,7 +56,7 @@ class FailoverProvider(AsyncJSONBaseProvider):
         self._raises_reverts = raises_reverts
 
     async def make_request(self, method: RPCEndpoint, params: Any) -> RPCResponse:
-        """Send one request."""
+        """Send one JSON-RPC request for web3.py, with failover between the endpoints."""
         (call,) = _build_calls([(method, params)])
         try:
             return {"jsonrpc": "2.0", "id": 0, "result": await self._rpc.call(method, *params, parse=call.parse)}

@@ -1,1 +1,1 @@
-"""Restaked stake: what AvsGovernance knows of it, EigenLayer, and the deployment of the adapter between them."""
+"""Restaking: reading operators' restaked funds, calling EigenLayer, and deploying our EigenLayer adapter."""

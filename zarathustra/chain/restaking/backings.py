@@ -1,6 +1,6 @@
-"""Backings: stake that a stake source such as EigenLayer holds, and that gives operators votes.
+"""Tracks backings: restaked funds, held by a stake source such as EigenLayer, that give operators voting power.
 
-AvsGovernance never asks the source by itself. Somebody must call `readBacking` when the stake has changed, and
+AvsGovernance never queries the source by itself. Somebody must call `readBacking` when the stake has changed, and
 `slashBacking` after a slash. This module finds out which of those calls are due.
 """
 
@@ -33,7 +33,7 @@ URGENT_DIVISOR: Final = 100
 
 @dataclass(frozen=True)
 class Backing:
-    """AvsGovernance's struct `Backing`: the result of the last `readBacking`."""
+    """AvsGovernance's `Backing` struct: the account that restakes for an operator, and the voting power recorded."""
 
     account: Address
     votes: Wei
@@ -43,7 +43,10 @@ class Backing:
 
 @dataclass(frozen=True)
 class PendingSlash:
-    """A slash that the stake source has not executed yet. `error`: why `slashBacking` would fail now, if it would."""
+    """A slash of restaked funds that the stake source, such as EigenLayer, has not executed yet.
+
+    `error` is the reason why `slashBacking` would fail now, or None if it would succeed.
+    """
 
     operator: OperatorId
     account: Address
@@ -55,7 +58,10 @@ class PendingSlash:
 
 @dataclass(frozen=True)
 class BackedOperator:
-    """An operator with a backing. `stake`: what the source reports now; None if the source fails."""
+    """An operator that has restaked funds behind it.
+
+    `stake` is the amount that the stake source, such as EigenLayer, reports now, or None if that call fails.
+    """
 
     operator: OperatorId
     record: OperatorRecord
@@ -64,7 +70,11 @@ class BackedOperator:
     has_pending_slash: bool = False
 
     def compute_drift(self, block: BlockNumber) -> int:
-        """Return how much a reading in `block` would change the votes, or the increase that waits for them."""
+        """Return the operator's current restaked amount minus the amount that is recorded on chain.
+
+        The result is 0 if calling `readBacking` in `block` could not record the difference, for example during the
+        waiting period of an increase.
+        """
         votes, rising = self.backing.votes, self.backing.rising
         if self.stake is None or self.record.status is not OperatorStatus.ACTIVE:
             return 0
@@ -73,13 +83,16 @@ class BackedOperator:
         return self.stake - votes
 
     def is_urgent(self, block: BlockNumber) -> bool:
-        """Return whether the drift is too large to wait for the next regular seal."""
+        """Return whether the restaked amount has changed too much to wait for the next operator set snapshot."""
         return URGENT_DIVISOR * abs(self.compute_drift(block)) >= max(1, self.record.stake + self.backing.votes)
 
 
 @dataclass(frozen=True)
 class Backings:
-    """All backings and pending slashes. `source` is the zero address if the network has no stake source."""
+    """All operators' restaked funds and pending slashes at one block.
+
+    `source` is the contract that reports restaked funds, or the zero address if the network has none.
+    """
 
     block: BlockNumber
     source: Address = ZERO_ADDRESS
@@ -93,14 +106,17 @@ class Backings:
         return tuple(slash for slash in self.slashes if slash.operator == operator)
 
     def list_stale(self, *, is_sealing: bool) -> list[OperatorId]:
-        """Return the operators that need a reading: after any change before a seal, else after a large one."""
+        """Return the operators whose restaked amount should be refreshed on chain with `readBacking`.
+
+        If a new operator set is about to be sealed, any change counts. Otherwise only a large change does.
+        """
         block = BlockNumber(self.block + 1)
         is_stale = BackedOperator.compute_drift if is_sealing else BackedOperator.is_urgent
         return [one.operator for one in self.operators if is_stale(one, block)]
 
 
 class BackingTracker:
-    """Follows AvsGovernance's logs from the deployment on: no view lists the pending slashes."""
+    """Tracks restaked funds and pending slashes. It reads logs, because no view function lists those slashes."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment) -> None:
         self._rpc = rpc
@@ -111,12 +127,15 @@ class BackingTracker:
         self._slashes: dict[PendingSlash, BlockNumber] = {}  # each with the last block in which it was seen pending
 
     async def fetch(self) -> Backings:
-        """Return the state at the head. Raises Retry when no node responds, but not when the source fails."""
+        """Return all operators' restaked funds and pending slashes at the latest block.
+
+        Raises Retry if no node responds. A stake source that fails does not raise.
+        """
         head = await fetch_head(self._rpc)
         source, by_slot = await fetch_backings(self._rpc, self._governance, head.block_hash)
         if source == ZERO_ADDRESS and not any(backing.votes for backing in by_slot.values()):
             return Backings(head.number)
-        await self._scan(head.number)
+        await self._scan_new_logs(head.number)
         slashes = await self._check_slashes(head.number) if source != ZERO_ADDRESS else ()
         debtors = {slash.account for slash in slashes}
 
@@ -129,16 +148,16 @@ class BackingTracker:
         backed = [describe(operator, record) for operator, record in records.items() if record.slot in by_slot]
         return Backings(head.number, source, tuple(await asyncio.gather(*backed)), slashes)
 
-    async def _scan(self, head: BlockNumber) -> None:
+    async def _scan_new_logs(self, head: BlockNumber) -> None:
         """Read the new logs. The last REORG_BLOCKS are read again each time."""
         events = tuple(self._governance.abi.get_event(name).hash for name in ("OperatorBacked", "BackingSlashed"))
         log_filter = LogFilter((self._governance.address,), events)
         async for span in scan_spans(self._rpc, log_filter, self._next_block, head, pace=self._pace):
             for log in span.logs:
-                self._note(log)
+                self._apply_log(log)
             self._next_block = BlockNumber(max(self._next_block, min(span.last + 1, head - REORG_BLOCKS)))
 
-    def _note(self, log: Log) -> None:
+    def _apply_log(self, log: Log) -> None:
         event = decode_event(self._governance.abi.events[log.topics[0]], log.topics, log.data)
         operator, account = OperatorId(log.topics[1][-20:]), Address(log.topics[2][-20:])
         self._backed.add(operator)
@@ -147,7 +166,7 @@ class BackingTracker:
             self._slashes.setdefault(slash, log.block_number)
 
     async def _check_slashes(self, head: BlockNumber) -> tuple[PendingSlash, ...]:
-        """Return the slashes that are still pending. Forget the others once no reorganization can bring them back."""
+        """Return the slashes that are still pending. Forget executed ones once no reorg can undo them."""
         pending = {}  # by case: after a reorganization, one slash has logs in two blocks
         for slash, seen_at in list(self._slashes.items()):
             call = ViewCall(self._governance, "slashBacking", (slash.operator, slash.case_id))
@@ -160,7 +179,7 @@ class BackingTracker:
         return tuple(pending.values())
 
     async def _fetch_records(self, block: BlockHash) -> dict[OperatorId, OperatorRecord]:
-        """Return the records of the backed operators that still hold a slot."""
+        """Return the registration of each operator that has restaked funds and has not exited."""
         views = {one: ViewCall(self._governance, "getOperator", (one,)) for one in sorted(self._backed)}
         responses = dict(zip(views, await fetch_views(self._rpc, block, list(views.values())), strict=True))
         records = {one: view.parse_struct(responses[one], OperatorRecord) for one, view in views.items()}
@@ -179,7 +198,10 @@ class BackingTracker:
 
 
 async def fetch_backings(rpc: Rpc, governance: Contract, block: BlockHash) -> tuple[Address, Mapping[int, Backing]]:
-    """Return the stake source, and the backings by slot. The contracts of 0.1.0 have neither."""
+    """Return the contract that reports restaked funds, and those funds by the operator's index in the set.
+
+    Contracts 0.1.0 have no restaking, so they give the zero address and an empty mapping.
+    """
     if "stakeSource" not in governance.abi.functions:
         return ZERO_ADDRESS, {}
     views = [ViewCall(governance, name) for name in ("stakeSource", "backings")]
@@ -198,7 +220,10 @@ async def find_error(rpc: Rpc, view: ViewCall, *, gas: int) -> str | None:
 
 
 async def call_source(rpc: Rpc, view: ViewCall, *, gas: int) -> bytes:
-    """Simulate a call that runs the stake source's code. Raises Invalid(REVERTED), also if it runs out of gas."""
+    """Simulate a call that reaches the external staking contract, such as the EigenLayer adapter.
+
+    Raises Invalid(REVERTED) if the call reverts or runs out of gas.
+    """
     try:
         with explain_reverts(f"call {view.function}"):
             return bytes(await rpc.w3.eth.call({**view.to_transaction(), "gas": gas}, LATEST))

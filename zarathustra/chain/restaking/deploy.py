@@ -1,4 +1,4 @@
-"""Deploy EigenLayerAdapter: its table in the parameters file, the checks before gas is spent, and the transaction."""
+"""Loads and validates the parameters of the EigenLayerAdapter contract, and deploys it."""
 
 from collections.abc import Mapping
 from dataclasses import dataclass
@@ -29,7 +29,7 @@ ETHER_DECIMALS: Final = 18
 
 @dataclass(frozen=True)
 class AdapterParameters:
-    """The table `[eigenlayer]`. None of it can change after the deployment."""
+    """The EigenLayer adapter's parameters, from the TOML table `[eigenlayer]`. They are fixed at deployment."""
 
     allocation_manager: Address
     strategy: Address
@@ -65,45 +65,48 @@ async def validate_eigenlayer(rpc: Rpc, chosen: AdapterParameters, network: Depl
     """Raise Invalid(BAD_SETTING) if the adapter's constructor would revert, or if nobody could restake."""
     manager, strategy = chosen.allocation_manager, chosen.strategy
     not_manager = f"allocation_manager {format_address(manager)} is not EigenLayer's AllocationManager on this chain"
-    delegation = await _probe(rpc, not_manager, manager, "delegation")
+    delegation = await _require_view(rpc, not_manager, manager, "delegation")
     delay = min(
-        await _probe(rpc, not_manager, manager, "DEALLOCATION_DELAY"),
-        await _probe(rpc, not_manager, delegation, "minWithdrawalDelayBlocks"),
+        await _require_view(rpc, not_manager, manager, "DEALLOCATION_DELAY"),
+        await _require_view(rpc, not_manager, delegation, "minWithdrawalDelayBlocks"),
     )
     if delay < (needed := network.unbonding_blocks + network.epoch_blocks):
         why = f"unbonding_blocks + epoch_blocks is {needed}, so it could leave before it is slashed"
-        raise _refuse(f"stake can leave this EigenLayer after {delay} blocks, but {why}")
+        raise _bad_setting_error(f"stake can leave this EigenLayer after {delay} blocks, but {why}")
 
     not_strategy = f"strategy {format_address(strategy)} is not an ERC-20 strategy that accepts deposits in EigenLayer"
-    token = await _probe(rpc, not_strategy, strategy, "underlyingToken")
-    strategies = await _probe(rpc, not_manager, delegation, "strategyManager")
-    if not await _probe(rpc, not_manager, strategies, "strategyIsWhitelistedForDeposit", strategy):
-        raise _refuse(not_strategy)
+    token = await _require_view(rpc, not_strategy, strategy, "underlyingToken")
+    strategies = await _require_view(rpc, not_manager, delegation, "strategyManager")
+    if not await _require_view(rpc, not_manager, strategies, "strategyIsWhitelistedForDeposit", strategy):
+        raise _bad_setting_error(not_strategy)
     wrong_unit = f"restaked and own stake are added up, so the strategy's token {format_address(token)} must"
     if network.stake_token == ZERO_ADDRESS:
         wrong_unit += f" have {ETHER_DECIMALS} decimals, like ETH"
-        if await _probe(rpc, wrong_unit, token, "decimals") != ETHER_DECIMALS:
-            raise _refuse(wrong_unit)
+        if await _require_view(rpc, wrong_unit, token, "decimals") != ETHER_DECIMALS:
+            raise _bad_setting_error(wrong_unit)
     elif token != network.stake_token:
-        raise _refuse(f"{wrong_unit} be the stake_token")
+        raise _bad_setting_error(f"{wrong_unit} be the stake_token")
 
 
-async def _probe(rpc: Rpc, problem: str, contract: Address, function: str, *arguments: object) -> Any:
-    """Call a view; raise `problem` if the contract does not have it."""
+async def _require_view(rpc: Rpc, problem: str, contract: Address, function: str, *arguments: object) -> Any:
+    """Call an EigenLayer view function. If it is missing, raise Invalid(BAD_SETTING) with the text `problem`."""
     try:
         return await eigenlayer.read(rpc, contract, function, *arguments)
     except (Invalid, Retry) as error:
         if isinstance(error, Refused) or error.reason not in (Reason.REVERTED, Reason.RPC_ERROR):
             raise
-        raise _refuse(problem) from error
+        raise _bad_setting_error(problem) from error
 
 
-def _refuse(problem: str) -> Invalid:
+def _bad_setting_error(problem: str) -> Invalid:
     return Invalid(Reason.BAD_SETTING, f"[{EIGENLAYER_TABLE}]: {problem}")
 
 
 async def deploy_adapter(sender: Sender, governance: Address, chosen: AdapterParameters) -> Address:
-    """Deploy the adapter. It does nothing until it is made the stake source. The key must send nothing meanwhile."""
+    """Deploy EigenLayerAdapter, which has no effect until administrators set it as the source of restaked funds.
+
+    The deploying key must send no other transaction meanwhile.
+    """
     arguments = (governance, chosen.allocation_manager, chosen.strategy, chosen.recipient, chosen.metadata_uri)
     await sender.send(Transaction(None, build_creation_code(EIGENLAYER_ADAPTER, arguments)))
     return compute_contract_address(sender.address, await sender.fetch_next_nonce() - 1)

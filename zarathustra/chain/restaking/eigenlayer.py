@@ -1,4 +1,4 @@
-"""EigenLayer, as seen through our EigenLayerAdapter: an account's allocation, and the calls that join the AVS.
+"""EigenLayer client: reads an account's stake allocation to our AVS, and sends the calls that join the AVS.
 
 EigenLayer counts allocations in *magnitudes*. An operator starts with 10¹⁸ for each strategy, which stands for all the
 stake that is delegated to it. It allocates parts of that to operator sets, and slashes reduce it.
@@ -46,12 +46,17 @@ _FUNCTIONS: Final = {
 }
 
 
-def _list_parameters(types: str) -> list[dict[str, str]]:
+def _build_abi_parameters(types: str) -> list[dict[str, str]]:
     return [{"name": "", "type": one} for one in types.split()]
 
 
 _ENTRIES: Final = [
-    {"type": "function", "name": name, "inputs": _list_parameters(inputs), "outputs": _list_parameters(outputs)}
+    {
+        "type": "function",
+        "name": name,
+        "inputs": _build_abi_parameters(inputs),
+        "outputs": _build_abi_parameters(outputs),
+    }
     for name, (inputs, outputs) in _FUNCTIONS.items()
 ]
 ABI: Final[Abi] = parse_abi("EigenLayer", {"abi": _ENTRIES})
@@ -74,7 +79,7 @@ class Adapter:
 
 @dataclass(frozen=True)
 class Allocation:
-    """An account's position in the adapter's operator set and strategy."""
+    """An account's state in EigenLayer: its membership in our AVS, its delegated stake and the part allocated."""
 
     is_operator: bool
     is_member: bool
@@ -89,7 +94,10 @@ class Allocation:
 
 
 async def read(rpc: Rpc, contract: Address, function: str, *arguments: object) -> Any:
-    """Call one of EigenLayer's views; several results are a tuple. Raises Invalid(REVERTED) and Retry."""
+    """Call an EigenLayer view function, and return its result, or a tuple if it has several.
+
+    Raises Invalid(REVERTED) if the call reverts, and Retry if no node responds.
+    """
     view = ViewCall(Contract(ABI, contract), function, arguments)
     results = view.parse(await fetch_view(rpc, view))
     return results[0] if len(results) == 1 else results
@@ -109,7 +117,7 @@ async def fetch_adapter(rpc: Rpc, address: Address) -> Adapter | None:
 
 
 async def fetch_allocation(rpc: Rpc, adapter: Adapter, account: Address) -> Allocation:
-    """Read an account's position. Raises Invalid(REVERTED) if EigenLayer reverts."""
+    """Read an account's EigenLayer stake allocation to our AVS. Raises Invalid(REVERTED) if EigenLayer reverts."""
     manager, strategy, operator_set = adapter.allocation_manager, adapter.strategy, (adapter.address, OPERATOR_SET_ID)
     delegation = await read(rpc, manager, "delegation")
     shares = await read(rpc, delegation, "operatorShares", account, strategy)
@@ -136,16 +144,16 @@ async def fetch_pending_redistributions(rpc: Rpc, adapter: Adapter) -> Sequence[
 
 
 async def allocate(sender: Sender, adapter: Adapter, magnitude: int) -> None:
-    """Set the sender's allocation to the adapter's operator set."""
+    """Set how much of the sender's EigenLayer stake is allocated to our AVS."""
     change = ((adapter.address, OPERATOR_SET_ID), [adapter.strategy], [magnitude])
-    await _open_manager(sender, adapter).send("modifyAllocations", sender.address, [change])
+    await _bind_allocation_manager(sender, adapter).send("modifyAllocations", sender.address, [change])
 
 
 async def join_operator_set(sender: Sender, adapter: Adapter) -> None:
-    """Register the sender for the adapter's operator set. From then on, its allocation can be slashed."""
+    """Register the sender with our AVS in EigenLayer. From then on, its allocated stake can be slashed."""
     registration = (adapter.address, [OPERATOR_SET_ID], b"")
-    await _open_manager(sender, adapter).send("registerForOperatorSets", sender.address, registration)
+    await _bind_allocation_manager(sender, adapter).send("registerForOperatorSets", sender.address, registration)
 
 
-def _open_manager(sender: Sender, adapter: Adapter) -> SendingContract:
+def _bind_allocation_manager(sender: Sender, adapter: Adapter) -> SendingContract:
     return SendingContract(sender, Contract(ABI, adapter.allocation_manager))

@@ -51,7 +51,7 @@ class AccountView:
 
     async def is_any_known(self, hashes: Sequence[bytes]) -> bool | None:
         """Return whether the node knows any of these transactions, pending or mined, or None if it cannot tell yet."""
-        calls = [Call("eth_getTransactionByHash", (format_data(item),), _parse_presence) for item in hashes]
+        calls = [Call("eth_getTransactionByHash", (format_data(item),), _parse_is_known) for item in hashes]
         try:
             return any(await self._rpc.call_many(calls))
         except Refused:
@@ -98,12 +98,12 @@ class AccountView:
         try:
             *answers, count, block = await self._rpc.call_many([*receipts, *account])
         except Refused:  # an error for one unknown hash fails the whole batch
-            answers = [await self._fetch_if_any(call) for call in receipts]
+            answers = [await self._fetch_receipt_or_none(call) for call in receipts]
             count, block = await self._rpc.call_many(account)
         found = next((receipt for receipt in answers if receipt is not None), None)
         return Progress(found, count, BlockNumber(block))
 
-    async def _fetch_if_any(self, call: Call) -> FoundReceipt | None:
+    async def _fetch_receipt_or_none(self, call: Call) -> FoundReceipt | None:
         try:
             found: FoundReceipt | None = await self._rpc.call(call.method, *call.params, parse=call.parse)
         except Refused:
@@ -134,7 +134,7 @@ def parse_hash_of(expected: bytes) -> Parse:
     return parse
 
 
-def _parse_presence(answer: Any) -> bool:
+def _parse_is_known(answer: Any) -> bool:
     return answer is not None and parse_data(parse_field(answer, "hash"), length=32) is not None
 
 

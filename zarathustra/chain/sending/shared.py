@@ -30,14 +30,14 @@ class SharedSender(Generic[T]):
     """Merges items that are submitted concurrently into one transaction. Safe for concurrent use."""
 
     def __init__(self, send: Callable[[Sequence[T]], Awaitable[Receipt]], *, most: int) -> None:
-        """`send` must submit up to `most` items in one atomic transaction."""
+        """Create the batcher. `send` must submit up to `most` items in one atomic transaction."""
         self._send = send
         self._most = most
         self._open: _Batch[T] = _Batch()
 
     async def send(self, thing: T) -> Receipt:
         """Send an item and return the receipt once it is mined. Raises only errors that this item causes by itself."""
-        batch = self._join(thing)
+        batch = self._add_to_open_batch(thing)
         try:
             await asyncio.sleep(0)  # let concurrent callers join
             if self._open is batch:
@@ -51,7 +51,7 @@ class SharedSender(Generic[T]):
                 batch.sending.cancel()  # no caller is waiting any more
         return await self._send([thing])
 
-    def _join(self, thing: T) -> _Batch[T]:
+    def _add_to_open_batch(self, thing: T) -> _Batch[T]:
         if len(self._open.items) == self._most:
             self._open = _Batch()
         self._open.items.append(thing)

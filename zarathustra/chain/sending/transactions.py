@@ -101,7 +101,7 @@ class Sender:
         patience_s: float = DEFAULT_PATIENCE_S,
         max_fee: Wei = DEFAULT_MAX_FEE,
     ) -> None:
-        """`signer` is either a raw secret key or a `Signer`."""
+        """Create a sender for the account of `signer`, which is either a raw secret key or a `Signer`."""
         self._rpc = rpc
         self._account = _load_account(signer) if isinstance(signer, bytes) else signer
         self._view = AccountView(rpc, self.address)
@@ -147,7 +147,9 @@ class Sender:
         raise Retry(Reason.RPC_ERROR, "another process uses this key's nonces", sender=sender, is_nonce_taken=True)
 
     async def send_once(self, transaction: Transaction, journal: Journal) -> Mined:
-        """Send a payment idempotently: if the journal shows an earlier broadcast, resume it. Raises like `send`.
+        """Send a payment idempotently: if the journal shows an earlier broadcast, resume it.
+
+        Raises Invalid(REVERTED) if the transaction reverts, and Retry if no node accepts it.
 
         `transaction` may differ from the earlier one in details that do not affect the payment. It replaces the earlier
         one if that is still pending.
@@ -205,7 +207,7 @@ class Sender:
     async def _confirm(self, flight: Flight) -> Mined:
         """Wait for a pending transaction's receipt. After any failure, the next nonce is read from the chain again."""
         try:
-            return await self._watch(flight)
+            return await self._poll_until_mined(flight)
         except BaseException:
             self._next_nonce = None
             raise
@@ -345,7 +347,7 @@ class Sender:
 
     # ---- waiting for the receipt
 
-    async def _watch(self, flight: Flight) -> Mined:
+    async def _poll_until_mined(self, flight: Flight) -> Mined:
         """Poll for a receipt, and bump the fees if the transaction is stuck. Node failures are retried forever."""
         while True:
             try:
@@ -382,7 +384,7 @@ class Sender:
         process used the nonce only if the node knows none of our hashes. A lower count means that a reorg dropped an
         earlier transaction, and the gap must be filled before this one can be mined.
         """
-        if not self._is_patience_over(flight):
+        if not self._has_mismatch_timed_out(flight):
             return
         if mined_count > flight.nonce:
             if await self._view.is_any_known(flight.hashes) is not False:
@@ -391,7 +393,7 @@ class Sender:
         await self._fill_gap(mined_count, flight.fees)
         flight.odd_since = None
 
-    def _is_patience_over(self, flight: Flight) -> bool:
+    def _has_mismatch_timed_out(self, flight: Flight) -> bool:
         now = asyncio.get_running_loop().time()
         flight.odd_since = now if flight.odd_since is None else flight.odd_since
         return now - flight.odd_since >= self._patience_s
@@ -427,7 +429,7 @@ class Sender:
         except CallReverted as error:
             return explain_revert(error, "the mined transaction reverted")
         except Refused:
-            if not self._is_patience_over(flight):
+            if not self._has_mismatch_timed_out(flight):
                 raise
         return Invalid(Reason.REVERTED, "the mined transaction reverted", error="UnknownError", block=block)
 

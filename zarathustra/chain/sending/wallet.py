@@ -30,8 +30,8 @@ WAITS: Final = "this account has a pending transaction: wait until it is mined, 
 class PersonSender(Sender):
     """Sender for a user's account. It waits for transactions sent from elsewhere instead of replacing them.
 
-    Only a reveal may replace one. The other transaction may be the same call from an earlier command, so calls that
-    must not happen twice are rejected after such a wait: see `Sender.send`.
+    Only the transaction that reveals a model may replace such a transaction. The other transaction may be the same call
+    from an earlier command, so calls that must not happen twice are rejected after such a wait: see `Sender.send`.
     """
 
     async def fetch_next_nonce(self) -> int:
@@ -48,20 +48,20 @@ class PersonSender(Sender):
         mined = first = await self._view.count_mined()
         with suppress(TimeoutError):
             async with asyncio.timeout(self._patience_s):
-                while await self._view.count_pending() > max(mined, self._count_own()):
+                while await self._view.count_pending() > max(mined, self._get_own_next_nonce()):
                     await self._wait_for_poll()
                     mined = max(mined, await self._view.count_mined())
-                if mined <= max(first, self._count_own()):
+                if mined <= max(first, self._get_own_next_nonce()):
                     return False
                 self._next_nonce = None
                 return True
-        nonce = max(mined, self._count_own())
+        nonce = max(mined, self._get_own_next_nonce())
         if transaction is None or transaction.data[:4] not in REVEALS:
             raise Retry(Reason.RPC_ERROR, WAITS, nonce=nonce)
         get_logger(component="sender").warning("Another transaction of this account is replaced", nonce=nonce)
         return False
 
-    def _count_own(self) -> int:
+    def _get_own_next_nonce(self) -> int:
         """Return the nonce that follows this sender's own transactions, as far as it knows."""
         return self._next_nonce or max(self._in_flight, default=NO_NONCE) + 1
 
@@ -70,29 +70,32 @@ class WalletSender(PersonSender):
     """Sender that uses `eth_sendTransaction`, for an account whose key is held by a wallet or node."""
 
     def __init__(self, rpc: Rpc, address: Address, *, chain_id: int, poll_s: float = DEFAULT_POLL_S) -> None:
-        super().__init__(rpc, _Wallet(format_data(address)), chain_id=chain_id, on_intent=_ignore, poll_s=poll_s)
+        super().__init__(rpc, _Wallet(format_data(address)), chain_id=chain_id, on_intent=_ignore_intent, poll_s=poll_s)
 
     async def send(self, transaction: Transaction, *, may_restart: bool = True) -> Mined:
         """Simulate a transaction, have the wallet send it, and wait until it is mined.
 
         Raises Invalid(REVERTED) if it reverts, and Retry if the wallet rejects it or the user replaces it.
         """
-        return await self._wait(await self._ask_wallet(transaction))
+        return await self._wait_until_mined(await self._send_through_wallet(transaction))
 
     async def send_once(self, transaction: Transaction, journal: Journal) -> Mined:
-        """Send a payment idempotently: if the journal already has one, wait for that instead. Raises like `send`."""
+        """Have the wallet send a payment only once: if the journal already has its transaction, wait for that.
+
+        Raises Invalid(REVERTED) if the payment reverts, and Retry if the wallet rejects it or the user replaces it.
+        """
         sent = journal.read()
         if sent is None:
-            flight = await self._ask_wallet(transaction, journal)
+            flight = await self._send_through_wallet(transaction, journal)
             await journal.record(Intent(self.address, flight.nonce, flight.hashes[0], transaction.to, WALLETS_FEES))
             sent = Sent(flight.nonce, tuple(flight.hashes))
         try:
-            return await self._wait(Flight(transaction, sent.nonce, 0, WALLETS_FEES, list(sent.hashes)))
+            return await self._wait_until_mined(Flight(transaction, sent.nonce, 0, WALLETS_FEES, list(sent.hashes)))
         except ZarathustraError:  # it reverted or was replaced, so the next attempt asks the wallet again
             journal.forget(sent)
             raise
 
-    async def _ask_wallet(self, transaction: Transaction, journal: Journal | None = None) -> Flight:
+    async def _send_through_wallet(self, transaction: Transaction, journal: Journal | None = None) -> Flight:
         self._next_nonce = None  # so that `fetch_next_nonce` waits for the wallet's transaction
         await self.simulate(transaction)
         gas = await self._estimate_gas(transaction)
@@ -107,7 +110,7 @@ class WalletSender(PersonSender):
             raise
         return Flight(transaction, nonce, gas, WALLETS_FEES, [bytes(sent_hash)])
 
-    async def _wait(self, flight: Flight) -> Mined:
+    async def _wait_until_mined(self, flight: Flight) -> Mined:
         misses = 0
         while misses < MAX_MISSES:
             with suppress(Retry):  # it may still be mined
@@ -128,5 +131,5 @@ class _Wallet:
         raise NotImplementedError("the wallet signs what it sends")
 
 
-async def _ignore(_intent: Intent) -> None:
+async def _ignore_intent(_intent: Intent) -> None:
     """Skip recording a broadcast, because the wallet keeps its own history."""

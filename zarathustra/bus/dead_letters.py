@@ -46,12 +46,12 @@ class PutBack:
 
 def build_retry(delivery: Delivery, error: ZarathustraError, *, topic: str, attempt: int, not_before_ms: int) -> Record:
     """Build the record for the retry topic. `attempt` is the next delivery attempt, `delivery` the original one."""
-    return _build_letter(
+    return _copy_with_origin(
         delivery,
         topic,
         {
             Header.REASON: error.reason.code.encode(),
-            Header.ERROR: _cut_text(str(error)),
+            Header.ERROR: _truncate_text(str(error)),
             Header.ATTEMPT: str(attempt).encode(),
             Header.NOT_BEFORE: str(not_before_ms).encode(),
         },
@@ -73,12 +73,12 @@ def build_dead_letter(
     """
     added: dict[str, bytes] = {
         Header.REASON: (reason or error.reason).code.encode(),
-        Header.ERROR: _cut_text(str(error)),
+        Header.ERROR: _truncate_text(str(error)),
         Header.ATTEMPT: str(attempt).encode(),
     }
     if reason is not None:
         added[Header.CAUSE] = error.reason.code.encode()
-    return _build_letter(delivery, topic, added)
+    return _copy_with_origin(delivery, topic, added)
 
 
 def build_replay(letter: Delivery, *, topic: str, now_ms: int) -> Record:
@@ -106,7 +106,7 @@ def parse_put_back(delivery: Delivery) -> PutBack:
 
     return PutBack(
         delivery=Delivery(
-            record=replace(delivery.record, topic=topic.decode(), headers=_drop_loop_headers(delivery.record)),
+            record=replace(delivery.record, topic=topic.decode(), headers=_drop_retry_headers(delivery.record)),
             partition=_parse_number(delivery, Header.SOURCE_PARTITION),
             offset=_parse_number(delivery, Header.SOURCE_OFFSET),
             timestamp_ms=delivery.timestamp_ms,
@@ -116,7 +116,7 @@ def parse_put_back(delivery: Delivery) -> PutBack:
     )
 
 
-def _build_letter(delivery: Delivery, topic: str, added: dict[str, bytes]) -> Record:
+def _copy_with_origin(delivery: Delivery, topic: str, added: dict[str, bytes]) -> Record:
     record = delivery.record
     source: dict[str, bytes] = {
         Header.SOURCE_TOPIC: record.topic.encode(),
@@ -125,18 +125,18 @@ def _build_letter(delivery: Delivery, topic: str, added: dict[str, bytes]) -> Re
     }
     if record.count_bytes() <= MAX_KEPT_BYTES:
         # Drop any retry headers that the sender set, so that they cannot be mistaken for ours.
-        return Record(topic, record.key, record.value, {**_drop_loop_headers(record), **added, **source})
+        return Record(topic, record.key, record.value, {**_drop_retry_headers(record), **added, **source})
 
     cut: dict[str, bytes] = {Header.CUT_FROM: str(len(record.value)).encode()}
     value = record.value[: MAX_KEPT_BYTES - _CUT_KEY_BYTES]
     return Record(topic, record.key[:_CUT_KEY_BYTES], value, {**added, **source, **cut})
 
 
-def _drop_loop_headers(record: Record) -> dict[str, bytes]:
+def _drop_retry_headers(record: Record) -> dict[str, bytes]:
     return {name: value for name, value in record.headers.items() if name not in _LOOP_HEADERS}
 
 
-def _cut_text(text: str) -> bytes:
+def _truncate_text(text: str) -> bytes:
     """Encode text as UTF-8, truncated to MAX_ERROR_BYTES at a character boundary."""
     return text.encode(errors="replace")[:MAX_ERROR_BYTES].decode(errors="ignore").encode()
 

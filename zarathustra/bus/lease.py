@@ -40,14 +40,19 @@ ChooseState = Callable[[Sequence[Record]], Awaitable[Sequence[Record]]]
 
 @dataclass(frozen=True)
 class Term:
-    """One period of holding a lease. `state` is the latest value of each key on the topic when the period began."""
+    """One replica's period as leader (lease holder).
+
+    `state` is the latest value of each key on the lease's Kafka topic when the period began.
+    """
 
     number: int
     state: Mapping[bytes, bytes]
 
 
 class Lease:
-    """One replica's handle on a lease. Use it as an async context manager, nested inside that of its consumer.
+    """One replica's handle on a lease: the exclusive right to do a job, won in a leader election on Kafka.
+
+    Use it as an async context manager, nested inside that of its consumer.
 
     `name` is the record key of claims, and must differ from every state key. Call `renew` in a loop, at least once a
     minute, or the replica is evicted from the consumer group.
@@ -63,7 +68,7 @@ class Lease:
         self._producer: Producer | None = None
         self._marker = b""
         self._state: dict[bytes, bytes] = {}
-        self._choose_state: ChooseState = _choose_all
+        self._choose_state: ChooseState = _keep_all_records
         self._term: Term | None = None
         self._claims_from = 0.0  # the event loop's time
         consumer.on_revoke(self._on_revoke)
@@ -78,42 +83,46 @@ class Lease:
 
     @property
     def topic(self) -> str:
-        """The topic on which the lease holder stores its state."""
+        """The Kafka topic on which the leader stores its state for the next leader."""
         return self._partition.topic
 
     @property
     def term(self) -> Term | None:
-        """This replica's current term as holder, or None on standby.
+        """This replica's current period as leader, or None on standby.
 
-        Only a successful `send` proves that it is valid.
+        The value may be stale: only a successful `send` proves that this replica is still the leader.
         """
         return self._term
 
     def keep_only(self, choose_state: ChooseState) -> None:
-        """Set a filter for state records, since anyone can write to a topic without ACLs. Call it before `renew`."""
+        """Set a filter for the leader's state records, since anyone can write to a Kafka topic without ACLs.
+
+        Call this before `renew`.
+        """
         self._choose_state = choose_state
 
     async def renew(self, *, wait_s: float) -> Term | None:
-        """Poll the lease topic for up to `wait_s`, claim the lease if possible, and return the current term.
+        """Poll Kafka for up to `wait_s`, and become the leader if possible.
 
-        Raises Retry if Kafka fails.
+        Returns this replica's term as leader, or None on standby. Raises Retry if Kafka fails.
         """
         deliveries = await self._consumer.fetch(max_records=MAX_RECORDS, timeout_s=wait_s)
         async with self._working:
             if self._consumer.is_fetch_current():
-                await self._read(deliveries)
+                await self._apply_deliveries(deliveries)
             is_owner = self._partition in self._consumer.get_assignment()
             if is_owner and self._producer is None and _now() >= self._claims_from:
                 await self._claim()
             return self._term
 
     async def send(self, records: Sequence[Record]) -> None:
-        """Send records as the lease holder.
+        """Send records to Kafka, which accepts them only while this replica is the leader.
 
-        Raises as `port.Producer.send`, and Retry(LEASE_LOST) if the term is over.
+        Raises Retry(LEASE_LOST) if it is not, Retry(BUS_UNREACHABLE) if delivery is uncertain, and Invalid(OVERSIZE) if
+        a record is too large.
 
-        Any failure ends the term. `renew` then claims the lease again within RECLAIM_S, and the new term starts from
-        the records that actually arrived.
+        Any failure ends this replica's term as leader. `renew` then claims the lease again within RECLAIM_S, and the
+        new term starts from the records that actually arrived.
         """
         producer = self._producer
         if producer is None or self._term is None:
@@ -128,9 +137,10 @@ class Lease:
             raise
 
     async def confirm(self) -> None:
-        """Verify that we still hold the lease. Call it right before an external effect, such as a transaction.
+        """Verify that this replica is still the leader, by sending a record that Kafka would otherwise reject.
 
-        Raises as `send`.
+        Call this right before an external effect, such as a transaction. Raises Retry(LEASE_LOST) if it is no longer
+        the leader, and Retry(BUS_UNREACHABLE).
         """
         await self.send([Record(self._partition.topic, self._key, self._marker)])
 
@@ -141,15 +151,15 @@ class Lease:
             await producer.send([Record(self._partition.topic, self._key, marker)])
             self._producer, self._marker, self._connection = producer, marker, opened.pop_all()
 
-    async def _read(self, deliveries: Sequence[Delivery]) -> None:
+    async def _apply_deliveries(self, deliveries: Sequence[Delivery]) -> None:
         for record in await self._choose_state([one.record for one in deliveries if one.record.key != self._key]):
             self._state[record.key] = record.value
         for delivery in deliveries:
-            if delivery.record.key == self._key and self._is_claim(delivery.record):
+            if delivery.record.key == self._key and self._is_own_claim(delivery.record):
                 self._term = Term(delivery.offset, {key: value for key, value in self._state.items() if value})
 
-    def _is_claim(self, record: Record) -> bool:
-        """Return whether this record is our own pending claim, which means that all earlier state has been read.
+    def _is_own_claim(self, record: Record) -> bool:
+        """Return whether a record is this replica's pending bid for leadership, so all earlier state has been read.
 
         Without a producer there is no pending claim. The marker is then from an earlier term, reread after a rebalance,
         and newer state may follow it.
@@ -157,10 +167,7 @@ class Lease:
         return self._producer is not None and self._term is None and record.value == self._marker
 
     async def _on_revoke(self, _partitions: frozenset[Partition]) -> None:
-        """Give up the lease on a rebalance.
-
-        No offsets are committed, so the next owner reads the topic from the start.
-        """
+        """Give up leadership on a rebalance. No offsets are committed, so the next leader reads the whole topic."""
         async with self._working:
             await self._resign()
             self._state = {}
@@ -173,7 +180,7 @@ class Lease:
             await connection.aclose()
 
 
-async def _choose_all(records: Sequence[Record]) -> Sequence[Record]:
+async def _keep_all_records(records: Sequence[Record]) -> Sequence[Record]:
     return records
 
 

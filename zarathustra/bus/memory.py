@@ -41,7 +41,10 @@ class MemoryBroker:
         self._news = asyncio.Event()
 
     def create_topics(self, plans: Sequence[TopicPlan]) -> list[str]:
-        """Create the missing topics and return their names. Raises Invalid(BAD_SETTING) as `find_missing_topics`."""
+        """Create the missing topics and return their names.
+
+        Raises Invalid(BAD_SETTING) if a topic exists with a different partition count.
+        """
         missing = find_missing_topics(plans, {name: len(logs) for name, logs in self._logs.items()})
         for plan in missing:
             self._logs[plan.name] = [[] for _ in range(plan.partitions)]
@@ -90,7 +93,7 @@ class MemoryBroker:
         return Partition(topic, choose_partition(key, len(self._logs[topic])))
 
     def enclose(self, fence: str, producer: "MemoryProducer") -> None:
-        """Make this producer the only one that may send with the fence id."""
+        """Fence off all earlier producers with this transactional id, so that only `producer` may send."""
         self._fenced[fence] = producer
 
     def check_fence(self, fence: str, producer: "MemoryProducer") -> None:
@@ -114,7 +117,7 @@ class MemoryBroker:
         return len(self._logs[partition.topic][partition.number])
 
     async def wait_for_news(self) -> None:
-        """Return after the next append, rebalance or resume."""
+        """Wait until a record is appended, a group rebalances or a partition is resumed."""
         await self._news.wait()
 
     async def join(self, member: "MemoryConsumer") -> None:
@@ -162,7 +165,7 @@ class MemoryBroker:
         ]
 
     def announce(self) -> None:
-        """Wake all current waiters; later ones wait for the next change."""
+        """Wake all consumers that are waiting for a change in the broker."""
         self._news.set()
         self._news = asyncio.Event()
 
@@ -229,7 +232,7 @@ class MemoryConsumer:
     async def fetch(self, *, max_records: int, timeout_s: float) -> Sequence[Delivery]:
         try:
             async with asyncio.timeout(timeout_s):
-                while not (deliveries := self._take(max_records)):
+                while not (deliveries := self._read_next_records(max_records)):
                     await self._broker.wait_for_news()
         except TimeoutError:
             return []
@@ -284,7 +287,7 @@ class MemoryConsumer:
         self._paused.clear()
         self._is_revoking = False
 
-    def _take(self, max_records: int) -> list[Delivery]:
+    def _read_next_records(self, max_records: int) -> list[Delivery]:
         """Return the next records, starting at a different partition each time so that none starves."""
         if self._is_revoking or not self._broker.is_reachable:
             return []  # Kafka's client keeps trying in the background

@@ -42,7 +42,7 @@ class Consumer(Protocol):
     ) -> None: ...
 
     def on_revoke(self, callback: RevokeCallback) -> None:
-        """Call `callback` before this member loses partitions; the callback may still commit them.
+        """Register a callback that runs before this consumer loses partitions, and may still commit their offsets.
 
         A rebalance revokes *all* partitions of a member, including those that it gets back.
         """
@@ -61,7 +61,10 @@ class Consumer(Protocol):
         """
 
     def pause(self, partitions: Iterable[Partition]) -> None:
-        """Deliver nothing from these partitions until `resume`. The member stays in its group while it fetches."""
+        """Stop fetching from these partitions until `resume`.
+
+        The consumer stays in its group as long as it keeps calling `fetch`.
+        """
 
     def resume(self, partitions: Iterable[Partition]) -> None: ...
 
@@ -84,7 +87,7 @@ class Consumer(Protocol):
         """Return whether this consumer currently owns the partition of `key` on a subscribed topic."""
 
     async def fetch_lag(self, partition: Partition) -> int | None:
-        """Return the consumer lag like `get_lag`, but also before the partition has delivered its first record."""
+        """Return the number of unread records in a partition, even before it has delivered its first record."""
 
     def get_lag(self, partition: Partition) -> int | None:
         """Return the consumer lag: the number of unread records in a partition, or None if unknown."""

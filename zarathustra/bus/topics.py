@@ -66,7 +66,7 @@ class TopicSpec(StorageSpec, frozen=True, kw_only=True):
 
 
 class GroupTopicSpec(StorageSpec, frozen=True, kw_only=True):
-    """A topic that exists once for each consumer group."""
+    """The specification of a Kafka topic of which each consumer group has its own, such as the retry topic."""
 
     suffix: Text
 
@@ -100,20 +100,22 @@ def group_name(service: str, operator: OperatorId) -> str:
 
 
 def group_topics(group: str) -> GroupTopics:
-    """Return the names of a consumer group's retry, dead-letter and lease topics."""
+    """Return the names of a consumer group's retry, dead-letter and leader election (lease) topics."""
     return GroupTopics(retry=f"{group}.retry.v1", dead_letters=f"{group}.dlq.v1", lease=f"{group}.lease.v1")
 
 
 def lease_name(group: str) -> str:
-    """Return the name of a consumer group's lease, which also names the lease's own group and transactional id."""
+    """Return the name of a consumer group's leader election, which is also its Kafka group and transactional id."""
     return f"{group}.lease"
 
 
 def plan_topics(catalogue: TopicCatalogue, *, profile: Profile, groups: Iterable[str] = ()) -> list[TopicPlan]:
     """Plan all shared topics and the per-group topics of `groups`, with the profile's partitions and replication."""
     numbers = catalogue.profiles[profile]
-    shared = [_plan(topic.name, topic, numbers) for topic in catalogue.topics]
-    own = [_plan(f"{group}.{topic.suffix}", topic, numbers) for group in groups for topic in catalogue.group_topics]
+    shared = [_plan_topic(topic.name, topic, numbers) for topic in catalogue.topics]
+    own = [
+        _plan_topic(f"{group}.{topic.suffix}", topic, numbers) for group in groups for topic in catalogue.group_topics
+    ]
     return shared + own
 
 
@@ -152,7 +154,7 @@ def parse_catalogue(text: str) -> TopicCatalogue:
     return catalogue
 
 
-def _plan(name: str, spec: StorageSpec, numbers: ProfileSpec) -> TopicPlan:
+def _plan_topic(name: str, spec: StorageSpec, numbers: ProfileSpec) -> TopicPlan:
     configs = {
         "cleanup.policy": spec.cleanup.value,
         # Apache Kafka then decompresses incoming batches, so the size limit below applies to their content. Other

@@ -125,11 +125,11 @@ class Assessor:
         named_cids: tuple[Cid, ...] = ()
         is_exact = is_opt_in = False
         try:
-            files = await self._measure(task)
+            files = await self._download_and_measure(task)
             named_cids = tuple(filter(None, (files.base_cid, files.data_cid)))
             is_exact, is_opt_in = files.is_exact, files.is_opt_in
             result = await self._evaluate_task(task, seed, files, gives_up_on_challenger)
-        except _Concluded as end:
+        except _EarlyResult as end:
             result = end.result
         except Retry as error:
             if error.reason in MACHINE_REASONS:
@@ -140,36 +140,36 @@ class Assessor:
         digest = result.losses_digest if is_exact else b""
         return Assessment(conclusion.scores, result.reason, conclusion.report, named_cids, is_exact, digest, is_opt_in)
 
-    async def _measure(self, task: Task) -> "_Files":
+    async def _download_and_measure(self, task: Task) -> "_TaskFiles":
         """Have our IPFS node download the task's files, and return their sizes.
 
         The contents are not kept, because many tasks may be waiting for memory.
         """
-        architecture, evaluator = await self._fetch_small(task)
+        architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
         base_cid, data_cid = find_named_cid(architecture), _find_data_cid(evaluator, task.input.data)
-        max_bytes, max_base_bytes, has_exact_engine = _inspect(architecture)
+        max_bytes, max_base_bytes, has_exact_engine = _read_architecture_limits(architecture)
         parameters = dict.fromkeys((task.input.challenger_cid, task.input.champion_cid))  # the same file for a baseline
-        sizes = {cid: await self._prepare(cid, max_bytes) for cid in parameters}
+        sizes = {cid: await self._download_to_node(cid, max_bytes) for cid in parameters}
         for cid, most in ((base_cid, max_base_bytes), (data_cid, MAX_DATA_BYTES)):
             if cid is not None:
-                sizes[cid] = self._named_files.get_size(cid) or await self._prepare(cid, most)
+                sizes[cid] = self._named_files.get_size(cid) or await self._download_to_node(cid, most)
                 if isinstance(absence := sizes[cid], Retry):
                     raise absence
         sizes |= {task.input.architecture_cid: len(architecture), task.input.evaluator_cid: len(evaluator)}
         is_exact = has_exact_engine and find_format(evaluator) in JSON_FORMATS
         is_opt_in = bool(list_opt_ins(architecture, evaluator))
-        return _Files(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact, is_opt_in)
+        return _TaskFiles(base_cid, data_cid, sizes, max_bytes, max_base_bytes, is_exact, is_opt_in)
 
-    async def _fetch_small(self, task: Task) -> tuple[bytes, bytes]:
+    async def _fetch_architecture_and_evaluator(self, task: Task) -> tuple[bytes, bytes]:
         fetch = self._artefacts.fetch
         return (
             await _blame_owner(fetch(task.input.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)),
             await _blame_owner(fetch(task.input.evaluator_cid, max_bytes=MAX_EVALUATOR_BYTES)),
         )
 
-    async def _evaluate_task(self, task: Task, seed: Seed, files: "_Files", gives_up: bool) -> EvaluateResult:
+    async def _evaluate_task(self, task: Task, seed: Seed, files: "_TaskFiles", gives_up: bool) -> EvaluateResult:
         async def fetch(cid: Cid) -> bytes:
-            """Fetch weights that `_measure` found. Weights that appeared since then have no memory reserved."""
+            """Fetch weights that were measured earlier. A file that was missing then has no memory reserved."""
             if isinstance(absence := files.sizes[cid], Retry):
                 raise absence
             return await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
@@ -180,7 +180,7 @@ class Assessor:
         sizes = [files.sizes[cid] for cid in (*cids, *named)]  # a file that is used twice is held twice
         held_bytes = sum(size for size in sizes if isinstance(size, int))
         async with self._reserve(held_bytes, task.project_id) as turn:
-            architecture, evaluator = await self._fetch_small(task)
+            architecture, evaluator = await self._fetch_architecture_and_evaluator(task)
             request = EvaluateRequest(
                 input_hash=input_hash(task.input_root, seed),
                 architecture=architecture,
@@ -196,7 +196,7 @@ class Assessor:
                 formats=OPT_IN_FORMATS,
             )
             async with turn:
-                return await self._ask(request)
+                return await self._call_evaluator(request)
 
     @asynccontextmanager
     async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
@@ -216,10 +216,10 @@ class Assessor:
             async with turn, memory:
                 yield nullcontext()
 
-    async def _prepare(self, cid: Cid, max_bytes: int) -> int | Retry:
+    async def _download_to_node(self, cid: Cid, max_bytes: int) -> int | Retry:
         """Have our IPFS node download a file, and return its size. No memory is reserved during a slow download.
 
-        Returns 0 if `fetch` will reject the file, and the error if no node has it. Both are raised later, in the order
+        Returns 0 if the file is invalid, and the error if no node has it. Both failures are raised later, in the order
         that decides whether the owner or the contributor is at fault.
         """
         try:
@@ -231,7 +231,7 @@ class Assessor:
                 return error
             raise
 
-    async def _ask(self, request: EvaluateRequest) -> EvaluateResult:
+    async def _call_evaluator(self, request: EvaluateRequest) -> EvaluateResult:
         """Call the evaluator service, retrying while it is busy. The artefacts stay in memory between retries."""
         while True:
             try:
@@ -246,7 +246,7 @@ class Assessor:
 
 
 @dataclass(frozen=True)
-class _Files:
+class _TaskFiles:
     """Metadata of a task's files: the base and data CIDs, each file's size or download error, and size limits."""
 
     base_cid: Cid | None
@@ -265,7 +265,7 @@ def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
     return choose_data(find_named_cid(evaluator), digest)
 
 
-def _inspect(architecture: bytes) -> tuple[int, int, bool]:
+def _read_architecture_limits(architecture: bytes) -> tuple[int, int, bool]:
     """Return an architecture's size limits for weights and base model, and whether its engine is bit-exact."""
     try:
         parsed = parse_any_architecture(architecture)
@@ -274,8 +274,8 @@ def _inspect(architecture: bytes) -> tuple[int, int, bool]:
     return compute_max_parameters_bytes(parsed), compute_max_base_bytes(parsed), parsed.is_exact
 
 
-class _Concluded(Exception):  # noqa: N818  (an early result, no error)
-    """Carries a result that is known without calling the evaluator service."""
+class _EarlyResult(Exception):  # noqa: N818  (an early result, no error)
+    """Exception that ends an evaluation early, with a result that is known without the evaluator service."""
 
     def __init__(self, result: EvaluateResult) -> None:
         self.result = result
@@ -285,18 +285,18 @@ async def _blame_owner(work: Awaitable[T]) -> T:
     try:
         return await work
     except Invalid as error:
-        raise _Concluded(EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), ())) from error
+        raise _EarlyResult(EvaluateResult(Code.EVALUATOR_FAILED, error.reason, (), ())) from error
 
 
 async def _blame_contributor(work: Awaitable[T], gives_up: bool) -> T:
     try:
         return await work
     except Invalid as error:
-        raise _Concluded(EvaluateResult(Code.INVALID, error.reason, (), ())) from error
+        raise _EarlyResult(EvaluateResult(Code.INVALID, error.reason, (), ())) from error
     except Retry as error:
         # The file is absent only if every endpoint said so. Our own outage is not the contributor's fault.
         if error.details.get("is_absent") is not True:
             raise
         if gives_up:
-            raise _Concluded(unavailable_result()) from error
+            raise _EarlyResult(unavailable_result()) from error
         raise ChallengerAbsent(error.reason, error.message, **error.details) from error

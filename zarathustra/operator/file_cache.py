@@ -21,7 +21,7 @@ class FileCache:
     async def fetch(self, cid: Cid | None, *, max_bytes: int = MAX_DATA_BYTES) -> bytes:
         """Return a file from the cache or from IPFS, or empty bytes if `cid` is None.
 
-        Raises as `ArtefactReader.fetch`.
+        Raises Invalid if the file is malformed or too large, and Retry(UNAVAILABLE) if no node serves it.
         """
         if cid is None:
             return b""

@@ -78,7 +78,7 @@ class Role(Generic[S, K]):
 
 
 def be_honest(assess: Assess) -> Assess:
-    """Return `assess` unchanged. This is the default `distort` of `run_role`."""
+    """Return the evaluation function unchanged. The devnet replaces this default to simulate a lying operator."""
     return assess
 
 
@@ -115,7 +115,7 @@ async def run_role(
 def assemble(
     settings: TaskServiceSettings, chain: OperatorChain, bus: Bus, *, assess: Assess, artefacts: ArtefactSource
 ) -> Parts:
-    """Build a service's `Parts` from clients that are already open, whether real or simulated."""
+    """Bundle the open clients of a performer or validator, whether real or simulated, into `Parts`."""
     seeds = SeedDeriver(
         reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=settings.confirmations
     )

@@ -1,12 +1,13 @@
-"""Slashing protection for replicas that share a voting key: only the lease holder votes, and it knows all prior votes.
+"""Slashing protection for replicas that share a voting key: only the leader votes, and it knows all prior votes.
 
     vote ─▶ conflicts with the database? ─▶ send to the lease topic ─▶ write to the database ─▶ sign
               └─ refused                      └─ lease lost: refused
 
-The replicas are an operator's signers, or its validators if it has no signer. Each has its own slashing-protection
-database (the vote log), so every vote is first sent to the lease topic, which only the holder can write. A new holder
-copies all votes from the topic into its database before it signs anything. That also repairs a database that is new or
-was restored from an old backup. A vote that the database already has costs only one lookup.
+The leader is elected on Kafka and holds a *lease*. The *lease topic* is the Kafka topic of that election. The replicas
+are an operator's signers, or its validators if it has no signer. Each has its own slashing-protection database (the
+vote log), so every vote is first sent to the lease topic, which only the holder can write. A new holder copies all
+votes from the topic into its database before it signs anything. That also repairs a database that is new or was
+restored from an old backup. A vote that the database already has costs only one lookup.
 
     key and choice: see `zarathustra/wire/votes.py`
     value: choice ‖ the operator's signature over topic, key and choice (65 bytes)
@@ -60,7 +61,7 @@ def open_voting_key(voting: VotingKey, signing_key: EcdsaSecretKey, domain: Doma
 
 
 class SharedSigner:
-    """A `Signer` whose voting key is shared with other replicas. It votes only as lease holder, after `take_over`."""
+    """A `Signer` whose voting key is shared with other replicas. It votes only as their leader, after `take_over`."""
 
     def __init__(self, signer: LocalSigner, lease: Lease) -> None:
         self._signer = signer
@@ -78,21 +79,21 @@ class SharedSigner:
         return self._signer.public_key
 
     async def take_over(self, term: Term) -> None:
-        """Copy earlier lease holders' votes into the local slashing-protection database. Call it first in each term."""
+        """Copy earlier leaders' votes into the local slashing-protection database. Call this on becoming leader."""
         async with self._one_at_a_time:
             await self._signer.learn_votes([_parse_vote(key, value) for key, value in term.state.items()])
             self._taken_over = term
 
     def check_term(self) -> None:
-        """Raise Retry(LEASE_LOST) unless this process holds the lease and has taken over."""
+        """Raise Retry(LEASE_LOST) unless this replica is the leader and has copied the earlier leaders' votes."""
         term = self._lease.term
         if term is None or term is not self._taken_over:
             raise Retry(Reason.LEASE_LOST, "this process does not vote now")
 
     async def sign_vote(self, vote: Vote, input_hash: bytes) -> BlsSignature:
-        """Publish a vote to the lease topic, then sign it.
+        """Record a vote in Kafka, so that a later leader cannot sign a conflicting one, and then sign it.
 
-        Raises Retry(LEASE_LOST) if another replica holds the lease.
+        Only the leader among the replicas can record a vote. Any other replica gets Retry(LEASE_LOST).
         """
         async with self._one_at_a_time:
             if await self.find_vote(vote.task_id, vote.attempt, input_hash) is None:
@@ -110,7 +111,7 @@ class SharedSigner:
         return self._signer.sign_envelope(topic, value)
 
     def _build_record(self, vote: Vote, input_hash: bytes) -> Record:
-        """Build the signed record that tells later lease holders about a vote."""
+        """Build the signed Kafka record that tells later leaders about a vote."""
         key, choice = encode_key(vote.task_id, vote.attempt, input_hash), encode_choice(vote)
         return Record(self._lease.topic, key, choice + self.sign_envelope(self._lease.topic, key + choice))
 
@@ -129,18 +130,18 @@ class SharedSigner:
 async def run_in_terms(
     signer: SharedSigner, candidate: Candidate, role: str, run: Callable[[asyncio.Event], Awaitable[object]]
 ) -> None:
-    """Call `run` each time this replica becomes the lease holder, after catching up on earlier votes.
+    """Call `run` each time this replica becomes the leader, after catching up on earlier leaders' votes.
 
-    `candidate` must own the signer's lease. See `Candidate.run` for `role` and the errors raised.
+    `candidate` must own the signer's lease. `role` names the election in `/readyz`. Errors from `run` propagate.
     """
 
-    async def work(term: Term, over: asyncio.Event) -> None:
+    async def take_over_and_run(term: Term, over: asyncio.Event) -> None:
         await signer.take_over(term)
         await run(over)
 
-    await candidate.run(role, work)
+    await candidate.run(role, take_over_and_run)
 
 
 def _parse_vote(key: bytes, value: bytes) -> tuple[Vote, bytes]:
-    """Decode the vote and its input hash from a record on the lease topic."""
+    """Decode a vote and its input hash from the Kafka record in which a leader stored them."""
     return decode_vote(key, value[:CHOICE_BYTES])

@@ -61,7 +61,10 @@ class OperatorChain:
 
 @asynccontextmanager
 async def open_chain(settings: OperatorSettings, runtime: Runtime) -> AsyncIterator[OperatorChain]:
-    """Connect to the operator's RPC nodes and yield an `OperatorChain`. Raises as `open_nodes`."""
+    """Connect to the operator's RPC nodes and yield an `OperatorChain`.
+
+    Raises Invalid if the chain or the contracts are not the expected ones, and Retry if no node is ready.
+    """
     record = load_record(settings.deployment_file)
     async with open_nodes(settings.eth_rpc_urls, record, runtime.metrics) as rpc:
         yield build_chain(settings, runtime, rpc, record.deployment)
@@ -127,13 +130,15 @@ class HeadWatch:
 def build_task_sender(
     chain: OperatorChain, key: EcdsaSecretKey, lease: Lease, runtime: Runtime, *, poll_seconds: float
 ) -> ChainTaskSender:
-    """Build a transaction sender for a key that replicas share. It broadcasts only while holding the lease."""
+    """Build a transaction sender for a key that replicas share. It broadcasts only while this replica is leader."""
 
-    async def confirm(intent: Intent) -> None:
+    async def confirm_leadership(intent: Intent) -> None:
         await lease.confirm()
         runtime.log.info("Transaction signed", sender=intent.sender, nonce=intent.nonce)
 
-    sender = Sender(chain.rpc, key.reveal(), chain_id=chain.deployment.chain_id, on_intent=confirm, poll_s=poll_seconds)
+    sender = Sender(
+        chain.rpc, key.reveal(), chain_id=chain.deployment.chain_id, on_intent=confirm_leadership, poll_s=poll_seconds
+    )
     return ChainTaskSender(sender, chain.deployment, curve=load_backend(FAST))
 
 

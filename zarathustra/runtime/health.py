@@ -9,7 +9,7 @@ DRAINING: Final = "draining"  # the readiness reason during shutdown
 
 
 @dataclass(frozen=True)
-class _Turn:
+class _Heartbeat:
     at_s: float
     within_s: float
 
@@ -24,7 +24,7 @@ class Health:
     def __init__(self, get_seconds: Callable[[], float] = time.monotonic) -> None:
         self._get_seconds = get_seconds
         self._conditions: dict[str, str | None] = {}
-        self._turns: dict[str, _Turn] = {}
+        self._turns: dict[str, _Heartbeat] = {}
         self._roles: dict[str, str] = {}
 
     def wait_for(self, condition: str, reason: str) -> bool:
@@ -39,7 +39,7 @@ class Health:
 
     def note_turn(self, loop: str, *, within_s: float) -> None:
         """Record a heartbeat of `loop`. The loop counts as stalled if the next one takes longer than `within_s`."""
-        self._turns[loop] = _Turn(self._get_seconds(), within_s)
+        self._turns[loop] = _Heartbeat(self._get_seconds(), within_s)
 
     def forget_loop(self, loop: str) -> None:
         """Stop expecting heartbeats from a loop that has ended."""
@@ -73,9 +73,9 @@ class Health:
         return dict(self._conditions)
 
     def take_role(self, lease: str, role: str) -> None:
-        """Record whether this replica is `active` or `standby` for a lease. A standby still counts as ready."""
+        """Record whether this replica is `active` or `standby` in a leader election. A standby counts as ready."""
         self._roles[lease] = role
 
     def get_roles(self) -> dict[str, str]:
-        """Return this replica's role in each lease."""
+        """Return whether this replica is `active` or `standby`, for each leader election that it takes part in."""
         return dict(self._roles)

@@ -56,13 +56,13 @@ class Candidate:
                     continue
                 runtime.health.take_role(role, ACTIVE)
                 runtime.log.info("Lease taken", role=role, term=term.number)
-                if await self._work_in(term, role, work):
+                if await self._work_while_leader(term, role, work):
                     return
                 runtime.health.take_role(role, STANDBY)
                 runtime.log.info("Lease ended", role=role, term=term.number)
 
-    async def _work_in(self, term: Term, role: str, work: Work) -> bool:
-        """Run the work until the term ends or the service stops. Return whether the work finished by itself."""
+    async def _work_while_leader(self, term: Term, role: str, work: Work) -> bool:
+        """Run `work` until leadership is lost or the service stops. Return whether `work` finished by itself."""
         over = asyncio.Event()
         working = asyncio.ensure_future(work(term, over))
         try:

@@ -132,7 +132,7 @@ def run_service(
         sys.stderr.write(f"{service}: {error}\n")
         raise SystemExit(EXIT_BAD_SETTING) from error
     try:
-        _run_guarded(service, settings, start, watchdog or Watchdog())
+        _run_with_watchdog(service, settings, start, watchdog or Watchdog())
     except ZarathustraError as error:
         get_logger().error("Service failed", reason=error.reason.code, error=str(error))
         raise SystemExit(EXIT_BAD_SETTING if error.reason in SETTING_REASONS else EXIT_FAILED) from error
@@ -141,7 +141,9 @@ def run_service(
         raise SystemExit(EXIT_FAILED) from None
 
 
-def _run_guarded(service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]], watchdog: Watchdog) -> None:
+def _run_with_watchdog(
+    service: str, settings: S, start: Callable[[S, Runtime], Awaitable[None]], watchdog: Watchdog
+) -> None:
     async def start_watched(settings: S, runtime: Runtime) -> None:
         watchdog.watch(runtime.health, runtime.stop)
         await start(settings, runtime)
@@ -162,7 +164,7 @@ async def serve(
     middlewares: Iterable[Middleware] = (),
     max_body_bytes: int = MAX_BODY_BYTES,
 ) -> None:
-    """Run the jobs while the service's HTTP server runs. See `build_app` for the other parameters."""
+    """Run a service's background jobs, and serve its health checks, metrics and `routes` on `listen` meanwhile."""
     app = build_app(runtime.health, runtime.metrics, routes, middlewares=middlewares, max_body_bytes=max_body_bytes)
     await runtime.stand_in.aclose()
     async with serve_http(app, listen) as port:

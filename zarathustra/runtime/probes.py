@@ -42,11 +42,11 @@ async def keep_probing(probes: Mapping[str, Probe], runtime: Runtime, *, pause_s
     for name in probes:
         runtime.health.wait_for(name, "starting")
     while not runtime.stop.is_set():
-        await asyncio.gather(*(_ask(name, probe, runtime) for name, probe in probes.items()))
+        await asyncio.gather(*(_run_probe(name, probe, runtime) for name, probe in probes.items()))
         await pause(runtime.stop, pause_s)
 
 
-async def _ask(name: str, probe: Probe, runtime: Runtime) -> None:
+async def _run_probe(name: str, probe: Probe, runtime: Runtime) -> None:
     try:
         async with asyncio.timeout(PROBE_TIMEOUT_S):
             await probe.ask()

@@ -64,7 +64,7 @@ def load_settings(settings_class: type[T], environ: Mapping[str, str]) -> T:
     `list_contradictions` methods of the class and its bases.
     """
     hints = get_type_hints(settings_class)
-    variables, problems = _take_variables(list_variables(settings_class), environ)
+    variables, problems = _collect_known_variables(list_variables(settings_class), environ)
     values: dict[str, Any] = {}
     for field in _fields_of(settings_class):
         variable = field.name.upper()
@@ -115,7 +115,7 @@ def _fields_of(settings_class: type[object]) -> "tuple[dataclasses.Field[Any], .
     return dataclasses.fields(settings_class)  # type: ignore[arg-type]  # callers pass dataclasses
 
 
-def _take_variables(known: frozenset[str], environ: Mapping[str, str]) -> tuple[dict[str, str], list[str]]:
+def _collect_known_variables(known: frozenset[str], environ: Mapping[str, str]) -> tuple[dict[str, str], list[str]]:
     """Return the known variables without their prefix, and error messages for duplicate or misspelt names."""
     taken: dict[str, str] = {}
     problems: list[str] = []

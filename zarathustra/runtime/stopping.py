@@ -14,7 +14,7 @@ async def pause(stop: asyncio.Event, seconds: float) -> None:
 
 @asynccontextmanager
 async def watch(stop: asyncio.Event) -> AsyncIterator["asyncio.Task[bool]"]:
-    """Yield an asyncio task that ends when `stop` is set, for `finishes_before`."""
+    """Yield an asyncio task that ends when `stop` is set, so that other work can be raced against it."""
     stopping = asyncio.create_task(stop.wait())
     try:
         yield stopping

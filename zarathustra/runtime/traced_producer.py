@@ -29,10 +29,10 @@ class TracedProducer:
         await self._producer.__aexit__(kind, error, trace)
 
     async def send(self, records: Sequence[Record]) -> None:
-        """See `port.Producer.send`."""
-        await self._producer.send([self._name_span(record) for record in records])
+        """Send records through the wrapped producer, adding a `traceparent` header to those about a task."""
+        await self._producer.send([self._add_traceparent(record) for record in records])
 
-    def _name_span(self, record: Record) -> Record:
+    def _add_traceparent(self, record: Record) -> Record:
         if len(record.key) != TASK_ID_LENGTH or Header.TRACEPARENT in record.headers:
             return record
         sender = self._tracer.note_sending(f"send {record.topic}", record.key)

@@ -49,9 +49,9 @@ async def create_topics(
     misconfigured. That check is skipped for a custom `catalogue`, so that a service can start on an older topic.
     """
     plans = plan_topics(catalogue or load_catalogue(), profile=profile, groups=groups)
-    async with _administer(access) as admin:
+    async with _open_admin_client(access) as admin:
         missing = find_missing_topics(plans, await _fetch_partitions(admin))
-        created = await _create(admin, missing) if missing else []
+        created = await _create_and_wait(admin, missing) if missing else []
         if catalogue is None:
             await _check_settings(admin, [plan for plan in plans if plan.name not in created])
         return created
@@ -59,7 +59,7 @@ async def create_topics(
 
 async def fetch_missing_topics(access: BusAccess, names: Iterable[str]) -> list[str]:
     """Return the topics that do not exist or are not visible to this user. Raises Retry(BUS_UNREACHABLE)."""
-    async with _administer(access) as admin:
+    async with _open_admin_client(access) as admin:
         existing = await _fetch_partitions(admin)
     return [name for name in names if name not in existing]
 
@@ -69,7 +69,7 @@ async def allow(access: BusAccess, user: str, grants: Iterable[Grant]) -> None:
 
     Raises Invalid(BAD_SETTING) if the brokers reject the request, and Retry(BUS_UNREACHABLE).
     """
-    async with _administer(access) as admin:
+    async with _open_admin_client(access) as admin:
         for grant in grants:
             request = CreateAclsRequest(
                 grant.resource, grant.name, grant.pattern, f"User:{user}", ANY_HOST, grant.operation, ALLOW
@@ -81,7 +81,7 @@ async def allow(access: BusAccess, user: str, grants: Iterable[Grant]) -> None:
 
 async def fetch_broker_count(access: BusAccess) -> int:
     """Return how many running brokers the cluster reports. Raises Retry(BUS_UNREACHABLE)."""
-    async with _administer(access) as admin:
+    async with _open_admin_client(access) as admin:
         return len((await admin.describe_cluster())["brokers"])
 
 
@@ -90,7 +90,7 @@ async def check_topics(access: BusAccess, names: Sequence[str]) -> None:
 
     Raises Invalid(BAD_SETTING) otherwise, and Retry(BUS_UNREACHABLE).
     """
-    async with _administer(access) as admin:
+    async with _open_admin_client(access) as admin:
         existing = await _fetch_partitions(admin)
         if missing := [name for name in names if name not in existing]:
             raise unknown_topics(missing)
@@ -103,12 +103,12 @@ async def check_topics(access: BusAccess, names: Sequence[str]) -> None:
 
 
 async def fetch_layout(access: BusAccess, topic: str) -> ProfileSpec:
-    """Return the partition count and replication of an existing topic, for creating another topic like it.
+    """Return the partition count and replication of an existing topic, to copy for a new topic.
 
     `min_insync_replicas` is not read, but set to the replication minus one, and at least 1. Raises Invalid(BAD_SETTING)
     if the topic does not exist, and Retry(BUS_UNREACHABLE).
     """
-    async with _administer(access) as admin:
+    async with _open_admin_client(access) as admin:
         partitions = [part for found in await admin.describe_topics([topic]) for part in found["partitions"]]
     if not partitions:
         raise unknown_topics([topic])
@@ -117,7 +117,7 @@ async def fetch_layout(access: BusAccess, topic: str) -> ProfileSpec:
     return ProfileSpec(len(partitions), replication, min_insync_replicas=max(1, replication - 1))
 
 
-async def _create(admin: Any, missing: Sequence[TopicPlan]) -> list[str]:
+async def _create_and_wait(admin: Any, missing: Sequence[TopicPlan]) -> list[str]:
     response = await admin.create_topics([_build_new_topic(plan) for plan in missing])
     created = _list_created(response.topic_errors)
     await _wait_until_known(admin, {plan.name for plan in missing})
@@ -125,7 +125,7 @@ async def _create(admin: Any, missing: Sequence[TopicPlan]) -> list[str]:
 
 
 async def _check_settings(admin: Any, plans: Sequence[TopicPlan]) -> None:
-    """Raise Invalid(BAD_SETTING) listing each topic setting that differs from its plan, and how to fix it."""
+    """Raise Invalid(BAD_SETTING) listing each misconfigured topic setting, and the command that fixes it."""
     settings = await _fetch_settings(admin, [plan.name for plan in plans])
     wrong = [text for plan in plans if (text := describe_wrong_settings(plan, settings[plan.name]))]
     if wrong:
@@ -184,7 +184,7 @@ def _check_response(code: int, message: str | None, action: str, **details: str)
 
 
 @asynccontextmanager
-async def _administer(access: BusAccess) -> AsyncIterator[Any]:
+async def _open_admin_client(access: BusAccess) -> AsyncIterator[Any]:
     admin = AIOKafkaAdminClient(**build_options(access))
     try:
         with kafka_errors("administer topics"):

@@ -81,8 +81,12 @@ def plan_operator_grants(catalogue: TopicCatalogue, operator: OperatorId) -> lis
 
 def plan_service_grants(catalogue: TopicCatalogue, service: str, groups: Iterable[str]) -> Sequence[Grant]:
     """Return the ACLs that a service needs for its topics in the catalogue and for its consumer `groups`."""
-    grants = {_allow(topic.name, Operation.READ) for topic in catalogue.topics if service in topic.consumers}
-    grants |= {_allow(topic.name, Operation.WRITE) for topic in catalogue.topics if service == topic.producer}
+    grants = {
+        _build_topic_grant(topic.name, Operation.READ) for topic in catalogue.topics if service in topic.consumers
+    }
+    grants |= {
+        _build_topic_grant(topic.name, Operation.WRITE) for topic in catalogue.topics if service == topic.producer
+    }
     for group in groups:
         for name in (group, lease_name(group)):
             grants.add(Grant(Resource.GROUP, name, Pattern.LITERAL, Operation.READ))
@@ -112,5 +116,5 @@ def format_quota(user: str) -> str:
     return f"--alter --entity-type users --entity-name {user} --add-config {','.join(limits)}"
 
 
-def _allow(topic: str, operation: Operation) -> Grant:
+def _build_topic_grant(topic: str, operation: Operation) -> Grant:
     return Grant(Resource.TOPIC, topic, Pattern.LITERAL, operation)

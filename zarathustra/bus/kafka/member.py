@@ -35,7 +35,7 @@ MAX_POLL_INTERVAL_MS: Final = 300_000  # the loop fetches at least once a second
 
 
 class KafkaProducer:
-    """An idempotent Kafka producer with acks=all. See `port.Producer`.
+    """The Kafka implementation of `port.Producer`: idempotent, and with acks=all.
 
     aiokafka preserves the order within a partition across its retries.
 
@@ -95,7 +95,7 @@ class KafkaProducer:
 
 
 class KafkaConsumer:
-    """A Kafka consumer in `group` that reads `topics` from the group's committed offsets. See `port.Consumer`.
+    """The Kafka implementation of `port.Consumer`. It reads `topics` from the committed offsets of `group`.
 
     Without a group, it reads all partitions from `starts` or from the beginning, and commits nothing. The caller then
     stores the offsets together with its data.
@@ -175,7 +175,7 @@ class KafkaConsumer:
         self._membership.callback = callback
 
     async def fetch(self, *, max_records: int, timeout_s: float) -> Sequence[Delivery]:
-        """See `port.Consumer.fetch`. Waits longer than `timeout_s` only while the group rebalances."""
+        """Return up to `max_records` new records. Waits longer than `timeout_s` only while the group rebalances."""
         if self._instance_id is not None and self._membership.is_contested:
             self._instance_id = None
             give_up_instance_id(self._consumer, self._group)
@@ -197,12 +197,12 @@ class KafkaConsumer:
         return self._membership.is_fetch_current()
 
     def pause(self, partitions: Iterable[Partition]) -> None:
-        """See `port.Consumer.pause`. Skips partitions that this member no longer owns."""
-        self._consumer.pause(*self._get_own(partitions))
+        """Stop fetching from these partitions until `resume`. Skips those that this consumer no longer owns."""
+        self._consumer.pause(*self._filter_owned(partitions))
 
     def resume(self, partitions: Iterable[Partition]) -> None:
-        """See `port.Consumer.resume`. Skips partitions that this member no longer owns."""
-        self._consumer.resume(*self._get_own(partitions))
+        """Fetch from these paused partitions again. Skips those that this consumer no longer owns."""
+        self._consumer.resume(*self._filter_owned(partitions))
 
     async def commit(self, offsets: Mapping[Partition, int]) -> None:
         if not offsets.keys() <= self._membership.owned:
@@ -248,7 +248,7 @@ class KafkaConsumer:
         end: int = self._consumer.highwater(TopicPartition(*partition))  # known, because a record came
         return max(0, end - position)
 
-    def _get_own(self, partitions: Iterable[Partition]) -> list[TopicPartition]:
+    def _filter_owned(self, partitions: Iterable[Partition]) -> list[TopicPartition]:
         return [TopicPartition(*part) for part in self._membership.owned.intersection(partitions)]
 
 

@@ -28,7 +28,7 @@ def find_wrong_settings(plan: TopicPlan, settings: Mapping[str, str]) -> dict[st
     return {
         name: planned
         for name, planned in plan.configs.items()
-        if name in settings and not _is_as_good(plan, name, settings[name])
+        if name in settings and not _satisfies_plan(plan, name, settings[name])
     }
 
 
@@ -50,7 +50,7 @@ def format_mending(topic: str, settings: Mapping[str, str]) -> str:
     )
 
 
-def _is_as_good(plan: TopicPlan, name: str, value: str) -> bool:
+def _satisfies_plan(plan: TopicPlan, name: str, value: str) -> bool:
     planned = plan.configs[name]
     if name == PACKING:
         return value in AS_SENT

@@ -10,7 +10,7 @@ from zarathustra.operator.chain_state.head import BlockClock
 
 
 class SeedDeriver:
-    """Derives task seeds once the seed block has `confirmations` confirmations, and at least one."""
+    """Derives a task's random seed from a block header, once that block has `confirmations` (at least one)."""
 
     def __init__(self, *, reader: TaskReader, clock: BlockClock, deployment: Deployment, confirmations: int) -> None:
         self._reader = reader
@@ -23,7 +23,9 @@ class SeedDeriver:
         return self._clock.head >= self.get_due_block(task)
 
     async def fetch_header(self, task: Task) -> SeedHeader:
-        """Wait until the task's seed block is confirmed, and return its header. Tasks opened together share it.
+        """Wait until the block that seeds a task's test data is confirmed, and return its header.
+
+        Tasks that were opened together use the same block.
 
         Raises Retry if the node does not respond or lacks the block. The task can change during the wait, so read it
         again before acting on it.

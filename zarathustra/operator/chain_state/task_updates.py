@@ -64,7 +64,7 @@ class ChainUpdatesReader:
         return {TaskId(log.topics[1]) for log in logs}
 
 
-class _Seen(NamedTuple):
+class _CheckedHead(NamedTuple):
     """The last head that was checked for task updates."""
 
     number: BlockNumber
@@ -84,7 +84,7 @@ class TaskUpdates:
     def __init__(self, reader: UpdatesReader, clock: BlockClock) -> None:
         self._reader = reader
         self._clock = clock
-        self._seen: _Seen | None = None
+        self._seen: _CheckedHead | None = None
         self._looking: tuple[BlockNumber, asyncio.Task[News]] | None = None
 
     async def wait(self, task_id: TaskId, *, after: BlockNumber, until: int) -> None:
@@ -113,21 +113,21 @@ class TaskUpdates:
         Raises Retry if no node responds.
         """
         if self._looking is None or self._looking[0] != head or _has_failed(self._looking[1]):
-            self._looking = head, asyncio.create_task(self._look(head))
+            self._looking = head, asyncio.create_task(self._check_for_updates(head))
         looking = self._looking[1]
         if not looking.done():
             await asyncio.wait({looking})  # a plain await would let one cancelled caller cancel the shared query
         return looking.result()
 
-    async def _look(self, head: BlockNumber) -> News:
+    async def _check_for_updates(self, head: BlockNumber) -> News:
         seen, block_hash = self._seen, await self._reader.fetch_block_hash(head)
         if block_hash is None:
             raise Retry(Reason.STALE_HEAD, "node lacks its head", number=head)
-        tasks = None if seen is None else await self._fetch_moved(seen, head)
-        self._seen = _Seen(head, block_hash)
+        tasks = None if seen is None else await self._fetch_changed_tasks(seen, head)
+        self._seen = _CheckedHead(head, block_hash)
         return News(head if seen is None else seen.number, tasks)
 
-    async def _fetch_moved(self, seen: _Seen, head: BlockNumber) -> Collection[TaskId] | None:
+    async def _fetch_changed_tasks(self, seen: _CheckedHead, head: BlockNumber) -> Collection[TaskId] | None:
         if not 0 < head - seen.number <= MAX_GAP_BLOCKS:
             return None
         if await self._reader.fetch_block_hash(seen.number) != seen.block_hash:

@@ -27,8 +27,8 @@ T = TypeVar("T")
 
 
 @dataclass(frozen=True)
-class _Final:
-    """A cached final task, the block at which it was first seen as final, and the block at which to reread it."""
+class _CachedFinalTask:
+    """A cached task that is settled or expired, with the blocks at which that was seen and is to be rechecked."""
 
     task: Task
     since: BlockNumber
@@ -50,7 +50,7 @@ class ChainView:
         self._seeds = seeds
         self._head = clock.head
         self._reads: dict[Hashable, asyncio.Future[Any]] = {}
-        self._final = BoundedDict[TaskId, _Final](MAX_KNOWN_TASKS)
+        self._final = BoundedDict[TaskId, _CachedFinalTask](MAX_KNOWN_TASKS)
         self._moves = moves
         self._open = BoundedDict[TaskId, Task](MAX_KNOWN_TASKS)  # valid at the head `_looked_at`
         self._looked_at: BlockNumber | None = None
@@ -61,7 +61,7 @@ class ChainView:
         known = self._final.get(task_id)
         if known is not None and self._clock.head < known.next_look:
             return known.task
-        task = await self._once(("task", task_id), lambda: self._read_task(task_id))
+        task = await self._read_once_per_block(("task", task_id), lambda: self._read_task(task_id))
         if task.status is not TaskStatus.OPEN:
             self._remember_final(task)
         else:
@@ -69,21 +69,23 @@ class ChainView:
         return task
 
     async def fetch_operators(self, version: SetVersion) -> OperatorSet:
-        """Return a sealed operator set. Raises Retry if the node does not have it yet."""
-        return await self._once(("set", version), lambda: self._reader.fetch_operator_set(version))
+        """Return one version of the operator set. Raises Retry if the node does not have that version yet."""
+        return await self._read_once_per_block(("set", version), lambda: self._reader.fetch_operator_set(version))
 
     async def derive_seed(self, task: Task) -> Seed:
         """Return the seed of a task whose seed block is confirmed. Raises Retry if the node lacks that block."""
-        header = await self._once(("seed block", task.seed_block), lambda: self._seeds.fetch_header(task))
+        header = await self._read_once_per_block(
+            ("seed block", task.seed_block), lambda: self._seeds.fetch_header(task)
+        )
         return self._seeds.compute(task, header)
 
     async def is_listed(self, operator_id: OperatorId) -> bool:
-        """Return whether the operator is in one of the latest sealed operator sets.
+        """Return whether the operator is in any of the latest few versions of the operator set.
 
         During an RPC outage, the last known sets are used. Raises Retry if none are known.
         """
         try:
-            self._listed = await self._once(("listed",), self._fetch_listed)
+            self._listed = await self._read_once_per_block(("listed",), self._fetch_recent_operators)
         except Retry:
             if self._listed is None:
                 raise
@@ -91,11 +93,11 @@ class ChainView:
 
     async def fetch_head_time(self) -> int:
         """Return the head's timestamp in seconds. Raises Retry if the node does not answer."""
-        return await self._once(("time",), self._reader.fetch_head_time)
+        return await self._read_once_per_block(("time",), self._reader.fetch_head_time)
 
     async def _read_task(self, task_id: TaskId) -> Task:
         if self._moves is not None:
-            await self._once(("moves",), partial(self._forget_moved, self._moves))
+            await self._read_once_per_block(("moves",), partial(self._evict_changed_tasks, self._moves))
         if (still := self._open.get(task_id)) is not None:
             return still
         head = self._clock.head
@@ -104,7 +106,7 @@ class ChainView:
             self._open[task_id] = task
         return task
 
-    async def _forget_moved(self, moves: TaskUpdates) -> None:
+    async def _evict_changed_tasks(self, moves: TaskUpdates) -> None:
         head = self._clock.head
         news = await moves.fetch_news(head)
         if news.tasks is None or news.since != self._looked_at:
@@ -114,13 +116,13 @@ class ChainView:
                 self._open.pop(task_id, None)
         self._looked_at = head
 
-    async def _fetch_listed(self) -> frozenset[OperatorId]:
+    async def _fetch_recent_operators(self) -> frozenset[OperatorId]:
         latest = await self._reader.fetch_latest_version()
         versions = [SetVersion(number) for number in range(max(1, latest - LISTED_SETS + 1), latest + 1)]
         sets = [await self.fetch_operators(version) for version in versions]
         return frozenset(operator.operator_id for sealed in sets for operator in sealed.operators)
 
-    async def _once(self, key: Hashable, read: Callable[[], Coroutine[Any, Any, T]]) -> T:
+    async def _read_once_per_block(self, key: Hashable, read: Callable[[], Coroutine[Any, Any, T]]) -> T:
         """Call `read` once per key and head, and share the result between callers. Failures are not cached."""
         if self._head != self._clock.head:
             self._head = self._clock.head
@@ -143,7 +145,7 @@ class ChainView:
     def _remember_final(self, task: Task) -> None:
         known, head = self._final.get(task.task_id), self._clock.head
         since = head if known is None else known.since
-        self._final[task.task_id] = _Final(task, since, next_look(since, head))
+        self._final[task.task_id] = _CachedFinalTask(task, since, next_look(since, head))
 
 
 def _is_cacheable(error: BaseException | None) -> bool:

@@ -79,7 +79,7 @@ class Handling:
         An oversized or malformed one is dead-lettered instead, and None is returned.
         """
         try:
-            job = self._read(delivery)
+            job = self._build_job(delivery)
         except Invalid as error:
             await self._dead_letter(delivery, error, attempt=1, route=self._routes.get(delivery.record.topic))
             return None
@@ -87,7 +87,10 @@ class Handling:
 
     @asynccontextmanager
     async def in_turn(self, job: Job, closing: asyncio.Event) -> AsyncIterator[None]:
-        """Enter once the record's retry delay is over and earlier records in its lane are done, or on `closing`."""
+        """Context manager that waits for a record's retry delay, and for earlier records that must precede it.
+
+        Setting `closing` cuts the delay short.
+        """
         lane = job.lane
         if lane is None:
             await self._wait_until(job.not_before_ms, closing)
@@ -116,7 +119,7 @@ class Handling:
             not_before_ms = self._clock.now_ms() + self._compute_delay_ms(1)
             await self._requeue(job, error, attempt=job.attempt, not_before_ms=not_before_ms)
         except Retry as error:
-            await self._try_later(job, error)
+            await self._requeue_or_give_up(job, error)
         except Unknown as error:
             if job.route.has_foreign_writers:
                 await self._dead_letter(job.delivery, error, attempt=job.attempt, route=job.route)
@@ -126,9 +129,9 @@ class Handling:
             await self._dead_letter(job.delivery, error, attempt=job.attempt, route=job.route)
         else:
             self._observer.on_handled(job.delivery, len(produced))
-            self._note_validity(job.route, is_invalid=False)
+            self._track_invalid_share(job.route, is_invalid=False)
 
-    def _read(self, delivery: Delivery) -> Job:
+    def _build_job(self, delivery: Delivery) -> Job:
         """Build the job for a delivery. Raises Invalid if the record is oversized or has malformed retry headers."""
         size = delivery.record.count_bytes()
         if delivery.record.topic == self._topics.retry:
@@ -147,7 +150,7 @@ class Handling:
         if delay_ms > 0:
             await wait_for_first(self._clock.sleep(delay_ms / 1000), closing.wait())
 
-    async def _try_later(self, job: Job, error: Retry) -> None:
+    async def _requeue_or_give_up(self, job: Job, error: Retry) -> None:
         if job.attempt >= self._settings.max_attempts:
             letter = build_dead_letter(
                 job.delivery,
@@ -180,7 +183,7 @@ class Handling:
         await self._publish([letter])
         self._observer.on_dead_lettered(delivery, error.reason, error)
         if route is not None:
-            self._note_validity(route, is_invalid=True)
+            self._track_invalid_share(route, is_invalid=True)
 
     async def _publish(self, records: Sequence[Record]) -> None:
         """Send records, retrying with backoff until they are acknowledged. The handler is not run again."""
@@ -200,7 +203,7 @@ class Handling:
         longest = min(self._settings.first_delay_ms << min(attempt - 1, 30), self._settings.max_delay_ms)
         return self._random.randint(longest // 2, longest)
 
-    def _note_validity(self, route: Route, *, is_invalid: bool) -> None:
+    def _track_invalid_share(self, route: Route, *, is_invalid: bool) -> None:
         """Track the share of invalid records, and raise MostlyInvalidError if it is too high.
 
         Ignores untrusted topics.
@@ -215,7 +218,7 @@ class Handling:
 
 
 async def _requeue_for_newer_release(delivery: Delivery) -> Sequence[Record]:
-    """Requeue a retry record from a topic that only a newer release handles, in case such a replica takes over."""
+    """Requeue a record from a topic that this release has no handler for, so that a newer replica can handle it."""
     raise Retry(Reason.UNKNOWN_TYPE, "no handler for topic", topic=delivery.record.topic)
 
 

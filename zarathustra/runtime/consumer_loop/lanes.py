@@ -18,8 +18,8 @@ Place = tuple[int, int]  # the partition and offset of the original record
 
 
 @dataclass
-class _Waiting:
-    """The unfinished requeued records of one lane, each with the time of its next attempt in milliseconds."""
+class _PendingRetries:
+    """The records of one ordered sequence (a lane) that await a retry, each with its retry time in milliseconds."""
 
     announced: dict[Place, int] = field(default_factory=dict)  # published, not yet delivered again
     opened: dict[Place, int] = field(default_factory=dict)
@@ -35,28 +35,25 @@ class _Waiting:
 
 
 class Lanes:
-    """Tracks the locks and requeued records of each lane, to keep records with the same key in order."""
+    """Keeps records in order across retries. A lane is one ordered sequence, by default the records of one key."""
 
     def __init__(self, now_ms: Callable[[], int], *, patience_ms: int) -> None:
-        """A requeued record stops blocking its lane if it is more than `patience_ms` overdue.
+        """Create the tracker. A record whose retry is more than `patience_ms` overdue stops blocking later ones.
 
-        That happens when it goes to another consumer, because the retry topic's partition count differs from its
-        source's.
+        That happens when the record goes to another consumer, because the retry topic's partition count differs from
+        its source's.
         """
         self._now_ms = now_ms
         self._patience_ms = patience_ms
         self._locks: WeakValueDictionary[tuple[LaneKey, bool], asyncio.Lock] = WeakValueDictionary()
-        self._waiting: dict[LaneKey, _Waiting] = {}
+        self._waiting: dict[LaneKey, _PendingRetries] = {}
 
     def get_lock(self, lane: LaneKey, *, is_put_back: bool) -> asyncio.Lock:
-        """Return the FIFO lock for a lane's new records, or the one for its requeued records."""
+        """Return the FIFO lock that serializes the records of one key (lane). Requeued records have their own lock."""
         return self._locks.setdefault((lane, is_put_back), asyncio.Lock())
 
     def find_earlier(self, lane: LaneKey, delivery: Delivery) -> int | None:
-        """Return the latest retry time in the lane, in ms, if an earlier record awaits a retry.
-
-        Otherwise return None.
-        """
+        """Return the latest retry time, in ms, if an earlier record with this key (lane) awaits a retry, else None."""
         waiting = self._waiting.get(lane)
         if waiting is None:
             return None
@@ -69,14 +66,17 @@ class Lanes:
         return waiting.last_ms if offsets and offsets[0] < delivery.offset else None
 
     def announce(self, lane: LaneKey, delivery: Delivery, due_ms: int) -> None:
-        """Register a record that this consumer is requeuing. Call it before publishing the retry record."""
-        waiting = self._waiting.setdefault(lane, _Waiting())
+        """Register a record that is being requeued, so that later records with its key wait behind it.
+
+        Call this before publishing the retry record.
+        """
+        waiting = self._waiting.setdefault(lane, _PendingRetries())
         waiting.add(_position(delivery), due_ms)
         waiting.announced[_position(delivery)] = due_ms
 
     def open(self, lane: LaneKey, delivery: Delivery, due_ms: int) -> None:
-        """Register that a requeued record has come back. `delivery` is the original delivery."""
-        waiting = self._waiting.setdefault(lane, _Waiting())
+        """Register that a record has come back from the retry topic. `delivery` is its original delivery."""
+        waiting = self._waiting.setdefault(lane, _PendingRetries())
         waiting.add(_position(delivery), due_ms)
         waiting.announced.pop(_position(delivery), None)
         waiting.opened[_position(delivery)] = due_ms
@@ -86,7 +86,7 @@ class Lanes:
 
         This can happen twice for one record, if a consumer crashed between requeuing it and committing.
         """
-        waiting = self._waiting.get(lane, _Waiting())
+        waiting = self._waiting.get(lane, _PendingRetries())
         waiting.opened.pop(_position(delivery), None)
         self._drop_if_empty(lane, waiting)
 
@@ -97,7 +97,7 @@ class Lanes:
             waiting.last_ms = max(waiting.opened.values(), default=0)
             self._drop_if_empty(lane, waiting)
 
-    def _drop_if_empty(self, lane: LaneKey, waiting: _Waiting) -> None:
+    def _drop_if_empty(self, lane: LaneKey, waiting: _PendingRetries) -> None:
         if not waiting.opened and not waiting.announced:
             self._waiting.pop(lane, None)
 

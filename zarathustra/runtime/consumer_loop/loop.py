@@ -95,7 +95,7 @@ class ConsumerLoop:
         try:
             await self._run_until(stop)
             grace_s = self._settings.revoke_grace_s if self._failures else self._settings.drain_grace_s
-            await self._release(list(self._work.values()), grace_s)
+            await self._drain_partitions(list(self._work.values()), grace_s)
         finally:
             await _cancel({task for part in self._work.values() for task in part.tasks})
             self._observer.on_lags({})
@@ -105,10 +105,10 @@ class ConsumerLoop:
     async def _run_until(self, stop: asyncio.Event) -> None:
         while not stop.is_set() and not self._failures:
             for delivery in await self._fetch(stop):
-                self._open(delivery)
-            await self._note_read_to_end()
+                self._start_record(delivery)
+            await self._check_retry_backlog()
             await self._commit(self._work.values())
-            self._report()
+            self._report_lag_and_load()
             self._observer.on_turn()
 
     # Fetching records
@@ -123,7 +123,9 @@ class ConsumerLoop:
 
         is_idle = all(work.tracker.is_settled for work in self._work.values())
         timeout_s = self._settings.idle_timeout_s if is_idle else self._settings.fetch_timeout_s
-        fetching = asyncio.ensure_future(self._consumer.fetch(max_records=self._adjust_flow(), timeout_s=timeout_s))
+        fetching = asyncio.ensure_future(
+            self._consumer.fetch(max_records=self._apply_backpressure(), timeout_s=timeout_s)
+        )
         await wait_for_first(fetching, stop.wait(), self._wake.wait())
         if not fetching.done():
             return ()
@@ -136,7 +138,7 @@ class ConsumerLoop:
             return ()
         return deliveries if self._consumer.is_fetch_current() else ()
 
-    def _adjust_flow(self) -> int:
+    def _apply_backpressure(self) -> int:
         """Apply backpressure by pausing or resuming partitions, and return how many records may be fetched.
 
         Requeued records have their own limit, so that new records keep flowing while those wait out an outage.
@@ -163,8 +165,8 @@ class ConsumerLoop:
             if (partition.topic == self._topics.retry) == is_put_back
         )
 
-    async def _note_read_to_end(self) -> None:
-        """Unblock ordered processing once the retry topic has been read to its end, since its records come first."""
+    async def _check_retry_backlog(self) -> None:
+        """Let ordered records start once the retry topic has been read to its end, since older records may be there."""
         put_back = {part for part in self._consumer.get_assignment() if part.topic == self._topics.retry}
         self._read_to_end &= put_back
         for partition in put_back - self._read_to_end:
@@ -183,8 +185,8 @@ class ConsumerLoop:
 
     # One record
 
-    def _open(self, delivery: Delivery) -> None:
-        """Start a record's task. The record is then in flight until its effects are acknowledged."""
+    def _start_record(self, delivery: Delivery) -> None:
+        """Start the asyncio task that handles a record, and count the record as in flight."""
         partition = delivery.get_partition()
         work = self._work.setdefault(partition, _PartitionWork(partition))
         if work.tracker.has_passed(delivery.offset):  # the broker truncated its log, so the client rewound
@@ -213,16 +215,19 @@ class ConsumerLoop:
             self._progress.set()
 
     async def _process(self, work: _PartitionWork, job: Job) -> None:
-        """Handle one record in its turn; return when all its effects are acknowledged."""
-        async with self._in_lane(work, job), self._handling.in_turn(job, work.closing):
+        """Handle a record after those that must precede it, and return once Kafka has acknowledged its output."""
+        async with self._wait_for_retry_backlog(work, job), self._handling.in_turn(job, work.closing):
             # Checked last: an earlier record of this lane may have failed during the wait.
             if work.closing.is_set() or self._failures:
                 raise NotBegunError
             await self._handling.attempt(job)
 
     @asynccontextmanager
-    async def _in_lane(self, work: _PartitionWork, job: Job) -> AsyncIterator[None]:
-        """Enter once the retry backlog has been read. A requeued record is registered in its lane for the duration."""
+    async def _wait_for_retry_backlog(self, work: _PartitionWork, job: Job) -> AsyncIterator[None]:
+        """Context manager that holds an ordered record back until the retry topic's backlog has been read.
+
+        While a requeued record is inside the block, later records with its key wait behind it.
+        """
         if job.lane is None:
             yield
             return
@@ -247,12 +252,12 @@ class ConsumerLoop:
         self._may_begin_lanes.clear()
         self._handling.lanes.forget_announced()
         work = [self._work[part] for part in partitions if part in self._work]
-        await self._release(work, self._settings.revoke_grace_s)
+        await self._drain_partitions(work, self._settings.revoke_grace_s)
         for partition in partitions:
             self._work.pop(partition, None)
 
-    async def _release(self, work: Sequence[_PartitionWork], grace_s: float) -> None:
-        """Let records that have begun finish within `grace_s`, cancel the rest, commit the finished prefix."""
+    async def _drain_partitions(self, work: Sequence[_PartitionWork], grace_s: float) -> None:
+        """Give running handlers `grace_s` to finish, cancel the rest, and commit the offsets that are safe."""
         for part in work:
             part.closing.set()
         tasks = {task for part in work for task in part.tasks}
@@ -262,7 +267,7 @@ class ConsumerLoop:
         await self._commit(work)
 
     async def _commit(self, work: Iterable[_PartitionWork]) -> None:
-        """Commit the finished prefix of each partition. After a failure the next commit covers it."""
+        """Commit each partition up to its first unfinished record. If that fails, the next commit catches up."""
         moved = [(part, offset) for part in work if (offset := part.tracker.get_uncommitted()) is not None]
         # If the joint commit fails, commit each partition separately, so that one failure does not block the others.
         if moved and not await self._commit_together(moved) and len(moved) > 1:
@@ -278,7 +283,7 @@ class ConsumerLoop:
             part.tracker.mark_committed(offset)
         return True
 
-    def _report(self) -> None:
+    def _report_lag_and_load(self) -> None:
         lags = {partition: self._consumer.get_lag(partition) for partition in self._consumer.get_assignment()}
         self._observer.on_lags({partition: lag for partition, lag in lags.items() if lag is not None})
         self._observer.on_in_flight(self._count_in_flight(is_put_back=False), self._count_in_flight(is_put_back=True))

@@ -11,12 +11,15 @@ Lane = Callable[[Delivery], bytes | None]
 
 
 def lane_by_key(delivery: Delivery) -> bytes | None:
-    """Order records by key, so that a retraction is handled after the event that it retracts."""
+    """Return a record's ordering key (its lane), so that records with equal Kafka keys are handled in order.
+
+    A retraction after a reorg is therefore handled after the event that it retracts.
+    """
     return delivery.record.key
 
 
 def no_lane(delivery: Delivery) -> bytes | None:
-    """Impose no order, so that records are handled concurrently."""
+    """Give a record no ordering key (lane), so that it is handled concurrently with all others."""
     return None
 
 
@@ -39,7 +42,7 @@ Routes = Mapping[str, Handler | Route]
 
 
 def as_route(handler: Handler | Route) -> Route:
-    """Return the route, or a route with the defaults for a plain handler."""
+    """Wrap a plain handler function in a `Route` with the default options. A `Route` is returned unchanged."""
     return handler if isinstance(handler, Route) else Route(handler)
 
 

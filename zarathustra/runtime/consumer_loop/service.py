@@ -39,7 +39,9 @@ class Bus:
 async def open_kafka(
     settings: BusSettings, runtime: Runtime, *, group: str, topics: tuple[str, ...]
 ) -> AsyncIterator[Bus]:
-    """Connect to Kafka. Raises Retry(BUS_UNREACHABLE), and Invalid(BAD_SETTING) as `check_topics`.
+    """Connect to Kafka, and yield a service's clients.
+
+    Raises Retry(BUS_UNREACHABLE), and Invalid(BAD_SETTING) if the dead-letter topic is missing or compressed.
 
     The dead-letter topic is checked now, because without it the loop would hang on the first invalid record.
     """
@@ -55,7 +57,7 @@ async def open_kafka(
 def build_consumer_loop(bus: Bus, handlers: Routes, runtime: Runtime, settings: ConsumerLoopSettings) -> RunLoop:
     """Return a function that joins the consumer group and runs the loop, with the service's metrics and log.
 
-    The function can be called again after it returns. It raises as `ConsumerLoop.run`.
+    The function can be called again after it returns. It propagates fatal errors, such as a bug in a handler.
     """
     observer = LoopTelemetry(runtime.metrics, lambda: runtime.note_turn(bus.group), runtime.tracer)
 

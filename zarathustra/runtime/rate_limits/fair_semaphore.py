@@ -50,9 +50,9 @@ class FairSemaphore:
             await waiter.turn.wait()
             yield
         finally:
-            self._leave(waiter)
+            self._release_or_dequeue(waiter)
 
-    def _leave(self, waiter: _Waiter) -> None:
+    def _release_or_dequeue(self, waiter: _Waiter) -> None:
         if waiter.turn.is_set():
             self._held -= waiter.size
         else:

@@ -32,16 +32,16 @@ class PerBlockLimiter:
 
     def check(self, name: Hashable, thing: Hashable, block: BlockNumber) -> None:
         """Raise Invalid(TOO_MANY_RECORDS) if the item would exceed the sender's limit, without counting it."""
-        caused = self._list_caused(name, block)
+        caused = self._list_counted_items(name, block)
         if thing not in caused and len(caused) >= self._share:
             raise Invalid(Reason.TOO_MANY_RECORDS, "too many records of one sender in a block")
 
     def has_place(self, name: Hashable, thing: Hashable, block: BlockNumber, *, share: int) -> bool:
         """Return whether the item is new in this block and the sender has fewer than `share` items so far."""
-        caused = self._list_caused(name, block)
+        caused = self._list_counted_items(name, block)
         return thing not in caused and len(caused) < share
 
-    def _list_caused(self, name: Hashable, block: BlockNumber) -> Collection[Hashable]:
+    def _list_counted_items(self, name: Hashable, block: BlockNumber) -> Collection[Hashable]:
         if block != self._block:
             self._block = block
             self._caused.clear()

@@ -25,7 +25,7 @@ from tests.kit.aggregation.sites import PARTITIONS, Site, build_faust_fold, open
 from tests.kit.metrics import count
 from tests.kit.waiting import DEADLINE_S, until
 from zarathustra.bus.kafka.access import BusAccess
-from zarathustra.bus.kafka.admin import _administer
+from zarathustra.bus.kafka.admin import _open_admin_client
 from zarathustra.bus.kafka.member import KafkaProducer
 from zarathustra.bus.partitions import choose_partition
 from zarathustra.bus.records import Delivery, Record
@@ -143,7 +143,7 @@ async def test_fold__broker_and_node_are_replaced__skips_no_vote(tmp_path: Path)
         hidden = KafkaBroker(tmp_path / "kafka", controller_port=broker._controller_port)
         await hidden.start()
         try:
-            async with _administer(BusAccess(hidden.bootstrap_servers)) as admin:
+            async with _open_admin_client(BusAccess(hidden.bootstrap_servers)) as admin:
                 await until(lambda: is_empty(admin, scene.site.group))
         finally:
             await hidden.stop()

@@ -1,4 +1,4 @@
-"""Submits proofs of conflicting votes to the contract, in the operator's turn, to get the offender slashed.
+"""Submits proofs that an operator signed conflicting votes, so that the contract slashes it.
 
     ConflictFound, ours
       │ our turn, or waited long enough? ─────────── no ─▶ at the next block: read the task again
@@ -56,14 +56,14 @@ class ConflictFiler:
         """
         task = await self._wait_for_turn(found.first.evaluation.task_id)
         try:
-            receipt = await self._send(task, found)
+            receipt = await self._check_and_send_proof(task, found)
         except Invalid as error:
-            self._note(found, error.reason.code, error=str(error))
+            self._report_outcome(found, error.reason.code, error=str(error))
             return
-        self._note(found, "not_needed" if receipt is None else "filed")
+        self._report_outcome(found, "not_needed" if receipt is None else "filed")
 
     async def _wait_for_turn(self, task_id: TaskId) -> Task:
-        """Wait for our turn or the takeover delay, then return the current task."""
+        """Wait until this operator is next to send, or the others have had their time, and return the task."""
         clock, reader = self._ports.clock, self._ports.reader
         head = first = await clock.wait_for(0)
         while True:
@@ -73,7 +73,7 @@ class ConflictFiler:
                 return task
             head = await clock.wait_for_next(after=head)
 
-    async def _send(self, task: Task, found: ConflictFound) -> Receipt | None:
+    async def _check_and_send_proof(self, task: Task, found: ConflictFound) -> Receipt | None:
         """Check a proof against our RPC node, then send it. Raises Invalid if the proof would not lead to a slash."""
         header = await self._ports.reader.fetch_seed_header(task.seed_block)
         task_seed = self._ports.deployment.derive_seed(task, header)
@@ -84,7 +84,7 @@ class ConflictFiler:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "operator is not in the task's set")
         return await self._ports.sender.prove_conflict(found, culprit.slot, header)
 
-    def _note(self, found: ConflictFound, ending: str, *, error: str = "") -> None:
+    def _report_outcome(self, found: ConflictFound, ending: str, *, error: str = "") -> None:
         self._proofs.labels(ending=ending).inc()
         log = self._log.warning if error else self._log.info
         evaluation = found.first.evaluation

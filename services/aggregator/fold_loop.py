@@ -114,7 +114,7 @@ class FoldLoop:
             try:
                 await self._handle_once(delivery)
             except Retry as error:
-                self._note_wait(error, delivery.record.key)
+                self._report_retry(error, delivery.record.key)
                 if isinstance(error, TooEarly) and len(self._early) < MAX_EARLY:
                     self._early[object()] = delivery, on_folded
                     return
@@ -139,19 +139,19 @@ class FoldLoop:
                 await self.tick(clock.head)
 
     async def tick(self, head: BlockNumber) -> None:
-        """Do the per-block work: retry deferred records, and reread all open tasks and the final ones that are due.
+        """Do the per-block work: retry deferred records, and reread the open tasks and any finished ones that are due.
 
         This ends the wait for extra votes, repeats lost effects and evicts final tasks. Raises Invalid(BAD_SETTING) if
         a newer release wrote a stored state, so that this shows at the first block rather than at the next vote.
         """
-        await self._fold_early()
+        await self._retry_deferred()
         # Other keys are from a newer release.
         tasks = [task_id for task_id in self._table.list_tasks() if len(task_id) == 32]
         self._resting = {task_id: self._resting[task_id] for task_id in tasks if task_id in self._resting}
         due = [task_id for task_id in tasks if self._resting.get(task_id, head) <= head]
         await run_concurrently(lambda task_id: self._tick_task(task_id, head), due, at_once=MAX_READS)
 
-    async def _fold_early(self) -> None:
+    async def _retry_deferred(self) -> None:
         for place, (delivery, on_folded) in list(self._early.items()):
             with suppress(Retry):  # the next tick tries again
                 await self._handle_once(delivery)
@@ -160,14 +160,14 @@ class FoldLoop:
 
     async def _tick_task(self, task_id: TaskId, head: BlockNumber) -> None:
         try:
-            read = await self._read_again(task_id, head)
+            read = await self._reread_task(task_id, head)
             async with self._one_at_a_time:
                 if self._table.get(task_id) is not None:  # it may have been deleted, and a tick must not recreate it
-                    await self._advance(task_id, [read])
+                    await self._apply_changes(task_id, [read])
         except (Retry, Invalid) as error:
             if error.reason is Reason.BAD_SETTING:
                 raise
-            self._note_wait(error, task_id)  # the next tick asks again
+            self._report_retry(error, task_id)  # the next tick asks again
 
     async def _handle_once(self, delivery: Delivery) -> None:
         topic = delivery.record.topic
@@ -178,7 +178,7 @@ class FoldLoop:
             return
 
         async with self._one_at_a_time:
-            await self._advance(TaskId(delivery.record.key), changes)
+            await self._apply_changes(TaskId(delivery.record.key), changes)
         self._handled.labels(topic=topic, ending="folded").inc()
 
     async def _reject(self, delivery: Delivery, error: Invalid) -> None:
@@ -189,7 +189,7 @@ class FoldLoop:
             await self._ports.send([build_dead_letter(delivery, error, topic=self._ports.dead_letters)])
             self._log.warning("Record refused", topic=topic, reason=error.reason.code, error=str(error))
 
-    async def _read_again(self, task_id: TaskId, head: BlockNumber) -> TaskRead:
+    async def _reread_task(self, task_id: TaskId, head: BlockNumber) -> TaskRead:
         try:
             return await self._ports.read_task(task_id)
         except Invalid as error:
@@ -199,7 +199,7 @@ class FoldLoop:
             # A reorg removed the task. It may come back, so keep its state for a while, like that of a final task.
             return TaskRead(replace(state.task, status=TaskStatus.NONE), state.operators, head)
 
-    async def _advance(self, task_id: TaskId, changes: Sequence[Change]) -> None:
+    async def _apply_changes(self, task_id: TaskId, changes: Sequence[Change]) -> None:
         """Apply changes and the follow-up changes from their effects, then publish the records and save the state."""
         before = self._table.get(task_id)
         state = before
@@ -221,13 +221,13 @@ class FoldLoop:
         if state is not None and state.final_since is not None:
             self._resting[task_id] = next_read(state, self._rules)
 
-    def _note_wait(self, error: ZarathustraError, task_id: bytes) -> None:
+    def _report_retry(self, error: ZarathustraError, task_id: bytes) -> None:
         self._retries.labels(reason=error.reason.code).inc()
         self._log.warning("Fold waits", task_id=task_id, reason=error.reason.code, error=str(error))
 
 
 def _is_worth_saving(before: TaskState | None, after: TaskState | None) -> bool:
-    """Return whether the state changed in more than its block number and its operators, which are not stored.
+    """Return whether a task's state changed in a way that must be stored. Its block number and operators don't count.
 
     A write per block and task would flood the changelog.
     """

@@ -50,17 +50,17 @@ class Interpreter:
         """Perform one effect. Curve arithmetic runs in a thread, so that it does not block the event loop."""
         match effect:
             case VerifySignatures():
-                return await self._verify(effect)
+                return await self._verify_signatures(effect)
             case IssueCertificate():
-                return await self._issue(effect)
+                return await self._issue_certificate(effect)
             case ReportStall():
-                return self._report(effect)
+                return self._report_stall(effect)
             case ReportConflict():
                 return self._report_conflict(effect.found)
             case OperatorBlamed():
-                return self._blame(effect)
+                return self._report_operator_fault(effect)
 
-    async def _verify(self, effect: VerifySignatures) -> Performed:
+    async def _verify_signatures(self, effect: VerifySignatures) -> Performed:
         digest = vote_digest(self._ports.domain, effect.vote)
         signed = [Signed(signer.public_key, signer.signature) for signer in effect.signers]
         with self._verify_seconds.time():
@@ -72,7 +72,7 @@ class Interpreter:
         self._verified.labels(standing="bad").inc(len(bad))
         return Performed(changes=(SignaturesVerified(effect.vote, good, bad),))
 
-    async def _issue(self, effect: IssueCertificate) -> Performed:
+    async def _issue_certificate(self, effect: IssueCertificate) -> Performed:
         signatures = [signer.signature for signer in effect.signers]
         signature = await asyncio.to_thread(self._ports.backend.aggregate_signatures, signatures)
         certificate = CertificateIssued(
@@ -90,12 +90,14 @@ class Interpreter:
             approved=effect.vote.approved,
             signers=len(effect.signers),
         )
-        return Performed(records=(self._build(certificate),))
+        return Performed(records=(self._build_signed_record(certificate),))
 
-    def _report(self, effect: ReportStall) -> Performed:
+    def _report_stall(self, effect: ReportStall) -> Performed:
         self._stalls.labels(reason=effect.reason.code).inc()
         self._log.warning("Attempt stalled", task_id=effect.task_id, attempt=effect.attempt, reason=effect.reason.code)
-        return Performed(records=(self._build(TaskStalled(effect.task_id, effect.attempt, effect.reason.code)),))
+        return Performed(
+            records=(self._build_signed_record(TaskStalled(effect.task_id, effect.attempt, effect.reason.code)),)
+        )
 
     def _report_conflict(self, found: ConflictFound) -> Performed:
         evaluation = found.first.evaluation
@@ -106,9 +108,9 @@ class Interpreter:
             attempt=evaluation.attempt,
             operator=found.operator,
         )
-        return Performed(records=(self._build(found),))
+        return Performed(records=(self._build_signed_record(found),))
 
-    def _blame(self, effect: OperatorBlamed) -> Performed:
+    def _report_operator_fault(self, effect: OperatorBlamed) -> Performed:
         self._faults.labels(operator=effect.operator.hex(), fault=effect.fault).inc()
         self._log.warning(
             "Operator at fault",
@@ -119,5 +121,5 @@ class Interpreter:
         )
         return Performed()
 
-    def _build(self, message: Message) -> Record:
+    def _build_signed_record(self, message: Message) -> Record:
         return build_record(Topic.CERTIFICATES, message, signer=self._ports.signer, time_ms=self._ports.get_time_ms())

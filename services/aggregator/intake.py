@@ -73,7 +73,7 @@ class Intake:
     shares: PerBlockLimiter = field(default_factory=PerBlockLimiter)  # per sender and task, then per sender
 
     async def read(self, delivery: Delivery) -> Sequence[Change]:
-        """Validate a record, and return two changes: the task's current state, then the record's content.
+        """Validate a proposal or vote, and return the reducer's inputs: the task's on-chain state, then the message.
 
         Raises Retry on a temporary failure, and Invalid if the record must be ignored.
         """
@@ -81,13 +81,13 @@ class Intake:
             raise Invalid(Reason.OVERSIZE, "record", limit=MAX_RECORD_BYTES)
         await self._check_claimed_sender(delivery)
         record, head = delivery.record, self.tasks.clock.head
-        self.shares.check(*self._find_share(record.headers.get(Header.OPERATOR), record, head), head)
+        self.shares.check(*self._choose_rate_limit_key(record.headers.get(Header.OPERATOR), record, head), head)
         sender, message = read_message(delivery, self.domain)
         if not isinstance(message, ALLOWED.get(Topic(delivery.record.topic), ())):
             raise Invalid(Reason.UNKNOWN_TYPE, "message does not belong on its topic", type=type(message).__name__)
 
         task = await self._read_task(delivery, sender)
-        self.shares.admit(*self._find_share(sender, record, head), head)
+        self.shares.admit(*self._choose_rate_limit_key(sender, record, head), head)
         if task.operators.find(sender) is None:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "sender is not in the task's set", sender=sender.hex())
         match message:
@@ -102,8 +102,13 @@ class Intake:
                 return task, AbstentionAccepted(message)
         raise TypeError(f"no intake for {type(message).__name__}")
 
-    def _find_share(self, sender: bytes | None, record: Record, head: BlockNumber) -> tuple[Hashable, Hashable]:
-        """Return the rate-limit key and item for a record: per task for the first few new ones, else per sender."""
+    def _choose_rate_limit_key(
+        self, sender: bytes | None, record: Record, head: BlockNumber
+    ) -> tuple[Hashable, Hashable]:
+        """Return the key and item under which a record counts against the rate limit.
+
+        A sender's first few distinct records about a task count per task. All others count against the sender.
+        """
         on_task, content = (sender, record.key), hash(record.value)
         is_new = self.shares.has_place(on_task, content, head, share=MAX_ON_TASK)
         return (on_task, content) if is_new else (sender, object())

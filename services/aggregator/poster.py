@@ -1,4 +1,4 @@
-"""Posts certificates on chain: waits for the operator's turn, sends the transaction and publishes the result.
+"""Posts certificates (the operators' aggregated votes) on chain. Operators take turns, so that only one pays gas.
 
     CertificateIssued
       │ ours? ───────────────────────────── no ─▶ nothing
@@ -82,8 +82,8 @@ class Poster:
         _, message = read_message(delivery, self._ports.domain)
         if not isinstance(message, CertificateIssued | ConflictFound):
             return ()
-        name, place = _name_of(message), (delivery.partition, delivery.offset)
-        if self._is_copy(name, place):
+        name, place = _deduplication_key(message), (delivery.partition, delivery.offset)
+        if self._is_duplicate(name, place):
             return ()
         self._seen[name] = place, None
         try:
@@ -91,7 +91,7 @@ class Poster:
         finally:
             self._seen[name] = place, self._ports.clock.head
 
-    def _is_copy(self, name: Hashable, place: object) -> bool:
+    def _is_duplicate(self, name: Hashable, place: object) -> bool:
         """Return whether a duplicate of this message is being handled, or was handled recently.
 
         Otherwise replayed copies of a waiting certificate could fill all in-flight slots and block the others.
@@ -104,17 +104,18 @@ class Poster:
             await self._file_conflict(message)
             return ()
         task = await self._wait_for_turn(message)
-        return await self._report_earlier(message) if task is None else await self._post(message, task)
+        return await self._report_if_already_posted(message) if task is None else await self._post(message, task)
 
     async def _wait_for_turn(self, certificate: CertificateIssued) -> Task | None:
-        """Wait for our turn or the takeover delay, and return the task, or None if it no longer accepts the
-        certificate.
+        """Wait until this operator is next to post, or the others have had their time.
+
+        Returns the task, or None if it no longer accepts the certificate.
         """
         clock = self._ports.clock
         head = first = await clock.wait_for(0)
         while True:
             task = await self._ports.reader.fetch_task(certificate.proposal.evaluation.task_id)
-            if not may_certify(task, _vote_of(certificate), _next(head)):
+            if not may_certify(task, _vote_of(certificate), _next_block(head)):
                 return None
             # A post in our own turn earns us the aggregator's share.
             is_late = head >= first + self._takeover_blocks
@@ -132,8 +133,8 @@ class Poster:
         except Invalid as error:
             task = await self._ports.reader.fetch_task(evaluation.task_id)
             head = await self._ports.clock.wait_for(0)
-            if not may_certify(task, _vote_of(certificate), _next(head)):
-                return await self._report_earlier(certificate)
+            if not may_certify(task, _vote_of(certificate), _next_block(head)):
+                return await self._report_if_already_posted(certificate)
             self._posts.labels(ending=error.reason.code).inc()
             self._log.error(
                 "Certificate refused by the contract",
@@ -142,21 +143,18 @@ class Poster:
                 reason=error.reason.code,
                 error=str(error),
             )
-            return [self._build(TaskStalled(evaluation.task_id, evaluation.attempt, error.reason.code))]
-        return [self._report(certificate, receipt)]
+            return [self._build_signed_record(TaskStalled(evaluation.task_id, evaluation.attempt, error.reason.code))]
+        return [self._report_posted(certificate, receipt)]
 
     async def _fetch_slot(self, task: Task) -> Slot:
-        """Return our slot in the task's operator set.
-
-        Raises Invalid if we are not a member, as only members may post.
-        """
+        """Return our index in the task's operator set. Raises Invalid if we are not in it: only members may post."""
         operators = await self._ports.reader.fetch_operator_set(task.set_version)
         operator = operators.find(self._ports.sender.operator_id)
         if operator is None:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "poster is not in the task's operator set")
         return operator.slot
 
-    async def _report_earlier(self, certificate: CertificateIssued) -> Sequence[Record]:
+    async def _report_if_already_posted(self, certificate: CertificateIssued) -> Sequence[Record]:
         """Publish CertificatePosted if we already posted this certificate, in case a crash lost that report.
 
         The record id depends only on the transaction, so a repeated report is recognized as a duplicate.
@@ -166,9 +164,9 @@ class Poster:
         if posting is None or posting.sender != Address(self._ports.sender.operator_id):
             self._posts.labels(ending="not_needed").inc()
             return ()
-        return [self._report(certificate, posting.receipt)]
+        return [self._report_posted(certificate, posting.receipt)]
 
-    def _report(self, certificate: CertificateIssued, receipt: Receipt) -> Record:
+    def _report_posted(self, certificate: CertificateIssued, receipt: Receipt) -> Record:
         evaluation = certificate.proposal.evaluation
         self._posts.labels(ending="posted").inc()
         self._gas.inc(receipt.gas_used)
@@ -180,7 +178,7 @@ class Poster:
             block=receipt.block_number,
             gas=receipt.gas_used,
         )
-        return self._build(
+        return self._build_signed_record(
             CertificatePosted(
                 task_id=evaluation.task_id,
                 attempt=evaluation.attempt,
@@ -192,11 +190,11 @@ class Poster:
             )
         )
 
-    def _build(self, message: Message) -> Record:
+    def _build_signed_record(self, message: Message) -> Record:
         return build_record(Topic.CERTIFICATES, message, signer=self._ports.signer, time_ms=self._ports.get_time_ms())
 
 
-def _name_of(message: CertificateIssued | ConflictFound) -> Hashable:
+def _deduplication_key(message: CertificateIssued | ConflictFound) -> Hashable:
     if isinstance(message, ConflictFound):
         return message.first.evaluation.task_id, message.operator
     return _vote_of(message)
@@ -207,5 +205,5 @@ def _vote_of(certificate: CertificateIssued) -> Vote:
     return Vote(evaluation.task_id, evaluation.attempt, evaluation_hash(evaluation), certificate.approved)
 
 
-def _next(head: BlockNumber) -> BlockNumber:
+def _next_block(head: BlockNumber) -> BlockNumber:
     return BlockNumber(head + 1)

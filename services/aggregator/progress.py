@@ -20,7 +20,7 @@ class Progress:
         self._folded = defaultdict[Partition, dict[int, Acknowledge]](dict)
 
     def note_fetched(self, partition: Partition, offsets: Sequence[int]) -> None:
-        """Register the offsets of one fetch. After a rewind, they replace all entries from the first offset on."""
+        """Register the offsets of newly fetched records. If the consumer rewound, they replace the later entries."""
         first = offsets[0]
         self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset < first} | {*offsets}
         self._folded[partition] = {offset: ack for offset, ack in self._folded[partition].items() if offset < first}
@@ -30,10 +30,7 @@ class Progress:
         self._unfolded[partition].add(offset)
 
     def note_folded(self, partition: Partition, offset: int, acknowledge: Acknowledge) -> None:
-        """Mark a record as processed.
-
-        One that started before `clear` is ignored, because it will be delivered again.
-        """
+        """Mark a record as processed. If it started before a rebalance, ignore it: Kafka will deliver it again."""
         if offset in self._unfolded[partition]:
             self._unfolded[partition].remove(offset)
             self._folded[partition][offset] = acknowledge

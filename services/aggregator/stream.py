@@ -114,7 +114,7 @@ class FaustFold:
         self._sources = settings.sources
         self._table = _FaustTable(self.app, settings)
         self._states = BatchedTable(self._table)
-        self._loop = FoldLoop(replace(ports, intake=self._intake), self._states, rules, metrics)
+        self._loop = FoldLoop(replace(ports, intake=self._validate_record), self._states, rules, metrics)
         self._wrapped_intake = ports.intake
         self._failures = asyncio.Queue[Exception]()  # of the agent
         self._log = get_logger(component="stream")
@@ -122,7 +122,7 @@ class FaustFold:
         sources = self.app.topic(
             *settings.sources, key_type=bytes, value_type=bytes, key_serializer="raw", value_serializer="raw"
         )
-        self.app.agent(sources, name="fold", concurrency=1)(self._fold)
+        self.app.agent(sources, name="fold", concurrency=1)(self._process_stream)
         self.app.on_partitions_revoked.connect(self._on_revoke)
         self.app.on_partitions_assigned.connect(self._on_assigned)
         self._membership = Membership()
@@ -134,11 +134,11 @@ class FaustFold:
     async def run(self, clock: BlockClock, stop: asyncio.Event) -> None:
         """Process records until stopped. A fatal error is raised, and leaves its record unacknowledged."""
         jobs = [
-            asyncio.create_task(_wait(stop), name="end"),
+            asyncio.create_task(_wait_for_stop(stop), name="end"),
             asyncio.create_task(self._run_timer(clock), name="timer"),
-            asyncio.create_task(self._keep_saving(), name="saving"),
+            asyncio.create_task(self._save_periodically(), name="saving"),
             asyncio.create_task(self._run_faust(), name="faust"),
-            asyncio.create_task(_raise_first(self._failures), name="agent"),
+            asyncio.create_task(_raise_first_failure(self._failures), name="agent"),
         ]
         try:
             await asyncio.wait(jobs, return_when=asyncio.FIRST_COMPLETED)
@@ -205,7 +205,7 @@ class FaustFold:
         unfetched = {Partition(*tp): max(0, end - (await consumer.position(tp) or 0)) for tp, end in ends.items()}
         return {partition: count + self._progress.count_unfolded(partition) for partition, count in unfetched.items()}
 
-    async def _fold(self, stream: Any) -> None:
+    async def _process_stream(self, stream: Any) -> None:
         """The Faust agent. It must never return, or Faust would acknowledge the failed record and restart it."""
         async for event in stream.noack().events():
             try:
@@ -219,7 +219,7 @@ class FaustFold:
                 self._failures.put_nowait(error)
                 await asyncio.get_running_loop().create_future()
 
-    async def _keep_saving(self) -> None:
+    async def _save_periodically(self) -> None:
         while True:
             await asyncio.sleep(SAVE_SECONDS)
             await self._save()
@@ -244,7 +244,7 @@ class FaustFold:
         if self._membership.is_contested:
             give_up_instance_id(cast(Any, self.app.consumer)._thread._consumer, self.app.conf.id)
 
-    async def _intake(self, delivery: Delivery) -> Sequence[Change]:
+    async def _validate_record(self, delivery: Delivery) -> Sequence[Change]:
         """Validate a record, first rejecting it if it is on a different partition than its task's state."""
         self._has_tried = True
         expected = self._table.partition_of(delivery.record.topic, delivery.record.key)
@@ -366,11 +366,11 @@ def _build_credentials(access: BusAccess) -> Any:
     return None if context is None else faust.SSLCredentials(context)
 
 
-async def _wait(stop: asyncio.Event) -> None:
+async def _wait_for_stop(stop: asyncio.Event) -> None:
     await stop.wait()
 
 
-async def _raise_first(failures: asyncio.Queue[Exception]) -> None:
+async def _raise_first_failure(failures: asyncio.Queue[Exception]) -> None:
     raise await failures.get()
 
 

@@ -83,7 +83,8 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 async def prepare_topics(access: BusAccess, operator: OperatorId) -> int:
     """Create the changelog topic if it is missing, and return the partition count that it shares with its sources.
 
-    Raises Invalid(BAD_SETTING) as `check_topics`. Faust does not check topics: it would read nothing and look healthy.
+    Raises Invalid(BAD_SETTING) if a source or dead-letter topic is missing or compressed. Faust does not check topics:
+    it would read nothing and look healthy.
     """
     await check_topics(access, [*SOURCES, group_topics(group_name(SERVICE, operator)).dead_letters])
     layout = await fetch_layout(access, Topic.ATTESTATIONS)
@@ -94,7 +95,7 @@ async def prepare_topics(access: BusAccess, operator: OperatorId) -> int:
 def build_fold_ports(
     chain: OperatorChain, bus: Bus, signer: EcdsaSigner, backend: BlsBackend, runtime: Runtime
 ) -> FoldPorts:
-    """Build the dependencies of the aggregator's `FoldLoop`."""
+    """Build the dependencies of the aggregator's main loop, which collects votes into certificates."""
     seeds = SeedDeriver(reader=chain.reader, clock=chain.clock, deployment=chain.deployment, confirmations=1)
     moves = TaskUpdates(ChainUpdatesReader(chain.rpc, chain.deployment), chain.clock)
     view = ChainView(chain.reader, chain.clock, seeds, moves)

@@ -1,4 +1,4 @@
-"""Competition lookups for the upload service: the released test set's CID, and the claimant whose turn it is."""
+"""Competition lookups for the upload service: the released test set, and the model that is to be verified next."""
 
 from collections.abc import Mapping
 
@@ -38,13 +38,14 @@ class Competitions:
         return find_test_set_cid(evaluator, competition.data)
 
     def name_pin_end(self, project: Project) -> PinEnd:
-        """Return the expiry of a test set's pin, which is the same as for the project's revealed models."""
+        """Return when the IPFS pin of a project's test set expires, which is the same as for its revealed models."""
         return name_end(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
-        """Return the best claim's model if it is that claim's turn, and `cid` and `salt` open its commitment.
+        """Return the CID of the competition model that is up for verification, if the query proves its authorship.
 
-        Only the claimant knows both before the reveal. Any other query gives None.
+        The query's `cid` and `salt` must match the best claim's commitment. Only the claimant knows both before the
+        reveal. Any other query gives None.
         """
         try:
             cid, salt = Cid(query["cid"]), bytes.fromhex(query["salt"].removeprefix("0x"))

@@ -74,7 +74,10 @@ class Quotas:
 
 @dataclass(frozen=True)
 class Caller:
-    """The client and project of an upload request. `model_in_turn` is set if it proved to be the current claimant."""
+    """The client and project of an upload request.
+
+    `model_in_turn` is set if the client proved that its competition model is the one that is up for verification.
+    """
 
     client: str
     project_id: ProjectId
@@ -236,7 +239,8 @@ def validate_length(length: int | None, limit: int, *, name: str = "the architec
 async def receive(request: web.Request, file: IO[bytes], length: int, take: Callable[[int], None]) -> None:
     """Stream a request body to `file`, charging the client's quota with `take` only for the bytes that arrive.
 
-    Raises Invalid(OVERSIZE) if the body decompresses to more than `length`, and what `take` and `iter_body` raise.
+    Raises Invalid(OVERSIZE) if the body decompresses to more than `length`, Invalid(INCOMPLETE_REQUEST) if the client
+    is too slow or disconnects, and any error from `take`.
     """
     received = 0
     async for piece in iter_body(lambda: request.content.read(PIECE_BYTES), bytes_per_second=BYTES_PER_SECOND):

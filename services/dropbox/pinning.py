@@ -39,7 +39,7 @@ class NoSource:
     """A `port.BlockReader` that has no blocks, because the upload service never copies from other nodes."""
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
-        """Raise Retry(UNAVAILABLE)."""
+        """Always raise Retry(UNAVAILABLE), because the upload service fetches no IPFS blocks from other nodes."""
         raise Retry(Reason.UNAVAILABLE, "block is not in the store", cid=block_id.cid)
 
 

@@ -1,4 +1,4 @@
-"""Admission control and the result cache. Requests with equal bodies share one evaluation."""
+"""The evaluator's request queue, with admission control and a result cache. Equal requests share one evaluation."""
 
 import asyncio
 import hashlib
@@ -48,7 +48,7 @@ Forward = Callable[[Received, Priority], Awaitable[bytes | None]]  # another rep
 
 
 @dataclass
-class _Run:
+class _RunningEvaluation:
     """A running evaluation, and the priorities of the clients that wait for it."""
 
     started: float
@@ -58,10 +58,10 @@ class _Run:
 
 
 class EvaluationQueue:
-    """Admits a limited number of evaluation requests per priority, so that low priorities cannot block a proposal."""
+    """Admits a limited number of evaluation requests per priority, so that background work cannot block urgent work."""
 
     def __init__(self, evaluate: Evaluate, *, max_waiting: int, workers: int = 1) -> None:
-        """`evaluate` is called at once for each new evaluation; it shares the `workers` among them."""
+        """Create the queue. `evaluate` is called at once for each new evaluation, and must schedule the workers."""
         self._evaluate = evaluate
         self.workers = workers
         self.slots = max_waiting + workers
@@ -70,7 +70,7 @@ class EvaluationQueue:
         self._pending = Counter[Priority]()
         self._arriving = asyncio.Semaphore(MAX_ARRIVING)
         self._held_bytes = 0
-        self._runs: dict[bytes, _Run] = {}
+        self._runs: dict[bytes, _RunningEvaluation] = {}
         self._results = BoundedDict[bytes, bytes | Reason](MAX_CACHED_RESULTS)
 
     @property
@@ -107,7 +107,7 @@ class EvaluationQueue:
         try:
             async with self._arriving:
                 async for piece in body:
-                    self._take(len(piece), so_far=size)
+                    self._reserve_bytes(len(piece), so_far=size)
                     size += len(piece)
                     held += piece
                     digest.update(piece)
@@ -115,7 +115,7 @@ class EvaluationQueue:
         finally:
             self._held_bytes -= size
 
-    def _take(self, size: int, *, so_far: int) -> None:
+    def _reserve_bytes(self, size: int, *, so_far: int) -> None:
         if so_far + size > MAX_REQUEST_BYTES:
             raise Invalid(Reason.OVERSIZE, "request is too large", limit=MAX_REQUEST_BYTES)
         if self._held_bytes + size > self._max_held_bytes:
@@ -127,7 +127,7 @@ class EvaluationQueue:
             raise Retry(Reason.EVALUATOR_BUSY, "the queue is full", pending=self._pending[priority])
 
     async def _get_result(self, received: Received, priority: Priority, forward: Forward | None) -> bytes | Reason:
-        """Return the result, or the reason why this machine could not finish. Both are cached."""
+        """Return an evaluation's result, or the reason why this machine could not finish it. Both are cached."""
         key = received.key
         is_new = key not in self._results and key not in self._runs
         if is_new and forward is not None and (result := await forward(received, priority)) is not None:
@@ -136,7 +136,7 @@ class EvaluationQueue:
             self._results.move_to_end(key)
             return self._results[key]
         if key not in self._runs:
-            run = _Run(asyncio.get_running_loop().time())
+            run = _RunningEvaluation(asyncio.get_running_loop().time())
             run.task = asyncio.create_task(self._run(key, received.request, run))
             self._runs[key] = run
         received.body.clear()
@@ -155,15 +155,15 @@ class EvaluationQueue:
             if not run.clients and not run.task.done():
                 run.expiry = loop.call_later(GRACE_FRACTION * (loop.time() - run.started), self._cancel, key, run)
 
-    def _cancel(self, key: bytes, run: _Run) -> None:
-        self._forget(key, run)  # at once: a new client must not join a run that is winding down
+    def _cancel(self, key: bytes, run: _RunningEvaluation) -> None:
+        self._forget_evaluation(key, run)  # at once: a new client must not join a run that is winding down
         run.task.cancel()
 
-    def _forget(self, key: bytes, run: _Run) -> None:
+    def _forget_evaluation(self, key: bytes, run: _RunningEvaluation) -> None:
         if self._runs.get(key) is run:
             del self._runs[key]
 
-    async def _run(self, key: bytes, request: EvaluateRequest, run: _Run) -> bytes | Reason:
+    async def _run(self, key: bytes, request: EvaluateRequest, run: _RunningEvaluation) -> bytes | Reason:
         end: bytes | Reason
         try:
             end = encode_result(await self._evaluate(request, lambda: min(run.clients, default=Priority.LOW)))
@@ -172,6 +172,6 @@ class EvaluationQueue:
                 raise
             end = error.reason
         finally:
-            self._forget(key, run)
+            self._forget_evaluation(key, run)
         self._results[key] = end
         return end

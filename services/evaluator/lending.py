@@ -43,7 +43,7 @@ class Replica:
 
 
 @dataclass
-class _Kept:
+class _StoredRequest:
     jobs: tuple[ScoringJob, ScoringJob]
     memory: AsyncExitStack
     used: float = field(default_factory=time.monotonic)
@@ -57,7 +57,7 @@ class Lender:
         self._me = me
         self._queue = queue
         self._scorers = scorers
-        self._kept: dict[str, _Kept] = {}
+        self._kept: dict[str, _StoredRequest] = {}
 
     def build_routes(self) -> list[web.RouteDef]:
         prefix = f"/replica/{self._me.id}"
@@ -80,19 +80,19 @@ class Lender:
         return web.json_response(asdict(replace(self._me, idle=self._scorers.idle)))
 
     async def _on_request(self, request: web.Request) -> web.Response:
-        return await respond(request, self._keep(request))
+        return await respond(request, self._store_request(request))
 
     async def _on_slice(self, request: web.Request) -> web.Response:
         return await respond(request, self._score(request))
 
-    async def _keep(self, request: web.Request) -> web.Response:
+    async def _store_request(self, request: web.Request) -> web.Response:
         async with AsyncExitStack() as memory:
             received = await memory.enter_async_context(self._queue.receive(iter_body(request.content.readany)))
             key = received.key.hex()
             if key not in self._kept:
                 if len(self._kept) >= MAX_KEPT:
                     raise Invalid(Reason.TOO_MANY_REQUESTS, "too many requests are stored")
-                self._kept[key] = _Kept(build_jobs(received.request), memory.pop_all())
+                self._kept[key] = _StoredRequest(build_jobs(received.request), memory.pop_all())
             self._kept[key].used = time.monotonic()
         return web.Response(text=key)
 

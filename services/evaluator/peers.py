@@ -93,15 +93,15 @@ class Peers:
 
     @asynccontextmanager
     async def spread(self, request: EvaluateRequest, scoring: Scoring) -> AsyncIterator[None]:
-        """Use the peers' idle workers within the block, also those of peers that join later."""
-        task = asyncio.create_task(self._recruit(request, scoring))
+        """Context manager that spreads an evaluation over other replicas' idle workers, including late joiners."""
+        task = asyncio.create_task(self._borrow_from_all_peers(request, scoring))
         try:
             yield
         finally:
             task.cancel()
             await asyncio.wait([task])
 
-    async def _recruit(self, request: EvaluateRequest, scoring: Scoring) -> None:
+    async def _borrow_from_all_peers(self, request: EvaluateRequest, scoring: Scoring) -> None:
         recruited = set[str]()
         async with asyncio.TaskGroup() as group:
             while True:

@@ -1,4 +1,4 @@
-"""Active/standby replication: only the replica that holds the lease on the checkpoint topic indexes."""
+"""Active/standby replication: a leader election on Kafka decides which replica of the indexer publishes events."""
 
 from typing import Final
 
@@ -14,7 +14,10 @@ CATCH_UP: Final = "catch-up"
 
 
 class Replica:
-    """One indexer replica, which is either active or on standby. `sink` must send through `lease`."""
+    """One indexer replica, which is either the leader or on standby.
+
+    `sink` must send through `lease`, so that Kafka rejects the records of a former leader.
+    """
 
     def __init__(self, lease: Lease, sink: BusSink, follower: ChainFollower) -> None:
         self._lease = lease
@@ -25,7 +28,7 @@ class Replica:
 
     @property
     def is_active(self) -> bool:
-        """Whether this replica holds the lease and is therefore indexing."""
+        """Whether this replica is the elected leader and is therefore indexing."""
         return self._lease.term is not None
 
     async def run(self, runtime: Runtime, *, poll_s: float) -> None:
@@ -49,7 +52,7 @@ class Replica:
             health.take_role("indexer", "active" if self.is_active else "standby")
 
     async def run_once(self, *, wait_s: float) -> bool:
-        """Renew the lease and, if this replica holds it, publish new events. Return whether it has caught up."""
+        """Take part in the leader election and, as leader, publish new events. Return whether it has caught up."""
         term = await self._lease.renew(wait_s=wait_s)
         if term is None:
             return True

@@ -44,7 +44,10 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 def build_lease(deployment: Deployment, consumer: Consumer, open_fenced: OpenFenced) -> Lease:
-    """Build the lease that elects the active indexer, on the checkpoint topic. See `Lease` for `open_fenced`."""
+    """Build the leader election (lease) that picks the active indexer, on the checkpoint topic.
+
+    `open_fenced` opens a transactional Kafka producer, which fences off earlier leaders.
+    """
     return Lease(group_of(deployment), Topic.INDEXER_CHECKPOINT, consumer, open_fenced)
 
 
@@ -54,7 +57,7 @@ def group_of(deployment: Deployment) -> str:
 
 
 def build_jobs(settings: Settings, runtime: Runtime, source: BlockSource, lease: Lease) -> dict[str, Job]:
-    """Build the indexer's long-running jobs from an open block source and lease, which tests can fake."""
+    """Build the indexer's long-running jobs from an open block source and leader election, which tests can fake."""
     sink = BusSink(lease.send, runtime.metrics, chain_id=source.deployment.chain_id)
     replica = Replica(lease, sink, ChainFollower(source, sink, confirmations=settings.confirmations))
     poll_s = settings.poll_interval_ms / 1_000

@@ -28,15 +28,15 @@ class PeopleChannel:
 
     async def check(self) -> None:
         """Validate the URL without sending. Raises Invalid(BAD_SETTING) if it is unsupported or Apprise is missing."""
-        await self._announce("")
+        await self._run_apprise("")
 
     async def send(self, messages: Sequence[Message]) -> None:
         """Send the messages combined into one. Raises Retry(WEBHOOK_FAILED) if delivery fails."""
         is_too_long = sum(len(one.text) + 2 for one in messages) > MAX_TEXT
         shown = put_rare_first(messages) if is_too_long else messages
-        await self._announce(join_texts([one.text for one in shown]))
+        await self._run_apprise(join_texts([one.text for one in shown]))
 
-    async def _announce(self, text: str) -> None:
+    async def _run_apprise(self, text: str) -> None:
         request = {"url": self._channel.url.reveal(), "text": text, "may_be_private": self._may_be_private}
         process = await asyncio.create_subprocess_exec(
             sys.executable,

@@ -68,7 +68,7 @@ class Competitions:
         return frozenset(fact.author for fact in facts if isinstance(fact, events.ModelRegistered))
 
     def list_claimants(self, project_id: ProjectId, number: int) -> frozenset[Address]:
-        """Return the author of a claim; empty if the claim was not seen."""
+        """Return the entrant who made a competition claim, or nobody if the claim's event was not seen."""
         facts = (one.fact for one in self.list_events(project_id))
         return frozenset(fact.author for fact in facts if isinstance(fact, events.ClaimMade) and fact.number == number)
 
@@ -78,7 +78,7 @@ class Competitions:
         return [ProjectId(project_id) for (project_id,) in rows]
 
     def set_wakeup(self, project_id: ProjectId, due_ms: int | None) -> None:
-        """Set when a competition is next due. With None, only another event makes it due."""
+        """Set when to check a competition for reminders next. With None, it is checked only after another event."""
         if due_ms is None:
             self._connection.execute("DELETE FROM wakeups WHERE project_id = ?", (project_id,))
         else:

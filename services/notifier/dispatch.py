@@ -60,7 +60,7 @@ class Teller:
         for channel, wanted_ms in self._rules.compute_due_times(notification.type, subject, now_ms).items():
             due_ms = wanted_ms
             if isinstance(fact, HoldoutReleased):
-                due_ms = _leave_time_to_act(wanted_ms, now_ms, fact.claims_until)
+                due_ms = _limit_delay(wanted_ms, now_ms, fact.claims_until)
             elif isinstance(fact, SubmissionReopened):
                 due_ms = now_ms  # the author has only as long as one task lasts, often minutes
             self._outbox.add(channel, self._build_message(channel, notification, fact, subject), due_ms=due_ms)
@@ -90,7 +90,7 @@ class Teller:
         subject = Subject(reminder.project_id, people=planned.people, is_competition=True)
         later = []
         for channel, wanted_ms in self._rules.compute_due_times(name, subject, start_ms).items():
-            due_ms = _leave_time_to_act(wanted_ms, start_ms, planned.end_s)
+            due_ms = _limit_delay(wanted_ms, start_ms, planned.end_s)
             if due_ms > now_ms:
                 later.append(due_ms)
             else:
@@ -117,7 +117,7 @@ async def keep_reminding(teller: Teller, runtime: Runtime) -> None:
         await pause(runtime.stop, POLL_SECONDS)
 
 
-def _leave_time_to_act(due_ms: int, start_ms: int, end_s: int) -> int:
+def _limit_delay(due_ms: int, start_ms: int, end_s: int) -> int:
     """Limit a delay from quiet hours or a digest to half of the time that the recipient has to act."""
     return min(due_ms, max(start_ms, (start_ms + end_s * SECOND_MS) // 2))
 
@@ -147,7 +147,7 @@ class Courier:
     async def send_due(self, channel: str) -> None:
         """Send a channel's due messages. Raises Retry(STORE_FULL) and stops sending if the outbox's disk is full."""
         self._outbox.forget_old(self._runtime.now_ms())
-        for messages in _group(self._outbox.list_due(channel, self._runtime.now_ms())):
+        for messages in _group_messages(self._outbox.list_due(channel, self._runtime.now_ms())):
             self._runtime.note_turn(f"channel-{channel}")  # each send can take a minute to time out
             # Reschedule before sending. With a full disk, the message would otherwise be sent over and over.
             self._outbox.put_back(messages, self._runtime.now_ms())
@@ -169,7 +169,7 @@ class Courier:
             self._runtime.log.warning("Message given up", channel=channel, count=len(old), error=str(error))
 
 
-def _group(messages: Sequence[Message]) -> list[list[Message]]:
+def _group_messages(messages: Sequence[Message]) -> list[list[Message]]:
     """Group messages for sending: all that can be combined form one group, and each other one forms its own."""
     gathered = [one for one in messages if one.is_gathered]
     return [*([gathered] if gathered else []), *([one] for one in messages if not one.is_gathered)]

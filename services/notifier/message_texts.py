@@ -104,9 +104,9 @@ _TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_unt
 
 def describe(fact: Fact | Message | Reminder, subject: Subject, token: Address | None, *, is_retracted: bool) -> str:
     """Return the notification text for an event or reminder. `token` is the project's, or None if unknown."""
-    values = {name: _show(name, value, fact, token) for name, value in vars(fact).items()}
+    values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
     template = (subject.is_competition and IN_COMPETITION.get(type(fact))) or _TEMPLATES[type(fact)]
-    text = template.format(place=_name_place(subject), meaning=_explain(fact, token), **values).strip()
+    text = template.format(place=_describe_subject(subject), meaning=_explain_event(fact, token), **values).strip()
     return f"No longer true, because the chain was reorganised: {text}" if is_retracted else text
 
 
@@ -119,7 +119,7 @@ def build_link(portal_url: str, subject: Subject) -> str:
     return project if subject.index is None else f"{project}/submissions/{subject.index}"
 
 
-def _name_place(subject: Subject) -> str:
+def _describe_subject(subject: Subject) -> str:
     if subject.project_id is None:
         return "A submission"
     if subject.index is None:
@@ -127,7 +127,7 @@ def _name_place(subject: Subject) -> str:
     return f"Submission {subject.index} of project {subject.project_id}"
 
 
-def _explain(fact: Fact | Message | Reminder, token: Address | None) -> str:
+def _explain_event(fact: Fact | Message | Reminder, token: Address | None) -> str:
     if isinstance(fact, events.SubmissionSettled):
         return explain_outcome(fact.outcome)
     if isinstance(fact, events.SubmissionReopened):
@@ -150,7 +150,7 @@ def _format_amount(amount: Wei, token: Address | None) -> str:
     return f"{amount} (smallest unit)" if token is None else format_payment(token, amount)
 
 
-def _show(name: str, value: Any, fact: Fact | Message | Reminder, token: Address | None) -> str:
+def _format_field(name: str, value: Any, fact: Fact | Message | Reminder, token: Address | None) -> str:
     if name == "amount":
         return _format_amount(Wei(value), token)
     if name in ("champion_score", "gain_lower_bound", "gain"):

@@ -19,7 +19,7 @@ F = TypeVar("F")
 
 @dataclass(frozen=True)
 class ReleaseDue:
-    """Reminder for the owner that the test set can be released."""
+    """Reminder for a competition's owner that the hidden test set can now be published."""
 
     project_id: ProjectId
     release_from: int
@@ -27,7 +27,7 @@ class ReleaseDue:
 
 @dataclass(frozen=True)
 class ClaimDue:
-    """Reminder for entrants who have not claimed that the last third of the claim period has begun."""
+    """Reminder for entrants who have not claimed a win that only a third of the time for claims is left."""
 
     project_id: ProjectId
     claims_until: int
@@ -35,7 +35,10 @@ class ClaimDue:
 
 @dataclass(frozen=True)
 class TurnStarted:
-    """Reminder for the best claim's author to enter and reveal its model. A network pause extends `turn_until`."""
+    """Reminder for the entrant with the best claim to submit and reveal its model for verification.
+
+    A pause of the network extends the deadline `turn_until`.
+    """
 
     project_id: ProjectId
     number: int
@@ -57,50 +60,62 @@ class Planned(NamedTuple):
 
 def plan_reminders(history: Sequence[TimedFact], owner: Address | None) -> list[Planned]:
     """Return the reminders that apply unless another event happens. `history` is one competition's, oldest first."""
-    opened, released = _select(history, events.CompetitionOpened), _select(history, events.HoldoutReleased)
-    is_won = any(ended.is_winner for ended, _ in _select(history, events.ClaimEnded))
+    opened, released = (
+        _filter_events(history, events.CompetitionOpened),
+        _filter_events(history, events.HoldoutReleased),
+    )
+    is_won = any(ended.is_winner for ended, _ in _filter_events(history, events.ClaimEnded))
     if not opened or is_won or any(isinstance(one.fact, ENDINGS) for one in history):
         return []
     if not released:
-        return _plan_release(opened[0][0], owner)
-    return [*_plan_claims(history, *released[0]), *_plan_turn(history, released[0][0])]
+        return _plan_release_reminder(opened[0][0], owner)
+    return [*_plan_claim_reminder(history, *released[0]), *_plan_reveal_reminder(history, released[0][0])]
 
 
-def _plan_release(opened: events.CompetitionOpened, owner: Address | None) -> list[Planned]:
+def _plan_release_reminder(opened: events.CompetitionOpened, owner: Address | None) -> list[Planned]:
     reminder = ReleaseDue(opened.project_id, opened.release_from)
     times = [opened.release_from + day * DAY_S for day in RELEASE_DAYS]
     return [Planned(reminder, start, end, frozenset([owner] if owner else [])) for start, end in pairwise(times)]
 
 
-def _plan_claims(history: Sequence[TimedFact], released: events.HoldoutReleased, released_at: int) -> list[Planned]:
-    registered = {fact.author for fact, _ in _select(history, events.ModelRegistered)}
-    waiting = frozenset(registered - {fact.author for fact, _ in _select(history, events.ClaimMade)})
+def _plan_claim_reminder(
+    history: Sequence[TimedFact], released: events.HoldoutReleased, released_at: int
+) -> list[Planned]:
+    registered = {fact.author for fact, _ in _filter_events(history, events.ModelRegistered)}
+    waiting = frozenset(registered - {fact.author for fact, _ in _filter_events(history, events.ClaimMade)})
     end = released.claims_until
     start = end - (end - released_at) // 3
     return [Planned(ClaimDue(released.project_id, end), start, end, waiting)] if waiting else []
 
 
-def _plan_turn(history: Sequence[TimedFact], released: events.HoldoutReleased) -> list[Planned]:
-    """Plan the best claimant's reminder. A turn starts after the claim period, and when a claim ends or is requeued."""
-    best = _find_best(history)
+def _plan_reveal_reminder(history: Sequence[TimedFact], released: events.HoldoutReleased) -> list[Planned]:
+    """Plan the reminder for the entrant with the best claim to reveal its model.
+
+    That entrant's time starts after the claim period, or when another claim ends or is requeued.
+    """
+    best = _find_best_claim(history)
     if best is None:
         return []
-    requeued = _select(history, events.ClaimRequeued)
-    entries = sum(fact.number == best.number for fact, _ in _select(history, events.ClaimEntered))
+    requeued = _filter_events(history, events.ClaimRequeued)
+    entries = sum(fact.number == best.number for fact, _ in _filter_events(history, events.ClaimEntered))
     if entries > sum(fact.number == best.number for fact, _ in requeued):
         return []  # it is being verified
-    start = max([released.claims_until, *(time_s for _, time_s in [*requeued, *_select(history, events.ClaimEnded)])])
+    start = max(
+        [released.claims_until, *(time_s for _, time_s in [*requeued, *_filter_events(history, events.ClaimEnded)])]
+    )
     end = start + released.turn_time
     reminder = TurnStarted(best.project_id, best.number, best.author, end)
     ranked_at = released.claims_until + min(INDEXING_S, released.turn_time // 10)
     return [Planned(reminder, max(start, ranked_at), end, frozenset([best.author]))]
 
 
-def _find_best(history: Sequence[TimedFact]) -> events.ClaimMade | None:
-    """Return the best standing claim, ranked as the contract does: by gain, then registration time, then number."""
-    registered = {(fact.author, fact.commitment): time_s for fact, time_s in _select(history, events.ModelRegistered)}
-    ended = {fact.number for fact, _ in _select(history, events.ClaimEnded)}
-    standing = [fact for fact, _ in _select(history, events.ClaimMade) if fact.number not in ended]
+def _find_best_claim(history: Sequence[TimedFact]) -> events.ClaimMade | None:
+    """Return the best claim still in the running, ranked as on chain: by gain, registration time and number."""
+    registered = {
+        (fact.author, fact.commitment): time_s for fact, time_s in _filter_events(history, events.ModelRegistered)
+    }
+    ended = {fact.number for fact, _ in _filter_events(history, events.ClaimEnded)}
+    standing = [fact for fact, _ in _filter_events(history, events.ClaimMade) if fact.number not in ended]
     return min(
         standing,
         key=lambda claim: (-claim.gain, registered.get((claim.author, claim.commitment), 0), claim.number),
@@ -108,5 +123,5 @@ def _find_best(history: Sequence[TimedFact]) -> events.ClaimMade | None:
     )
 
 
-def _select(history: Sequence[TimedFact], kind: type[F]) -> list[tuple[F, int]]:
+def _filter_events(history: Sequence[TimedFact], kind: type[F]) -> list[tuple[F, int]]:
     return [(fact, time_s) for fact, time_s in history if isinstance(fact, kind)]

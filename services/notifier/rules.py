@@ -125,30 +125,30 @@ def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) ->
         raise Invalid(Reason.BAD_SETTING, "read the rules", path=path, cause=error) from error
     _validate_names(document, "the file", frozenset({"channels", "rules"}))
     channels = {
-        name: _parse_channel(name, table, path.parent) for name, table in _take_tables(document, "channels").items()
+        name: _parse_channel(name, table, path.parent) for name, table in _require_tables(document, "channels").items()
     }
-    rules = {name: _parse_rule(name, table, default) for name, table in _take_tables(document, "rules").items()}
+    rules = {name: _parse_rule(name, table, default) for name, table in _require_tables(document, "rules").items()}
     for rule in rules.values():
         if rule.channel not in channels:
-            raise _invalid(f"rules.{rule.name}.channel", "the name of a channel")
+            raise _bad_setting_error(f"rules.{rule.name}.channel", "the name of a channel")
         if unknown := sorted(rule.facts - known):
             wanted = f"names of reminders or names from `docs/reference/topics.md`, not {unknown[0][:40]!r}"
-            raise _invalid(f"rules.{rule.name}.facts", wanted)
+            raise _bad_setting_error(f"rules.{rule.name}.facts", wanted)
     return Rules(channels, rules)
 
 
 def _parse_channel(name: str, table: dict[str, Any], folder: Path) -> Channel:
     _validate_names(table, f"channels.{name}", CHANNEL_NAMES)
-    url = _take_secret(name, table, "url", folder)
+    url = _read_secret(name, table, "url", folder)
     if url is None:
-        raise _invalid(f"channels.{name}.url", "an address")
-    return Channel(name, url, _take_secret(name, table, "secret", folder))
+        raise _bad_setting_error(f"channels.{name}.url", "an address")
+    return Channel(name, url, _read_secret(name, table, "secret", folder))
 
 
-def _take_secret(channel: str, table: dict[str, Any], name: str, folder: Path) -> Secret | None:
+def _read_secret(channel: str, table: dict[str, Any], name: str, folder: Path) -> Secret | None:
     text, file = table.get(name), table.get(f"{name}_file")
     if not isinstance(file, str | None) or not isinstance(text, str | None):
-        raise _invalid(f"channels.{channel}.{name}", "a string")
+        raise _bad_setting_error(f"channels.{channel}.{name}", "a string")
     if file is None:
         return Secret(text) if text else None
     try:
@@ -167,7 +167,7 @@ def _parse_rule(name: str, table: dict[str, Any], default: frozenset[str]) -> Ru
         try:
             rule = replace(rule, **{field: parse(value)})
         except (TypeError, ValueError) as error:
-            raise _invalid(f"rules.{name}.{field}", wanted) from error
+            raise _bad_setting_error(f"rules.{name}.{field}", wanted) from error
     return rule
 
 
@@ -180,14 +180,14 @@ def _parse_set(parse: Callable[[Any], T]) -> Callable[[Any], frozenset[T]]:
     return parse_all
 
 
-def _parse_whole(value: Any) -> int:
+def _parse_non_negative_int(value: Any) -> int:
     if type(value) is not int or value < 0:
         raise ValueError
     return value
 
 
 def _parse_interval(value: Any) -> int:
-    minutes = _parse_whole(value)
+    minutes = _parse_non_negative_int(value)
     if minutes > DAY_MINUTES:
         raise ValueError
     return minutes
@@ -207,7 +207,7 @@ def _parse_minute(text: str) -> int:
 
 _PARSERS: Final[Mapping[str, tuple[Callable[[Any], Any], str]]] = {
     "facts": (_parse_set(str), "a list of names"),
-    "projects": (_parse_set(_parse_whole), "a list of numbers"),
+    "projects": (_parse_set(_parse_non_negative_int), "a list of numbers"),
     "contributors": (_parse_set(parse_address), "a list of addresses"),
     "operators": (_parse_set(parse_address), "a list of addresses"),
     "quiet_hours": (_parse_hours, 'two times such as "22:00-07:00"'),
@@ -215,10 +215,10 @@ _PARSERS: Final[Mapping[str, tuple[Callable[[Any], Any], str]]] = {
 }
 
 
-def _take_tables(document: dict[str, Any], name: str) -> dict[str, dict[str, Any]]:
+def _require_tables(document: dict[str, Any], name: str) -> dict[str, dict[str, Any]]:
     tables = document.get(name)
     if not isinstance(tables, dict) or not tables or not all(isinstance(one, dict) for one in tables.values()):
-        raise _invalid(name, f"at least one table [{name}.NAME]")
+        raise _bad_setting_error(name, f"at least one table [{name}.NAME]")
     return tables
 
 
@@ -227,5 +227,5 @@ def _validate_names(table: Mapping[str, Any], place: str, known: frozenset[str])
         raise Invalid(Reason.BAD_SETTING, f"{place} has an unknown name {unknown[0][:40]!r}", known=" ".join(known))
 
 
-def _invalid(name: str, wanted: str) -> Invalid:
+def _bad_setting_error(name: str, wanted: str) -> Invalid:
     return Invalid(Reason.BAD_SETTING, f"{name}: wanted {wanted}")

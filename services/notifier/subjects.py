@@ -42,18 +42,18 @@ class Subjects:
         """
         match fact:
             case events.ProjectCreated():
-                self._keep("projects", id=fact.project_id, token=fact.params.token)
-                self._keep("submissions", project_id=fact.project_id, number=BASELINE, contributor=fact.owner)
+                self._upsert("projects", id=fact.project_id, token=fact.params.token)
+                self._upsert("submissions", project_id=fact.project_id, number=BASELINE, contributor=fact.owner)
             case events.SubmissionCommitted():
-                self._keep("submissions", project_id=fact.project_id, number=fact.index, contributor=fact.contributor)
+                self._upsert("submissions", project_id=fact.project_id, number=fact.index, contributor=fact.contributor)
             case events.TaskOpened():
-                self._keep("tasks", id=fact.task_id, project_id=fact.project_id, number=fact.submission_index)
+                self._upsert("tasks", id=fact.task_id, project_id=fact.project_id, number=fact.submission_index)
 
     def find(self, fact: Fact | Message) -> Subject:
         """Return the project, submission and people that an event concerns."""
         project_id, index = getattr(fact, "project_id", None), getattr(fact, "index", None)
         if project_id is None and hasattr(fact, "task_id"):
-            task = self._find("SELECT project_id, number FROM tasks WHERE id = ?", fact.task_id)
+            task = self._query_first_row("SELECT project_id, number FROM tasks WHERE id = ?", fact.task_id)
             project_id, index = task or (None, None)
         operators = (getattr(fact, name, None) for name in ("operator", "performer"))
         return Subject(
@@ -67,12 +67,14 @@ class Subjects:
 
     def find_contributor(self, project_id: ProjectId | None, index: int | None) -> Address | None:
         """Return a submission's contributor, which for the baseline is the project owner."""
-        found = self._find("SELECT contributor FROM submissions WHERE (project_id, number) = (?, ?)", project_id, index)
+        found = self._query_first_row(
+            "SELECT contributor FROM submissions WHERE (project_id, number) = (?, ?)", project_id, index
+        )
         return Address(found[0]) if found else None
 
     def find_token(self, project_id: ProjectId | None) -> Address | None:
         """Return the token that a project pays in; None if its creation was not seen."""
-        found = self._find("SELECT token FROM projects WHERE id = ?", project_id)
+        found = self._query_first_row("SELECT token FROM projects WHERE id = ?", project_id)
         return Address(found[0]) if found else None
 
     def _find_people(self, fact: Fact | Message) -> frozenset[Address]:
@@ -85,12 +87,12 @@ class Subjects:
                 return self.competitions.list_claimants(fact.project_id, fact.number)
         return frozenset()
 
-    def _keep(self, table: str, **values: object) -> None:
+    def _upsert(self, table: str, **values: object) -> None:
         """Insert or replace a row. Columns are named explicitly, because a newer release may have added some."""
         columns, places = ", ".join(values), ", ".join("?" * len(values))
         query = f"INSERT OR REPLACE INTO {table} ({columns}) VALUES ({places})"  # noqa: S608  our tables
         self._connection.execute(query, tuple(values.values()))
 
-    def _find(self, query: str, *values: object) -> Any:
+    def _query_first_row(self, query: str, *values: object) -> Any:
         """Run a query and return its first row, or None."""
         return self._connection.execute(query, values).fetchone()

@@ -35,7 +35,7 @@ class Webhook:
         get_time_s: Callable[[], int],
         timeout_seconds: float = TIMEOUT_SECONDS,
     ) -> None:
-        """Raises Invalid(BAD_SETTING) if the URL or the secret is malformed."""
+        """Create a webhook sender. Raises Invalid(BAD_SETTING) if the URL or the secret is malformed."""
         self._session = session
         self._url = parse_url(url)
         self._timeout = aiohttp.ClientTimeout(total=timeout_seconds)

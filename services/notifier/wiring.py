@@ -100,10 +100,10 @@ async def open_rules(settings: Settings, runtime: Runtime) -> AsyncIterator[tupl
 def probe_file(file: File) -> Probe:
     """Build a health check for free space on the outbox file's disk."""
 
-    async def ask() -> None:
+    async def check_disk_space() -> None:
         file.check_room()
 
-    return Probe(ask, Reason.STORE_FULL)
+    return Probe(check_disk_space, Reason.STORE_FULL)
 
 
 async def open_channel(settings: Settings, session: aiohttp.ClientSession, channel: Channel) -> Send:
@@ -132,7 +132,7 @@ async def open_session(settings: Settings) -> AsyncIterator[aiohttp.ClientSessio
 
 
 def build_webhook(session: aiohttp.ClientSession, url: Secret, secret: Secret) -> Webhook:
-    """Build the sender of signed webhooks to one receiver. Raises as `Webhook`."""
+    """Build a sender of signed webhooks. Raises Invalid(BAD_SETTING) if the URL or the secret is malformed."""
     return Webhook(session, url.reveal(), secret, get_time_s=lambda: int(time.time()))
 
 

@@ -1,4 +1,4 @@
-"""Exponential backoff for keeper transactions that cost gas and have no effect."""
+"""Exponential backoff for maintenance (keeper) transactions that cost gas and have no effect."""
 
 from collections.abc import Hashable
 from typing import Final

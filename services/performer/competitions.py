@@ -1,6 +1,6 @@
-"""Finds the keeper's calls on the Holdout contract that would succeed now: `skip`, `settle`, `refund`, `sweep`.
+"""Finds the maintenance calls that competitions need on the Holdout contract: `skip`, `settle`, `refund`, `sweep`.
 
-Only competitions with claims need a keeper. They are polled round-robin, and a simulation decides whether a call is
+Only competitions with claims need such calls. They are polled round-robin, and a simulation decides whether a call is
 due, so pauses, disputes and reorgs need no logic here. After a restart, all state is read again from the RPC node.
 """
 
@@ -25,7 +25,7 @@ MAX_REFUNDS: Final = 32
 REORG_BLOCKS: Final = 64  # a reorg up to this depth cannot make us miss a claim or a competition's end
 
 
-class _Seen(NamedTuple):
+class _ObservedPhase(NamedTuple):
     """A competition's phase and best claim, and the block in which they were first seen."""
 
     phase: Phase = Phase.NONE
@@ -34,7 +34,7 @@ class _Seen(NamedTuple):
 
 
 class CompetitionWatcher:
-    """Polls the competitions of all markets for due keeper calls. Methods raise Retry when no RPC node responds."""
+    """Polls all competitions for maintenance calls that are due. Methods raise Retry if no RPC node responds."""
 
     def __init__(self, rpc: Rpc, deployment: Deployment, sender: HoldoutSender) -> None:
         self.sender = sender
@@ -42,7 +42,7 @@ class CompetitionWatcher:
         self._holdout = HoldoutReader(rpc, deployment)
         self._market = MarketReader(rpc, deployment)
         self._history = ChainHistory(rpc, deployment)
-        self._watched: dict[ProjectId, _Seen] = {}  # in polling order
+        self._watched: dict[ProjectId, _ObservedPhase] = {}  # in polling order
         self._refunding: dict[ProjectId, int] = {}  # the next claim to check, in polling order
         self._scanned: BlockNumber | None = None
 
@@ -54,7 +54,7 @@ class CompetitionWatcher:
             first = BlockNumber(max(min(self._scanned, head) - REORG_BLOCKS, self._deployment.deployed_at))
             found = await self._history.fetch_claimed_between(first, head)
         for project_id in found:
-            self._watched.setdefault(project_id, _Seen())
+            self._watched.setdefault(project_id, _ObservedPhase())
         self._scanned = head
 
     async def poll(self, head: BlockNumber) -> dict[ProjectId, Phase]:
@@ -65,22 +65,22 @@ class CompetitionWatcher:
         competitions = await asyncio.gather(*map(self._holdout.fetch_competition, batch))
         for project_id, competition in zip(batch, competitions, strict=True):
             if competition.claims:
-                self._note(project_id, _Seen(competition.phase, competition.best, head))
+                self._update_watched(project_id, _ObservedPhase(competition.phase, competition.best, head))
             else:
                 del self._watched[project_id]
         return {project_id: competition.phase for project_id, competition in zip(batch, competitions, strict=True)}
 
     async def find_due(self, phases: dict[ProjectId, Phase]) -> list[HoldoutCall]:
-        """Return the calls that would succeed now: for the competitions just polled, and for one page of claims."""
+        """Return the maintenance calls that would succeed now, for the polled competitions and a page of claims."""
         functions = {Phase.TURN: "skip", Phase.VERIFICATION: "settle"}
         calls = [
             HoldoutCall(market_of(project_id), functions[phase], (project_id,))
             for project_id, phase in phases.items()
             if phase in functions
         ]
-        return [*await self._select_due(calls), *await self._find_payments()]
+        return [*await self._select_due(calls), *await self._find_refunds_or_sweep()]
 
-    def _note(self, project_id: ProjectId, now: _Seen) -> None:
+    def _update_watched(self, project_id: ProjectId, now: _ObservedPhase) -> None:
         before = self._watched[project_id]
         if (now.phase, now.best) != (before.phase, before.best):
             self._watched[project_id] = now
@@ -90,7 +90,7 @@ class CompetitionWatcher:
             del self._watched[project_id]
             self._refunding[project_id] = 1  # check once more, in case a reorg undid a refund
 
-    async def _find_payments(self) -> list[HoldoutCall]:
+    async def _find_refunds_or_sweep(self) -> list[HoldoutCall]:
         """Return the refunds that are due on the next page of claims, or the `sweep` call after the last page.
 
         A page is repeated until no refund on it is due, so a failed refund is retried. The sweep is not repeated,

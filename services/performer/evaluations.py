@@ -1,4 +1,4 @@
-"""Keeps a task's evaluations running across attempts. The evaluator cancels any request without a waiting client."""
+"""Keeps a task's evaluations running in the background, because the evaluator cancels a request that nobody awaits."""
 
 import asyncio
 from contextlib import AbstractAsyncContextManager, nullcontext
@@ -41,7 +41,11 @@ class Evaluations:
             self._start(task, seed, Priority.EARLY, slots)
 
     async def assess(self, task: Task, seed: Seed, priority: Priority) -> Assessment:
-        """Return an assessment, which keeps running if the caller is cancelled. Raises like `Assessor.assess`."""
+        """Evaluate a task and return the result. The evaluation keeps running if the caller is cancelled.
+
+        Raises Retry if a file or the evaluator service is unavailable or this machine's limits are exceeded, and
+        Invalid if the evaluator service rejects the request.
+        """
         running = self._started.get((input_hash(task.input_root, seed), priority))
         if running is None or running.done() or running.cancelling():
             running = self._start(task, seed, priority, nullcontext())

@@ -106,7 +106,7 @@ class Evaluated:
 
 
 class Performer:
-    """Tracks the open tasks of the projects assigned to this replica, and proposes results in our attempts.
+    """Tracks this replica's open tasks, and evaluates one and proposes the result when our operator is selected.
 
     The same task may be reported twice: by Kafka, and by the periodic sweep of the RPC node.
     """
@@ -137,7 +137,8 @@ class Performer:
         """
         match read_chain_event(delivery):
             case ChainEvent(fact=TaskOpened(task_id=task_id)):
-                await self._fetch_origin(task_id)  # if our RPC node is behind, this raises and the record is retried
+                # If our RPC node is behind, this raises and the record is retried.
+                await self._fetch_project_and_fee(task_id)
                 self._start(task_id)
             case Retracted(event=ChainEvent(fact=TaskOpened(task_id=task_id))):
                 # Only our own RPC node decides whether the task still exists. `perform` rereads it after a reorg.
@@ -148,7 +149,7 @@ class Performer:
         """Poll our RPC node for open tasks that Kafka did not report. When `stop` is set, cancel all tracking."""
         try:
             while not stop.is_set():
-                self._running = {task for task in self._running if not _is_over(task)}
+                self._running = {task for task in self._running if not _is_done_or_raise(task)}
                 for task_id in await self._fetch_missing():
                     self._start(task_id)
                 await pause(stop, every_seconds)
@@ -158,17 +159,17 @@ class Performer:
             await asyncio.gather(*self._running, return_exceptions=True)
 
     async def perform(self, task_id: TaskId) -> None:
-        """Track a task until it is final or moves to another replica, and propose a result in each of our attempts.
+        """Track a task until it ends or moves to another replica, and propose a result whenever we are selected.
 
         Returns at once if the task is already tracked, pays too little, or finds no free slot. It is cancelled when a
         better-paying task needs its slot, and a later sweep finds it again. Raises Retry when our RPC node does not
         respond or does not know the task yet.
         """
-        origin = await self._fetch_origin(task_id)
+        origin = await self._fetch_project_and_fee(task_id)
         if self._is_wanted(task_id, origin):
             with self._places.hold(task_id, origin, _get_cancel()):
                 async with Evaluations(self._ports.assess) as evaluations:
-                    await self._follow(task_id, evaluations)
+                    await self._track_task(task_id, evaluations)
 
     async def execute(self, task_id: TaskId) -> Evaluated:
         """Evaluate a task for `POST /task/execute`, without proposing the result.
@@ -184,7 +185,7 @@ class Performer:
             raise Retry(Reason.NO_SEED, "seed block is not deep enough here")
         seed = await ports.view.derive_seed(task)
         attempt = effective_attempt(task, ports.clock.head)
-        if attempt is None or not await self._is_ours(task, seed, attempt):
+        if attempt is None or not await self._is_selected_performer(task, seed, attempt):
             raise Invalid(Reason.WRONG_PERFORMER, "another operator performs now", attempt=attempt)
         async with Evaluations(ports.assess) as evaluations:
             return await self._build_evaluation(task, seed, attempt, evaluations)
@@ -194,8 +195,8 @@ class Performer:
         is_ours = origin.pays_enough and self._ports.owns(origin.project_id)
         return is_ours and task_id not in self._places and self._places.has_room(origin.owner, origin.price)
 
-    async def _fetch_origin(self, task_id: TaskId) -> Origin:
-        """Return a task's project, owner and fee priority, cached. A fee below the minimum is logged once."""
+    async def _fetch_project_and_fee(self, task_id: TaskId) -> Origin:
+        """Return a task's project, owner and fee-based priority, with caching. Logs once if its fee is too low."""
         ports, known = self._ports, self._origins.get(task_id)
         head = ports.clock.head
         if known is not None and head < known.next_look:
@@ -213,7 +214,7 @@ class Performer:
         self._origins[task_id] = origin
         return origin
 
-    async def _follow(self, task_id: TaskId, evaluations: Evaluations) -> None:
+    async def _track_task(self, task_id: TaskId, evaluations: Evaluations) -> None:
         ports = self._ports
         handled: set[tuple[Attempt, bytes]] = set()  # attempts and inputs that we have proposed for
         while True:
@@ -232,7 +233,7 @@ class Performer:
             seed = await ports.view.derive_seed(task)
             # Keyed by input, not by seed: after a reorg, the same task may have another champion.
             key = (attempt, input_hash(task.input_root, seed))
-            if key not in handled and await self._is_ours(task, seed, attempt):
+            if key not in handled and await self._is_selected_performer(task, seed, attempt):
                 if await self._try_to_propose(task, seed, attempt, evaluations):
                     handled.add(key)
                 continue
@@ -241,7 +242,10 @@ class Performer:
             await ports.moves.wait(task_id, after=head, until=attempt_end(task, attempt) + 1)
 
     def _update_priority(self, task: Task, evaluations: Evaluations) -> None:
-        """Deprioritize a project whose task expired after a result that is not bit-exact, until one is settled."""
+        """Deprioritize a project if its task expired with a score that operators may not reproduce exactly.
+
+        The project gets its priority back when one of its tasks is settled.
+        """
         if task.status is TaskStatus.SETTLED:
             self._deprioritized.discard(task.project_id)
         elif evaluations.is_inexact:
@@ -251,7 +255,7 @@ class Performer:
         operators = await self._ports.view.fetch_operators(task.set_version)
         return operators.find(self._ports.signer.operator_id) is not None
 
-    async def _is_ours(self, task: Task, seed: Seed, attempt: Attempt) -> bool:
+    async def _is_selected_performer(self, task: Task, seed: Seed, attempt: Attempt) -> bool:
         operators = await self._ports.view.fetch_operators(task.set_version)
         chosen = performer_of(operators.operators, seed, attempt)
         return chosen.operator_id == self._ports.signer.operator_id
@@ -294,7 +298,7 @@ class Performer:
                     raise
                 assessment = give_up(task, seed, error.reason)
         report_cid = await ports.writer.add(assessment.report, is_pinned=False)
-        await asyncio.gather(ports.writer.pin(report_cid, end=end), self._keep_inputs(task, assessment, end))
+        await asyncio.gather(ports.writer.pin(report_cid, end=end), self._store_inputs(task, assessment, end))
         evaluation = Evaluation(
             task_id=task.task_id,
             attempt=attempt,
@@ -309,18 +313,20 @@ class Performer:
         return Evaluated(evaluation, report_cid, assessment.reason.code if assessment.reason else "")
 
     async def _assess_while_open(self, task: Task, seed: Seed, evaluations: Evaluations) -> Assessment:
-        """Assess a task for our proposal. Raises Invalid(TASK_CLOSED) if an earlier attempt settles it first."""
+        """Evaluate a task for our proposal. Raises Invalid(TASK_CLOSED) if the task is settled or expires first."""
         ports = self._ports
 
-        async def wait(head: BlockNumber) -> BlockNumber:
+        async def wait_for_task_change(head: BlockNumber) -> BlockNumber:
             await ports.moves.wait(task.task_id, after=head, until=task.deadline)
             return ports.clock.head
 
         work = evaluations.assess(task, seed, self._deprioritized.choose_priority(task.project_id, Priority.PROPOSAL))
-        return await run_while_open(work, task.task_id, view=ports.view, head=ports.clock.head, wait=wait)
+        return await run_while_open(
+            work, task.task_id, view=ports.view, head=ports.clock.head, wait=wait_for_task_change
+        )
 
     def _may_give_up(self, task: Task, attempt: Attempt, error: Retry) -> bool:
-        """Return whether it is late enough to propose the failure as the result, instead of retrying.
+        """Return whether to stop retrying a failed evaluation, and report the failure as the task's result.
 
         The head is read again, because a slow download may have failed long after it started.
         """
@@ -345,7 +351,7 @@ class Performer:
             gain_lower_bound=evaluation.gain_lower_bound,
         )
 
-    async def _keep_inputs(self, task: Task, assessment: Assessment, end: PinEnd) -> None:
+    async def _store_inputs(self, task: Task, assessment: Assessment, end: PinEnd) -> None:
         """Copy the evaluated artefacts to our store, so that a contributor cannot serve them to only some attesters.
 
         A challenger is pinned only if it may become the champion, or losing models would fill the store. Raises Retry
@@ -358,8 +364,8 @@ class Performer:
         # Other result codes do not depend on the challenger's weights, which may be unavailable.
         is_needed = scores.code in (Code.VALID, Code.INVALID)
         await asyncio.gather(
-            *(_keep(pin(cid)) for cid in (*owners, *assessment.named_cids)),
-            _keep(keep(task.input.challenger_cid), is_needed=is_needed),
+            *(_store_if_valid(pin(cid)) for cid in (*owners, *assessment.named_cids)),
+            _store_if_valid(keep(task.input.challenger_cid), is_needed=is_needed),
         )
 
     async def _choose_pin(self, end: PinEnd) -> Callable[[Cid], Awaitable[None]]:
@@ -406,7 +412,7 @@ class Performer:
         self._log.warning("Attempt not performed", task_id=task_id, reason=reason.code)
 
 
-async def _keep(keeping: Awaitable[None], *, is_needed: bool = True) -> None:
+async def _store_if_valid(keeping: Awaitable[None], *, is_needed: bool = True) -> None:
     # An invalid artefact cannot be stored, and the evaluation already reports it.
     with suppress(Invalid) if is_needed else suppress(Invalid, Retry):
         await keeping
@@ -418,7 +424,7 @@ def _get_cancel() -> Callable[[], object]:
     return current.cancel if current is not None else lambda: None
 
 
-def _is_over(task: "asyncio.Task[None]") -> bool:
+def _is_done_or_raise(task: "asyncio.Task[None]") -> bool:
     """Return whether an asyncio task is done. Re-raises its exception, so that a bug stops the service."""
     if task.done() and not task.cancelled():
         task.result()

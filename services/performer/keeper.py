@@ -1,4 +1,4 @@
-"""The keeper, the performer's second job: it sends the permissionless calls on which projects and operators wait.
+"""The keeper: a job in the performer service that sends routine maintenance transactions, which anyone may send.
 
 `advance` opens the next revealed submission and finalizes those that timed out. `expireTask` ends a task at its
 deadline. `release` credits a reward that can no longer be disputed. `closeProject` and `withdrawEscrow` end an
@@ -73,7 +73,10 @@ class Market(Protocol):
 
 @dataclass(frozen=True)
 class KeeperPorts:
-    """The keeper's dependencies. `operator_id` sets our place in the rotation; `sender` may use another key."""
+    """The dependencies of the keeper, which sends maintenance transactions.
+
+    `operator_id` sets our position in the rotation among operators. `sender` may use another key.
+    """
 
     reader: TaskReader
     market: Market
@@ -88,7 +91,7 @@ class KeeperPorts:
 
 @dataclass(frozen=True)
 class _DueCall:
-    """A contract call that is due and waits for our turn. `subject` holds its log fields."""
+    """A maintenance call that is due, and waits until this operator is next to send. `subject` holds its log fields."""
 
     name: str
     subject: dict[str, object]
@@ -120,26 +123,26 @@ class Keeper:
         self._failures = metrics.counter("keeper_failures", "Keeper calls that failed", ["reason"])
 
     def poke(self, project_id: ProjectId) -> None:
-        """Schedule an `advance` attempt for a project, starting at the next block."""
+        """Schedule a call to `advance`, which moves a project's submission queue on, starting at the next block."""
         self._due.setdefault(project_id, BlockNumber(self._ports.clock.head + 1))
 
     async def run(self, stop: asyncio.Event, *, sweep_blocks: int) -> None:
-        """Do the keeper's work at every block, with a full sweep every `sweep_blocks`, until `stop` is set."""
+        """Send due maintenance transactions at each block until `stop` is set. Do a full scan every `sweep_blocks`."""
         last_sweep = last_scan = BlockNumber(-sweep_blocks)
         async with watch(stop) as stopping:
             while await finishes_before(stopping, self._ports.clock.wait_for_next()):
                 head = self._ports.clock.head
                 if head - last_sweep >= sweep_blocks:
-                    if await self._attempt(self._sweep()):
+                    if await self._try_and_log(self._sweep()):
                         last_sweep = last_scan = head
-                elif await self._attempt(self._poke_changed(last_scan, head)):
+                elif await self._try_and_log(self._schedule_changed_projects(last_scan, head)):
                     last_scan = head
-                await self._attempt(self._watch_competitions(head))
-                await self._attempt(self._keep_due(head))
+                await self._try_and_log(self._watch_competitions(head))
+                await self._try_and_log(self._send_due_calls(head))
         if self._ports.restaking is not None:
             self._ports.restaking.stand_by()
 
-    async def _attempt(self, work: Awaitable[None]) -> bool:
+    async def _try_and_log(self, work: Awaitable[None]) -> bool:
         """Await `work`, and return False if it failed. The failure is logged, and a later block tries again."""
         try:
             await work
@@ -148,11 +151,11 @@ class Keeper:
             return False
         return True
 
-    async def _attempt_all(self, do: Callable[[T], Awaitable[None]], things: Iterable[T]) -> None:
-        await run_concurrently(lambda thing: self._attempt(do(thing)), things, at_once=MAX_AT_ONCE)
+    async def _try_each(self, do: Callable[[T], Awaitable[None]], things: Iterable[T]) -> None:
+        await run_concurrently(lambda thing: self._try_and_log(do(thing)), things, at_once=MAX_AT_ONCE)
 
-    async def _poke_changed(self, last_scan: BlockNumber, head: BlockNumber) -> None:
-        """Schedule the projects with events since `last_scan`. The sweep catches any that a reorg hides."""
+    async def _schedule_changed_projects(self, last_scan: BlockNumber, head: BlockNumber) -> None:
+        """Schedule `advance` for projects with events since `last_scan`. Full scans catch any that a reorg hides."""
         for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_scan + 1), head):
             self._polls.pop(project_id, None)
             self.poke(project_id)
@@ -167,34 +170,36 @@ class Keeper:
         for project_id in [one for one, phase in phases.items() if phase is Phase.VERIFICATION]:
             self.poke(project_id)  # only `advance` ends a claim that is entered and never revealed
         for call in await watcher.find_due(phases):
-            send = partial(self._send_or_wait, call.function, call.arguments[0], partial(watcher.sender.send, call))
+            send = partial(
+                self._send_with_backoff, call.function, call.arguments[0], partial(watcher.sender.send, call)
+            )
             self._plan_call(call.function, send, market=call.market, args=call.arguments)
             if call.function == "settle":  # it releases the reward, so a `release` in the same block would revert
                 self._due_calls = {
                     key: due for key, due in self._due_calls.items() if key[:2] != ("release", *call.arguments)
                 }
 
-    async def _keep_due(self, head: BlockNumber) -> None:
+    async def _send_due_calls(self, head: BlockNumber) -> None:
         if not self._due and not self._due_calls and self._outdated_since is None:
             return
         rank = await self._fetch_rank(head)
         ready = [key for key, call in self._due_calls.items() if head - call.since >= rank * RANK_BLOCKS]
-        await self._attempt_all(self._make_call, ready)
-        await self._attempt_all(self._keep, [one for one, since in self._due.items() if head - since >= rank])
+        await self._try_each(self._make_call, ready)
+        await self._try_each(self._advance_project, [one for one, since in self._due.items() if head - since >= rank])
         if self._outdated_since is not None and head - self._outdated_since >= rank:
             self._outdated_since = None  # the next sweep checks again
-            await self._attempt(self._renew_set())
+            await self._try_and_log(self._update_operator_set())
 
-    async def _keep(self, project_id: ProjectId) -> None:
+    async def _advance_project(self, project_id: ProjectId) -> None:
         advance = partial(self._ports.sender.advance, project_id, MAX_STEPS)
-        receipt = await self._send_or_wait("advance", project_id, advance)
+        receipt = await self._send_with_backoff("advance", project_id, advance)
         if receipt is None:
             del self._due[project_id]  # after a backoff, a sweep finds it again
             return
         self._sent.labels(call="advance").inc()
         self._log.info("Project advanced", project_id=project_id, transaction_hash=receipt.transaction_hash)
 
-    async def _send_or_wait(self, name: str, subject: object, send: Send) -> Receipt | None:
+    async def _send_with_backoff(self, name: str, subject: object, send: Send) -> Receipt | None:
         """Make a call that may run untrusted code. Return None if there is nothing to do, or during its backoff."""
         call, clock = (name, subject), self._ports.clock
         if self._backoff.is_waiting(call, clock.head):
@@ -220,28 +225,31 @@ class Keeper:
         call = _DueCall(name, subject, send, self._ports.clock.head)
         self._due_calls.setdefault((name, *subject.values()), call)
 
-    async def _renew_set(self) -> None:
-        """Read the backings that changed, then seal if that changes the set. A failed reading never stops the seal."""
+    async def _update_operator_set(self) -> None:
+        """Refresh changed restaked amounts on chain, then snapshot the operator set if it would differ.
+
+        A failed refresh never prevents the snapshot.
+        """
         for _ in range(2):  # a large loss allows an early seal, before which the small changes are read too
-            await self._attempt(self._read_backings())
+            await self._try_and_log(self._refresh_restaked_amounts())
         if await self._needs_seal() and await self._ports.sender.seal_operator_set() is not None:
             self._sent.labels(call="sealOperatorSet").inc()
             self._log.info("Operator set sealed")
 
-    async def _read_backings(self) -> None:
+    async def _refresh_restaked_amounts(self) -> None:
         restaking = self._ports.restaking
         if restaking is None:
             return
 
-        async def read(call: SourceCall) -> None:
-            if await self._call_source(restaking, call) is not None:
+        async def refresh_operator(call: SourceCall) -> None:
+            if await self._call_stake_source(restaking, call) is not None:
                 self._sent.labels(call="readBacking").inc()
                 self._log.info("Backing read", operator=call.view.arguments[0])
 
         await restaking.refresh()
-        await self._attempt_all(read, await self._find_readings())
+        await self._try_each(refresh_operator, await self._find_restake_refreshes())
 
-    async def _find_readings(self) -> Sequence[SourceCall]:
+    async def _find_restake_refreshes(self) -> Sequence[SourceCall]:
         restaking = self._ports.restaking
         if restaking is None or not restaking.backings.operators:
             return []
@@ -251,10 +259,12 @@ class Keeper:
 
     async def _plan_slashes(self, restaking: RestakingWatcher) -> None:
         for call in await restaking.find_slash_calls():
-            self._plan_call(call.view.function, partial(self._call_source, restaking, call), args=call.view.arguments)
+            self._plan_call(
+                call.view.function, partial(self._call_stake_source, restaking, call), args=call.view.arguments
+            )
 
-    async def _call_source(self, restaking: RestakingWatcher, call: SourceCall) -> Receipt | None:
-        return await self._send_or_wait(call.view.function, call.view.arguments, partial(restaking.send, call))
+    async def _call_stake_source(self, restaking: RestakingWatcher, call: SourceCall) -> Receipt | None:
+        return await self._send_with_backoff(call.view.function, call.view.arguments, partial(restaking.send, call))
 
     async def _sweep(self) -> None:
         """Check all tasks and projects that may have due work. Untrusted users control how many there are."""
@@ -263,29 +273,29 @@ class Keeper:
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
         self._baselines_left = MAX_BASELINES
         overdue = [task_id for task_id, deadline in self._deadlines.items() if head >= deadline]
-        await self._attempt_all(lambda task_id: self._expire_if_overdue(task_id, head), overdue)
+        await self._try_each(lambda task_id: self._expire_if_overdue(task_id, head), overdue)
         if self._ports.restaking is not None:
-            await self._attempt(self._plan_slashes(self._ports.restaking))
-        await self._attempt(self._note_outdated_set(head))
+            await self._try_and_log(self._plan_slashes(self._ports.restaking))
+        await self._try_and_log(self._note_outdated_set(head))
         projects = await self._ports.market.fetch_project_ids()
         if self._ports.competitions is not None:
-            await self._attempt(self._ports.competitions.discover(projects, head))
+            await self._try_and_log(self._ports.competitions.discover(projects, head))
         due = [one for one in projects if one not in self._polls or head >= self._polls[one].next_look]
-        await self._attempt_all(lambda project_id: self._check(project_id, head), due)
+        await self._try_each(lambda project_id: self._check_project(project_id, head), due)
         for place in await self._ports.market.fetch_withheld_rewards():
             self._polls.pop(place.project_id, None)  # a reward that cannot be paid returns to its project
             self._release_if_due(place, head)
 
     async def _note_outdated_set(self, head: BlockNumber) -> None:
-        self._outdated_since = head if await self._needs_seal() or await self._find_readings() else None
+        self._outdated_since = head if await self._needs_seal() or await self._find_restake_refreshes() else None
 
     async def _needs_seal(self) -> bool:
-        """Return whether another seal would change who votes, or with what stake.
+        """Return whether a new snapshot (seal) of the operator set would change who votes, or with what stake.
 
         A set below the minimum size opens no tasks, so it is sealed only to end votes whose restaked stake is gone.
         """
         coming = await self._ports.sets.fetch_next_operators()
-        if coming is None or coming == (sealed := await self._fetch_sealed()):
+        if coming is None or coming == (sealed := await self._fetch_current_operators()):
             return False
         if self._ports.restaking is not None and self._ports.restaking.has_unbacked_votes(sealed):
             return True
@@ -296,7 +306,7 @@ class Keeper:
             send = partial(self._ports.sender.release, place.project_id, place.index)
             self._plan_call("release", send, project_id=place.project_id, index=place.index)
 
-    async def _check(self, project_id: ProjectId, head: BlockNumber) -> None:
+    async def _check_project(self, project_id: ProjectId, head: BlockNumber) -> None:
         project = await self._ports.market.fetch_stored_project(project_id)
         if project.head == project.submission_count:
             self._schedule_poll(project_id, project, head)
@@ -334,13 +344,13 @@ class Keeper:
             if not self._baselines_left:
                 return  # the next sweep continues
             self._baselines_left -= 1
-            if not await self._is_worth_ending(task):
+            if not await self._is_worth_expiring(task):
                 self._deadlines[task_id] = next_look(task.deadline, head)
                 return
         self._plan_call("expireTask", partial(self._expire, task), task_id=task_id)
 
-    async def _is_worth_ending(self, task: Task) -> bool:
-        """Return whether to pay for expiring a baseline task: only if its files are available, so a retry can succeed.
+    async def _is_worth_expiring(self, task: Task) -> bool:
+        """Return whether to pay for expiring a baseline's task: only if its files are available for another try.
 
         Only the project's owner waits for this call. An owner who withholds the files could otherwise make keepers pay
         more than half of what each project cost to create.
@@ -364,14 +374,14 @@ class Keeper:
 
     async def _fetch_rank(self, head: BlockNumber) -> int:
         """Return how many operators are ahead of us in the current rotation, or 0 if we are not in the latest set."""
-        operators = await self._fetch_sealed()
+        operators = await self._fetch_current_operators()
         order = [operator.operator_id for operator in operators]
         if self._ports.operator_id not in order:
             return 0
         first = order.index(turn_of(operators, head, await self._ports.reader.fetch_turn_blocks()).operator_id)
         return (order.index(self._ports.operator_id) - first) % len(order)
 
-    async def _fetch_sealed(self) -> tuple[Operator, ...]:
+    async def _fetch_current_operators(self) -> tuple[Operator, ...]:
         version = await self._ports.market.fetch_latest_set_version()
         return (await self._ports.reader.fetch_operator_set(version)).operators
 

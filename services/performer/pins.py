@@ -1,4 +1,4 @@
-"""Expiry of the performer's IPFS pins. A pin's name contains its last block, so the performer keeps no state."""
+"""Expiry of the performer's IPFS pins. Each pin's name holds its expiry block, so the performer keeps no state."""
 
 import asyncio
 

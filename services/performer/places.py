@@ -22,7 +22,7 @@ MAX_REMEMBERED_TASKS: Final = 20_000  # the oldest are evicted, and read again w
 
 @dataclass(frozen=True)
 class Origin:
-    """Cached facts about a task: its project, its owner, and what it pays.
+    """A task's project, owner and fee, as the performer caches them.
 
     They are fixed when the project is created. Only a reorg can change them, so they are read again at `next_look`, at
     growing intervals.
@@ -73,26 +73,26 @@ class Places:
         """
         if len(self._held) >= self._limit:
             cheapest = self._find_cheapest()
-            self._free(cheapest)
+            self._free_slot(cheapest)
             cheapest.leave()
         place = _Slot(task_id, origin.owner, origin.price, leave)
-        self._put(place)
+        self._store_slot(place)
         self._by_owner[origin.owner] += 1
         try:
             yield
         finally:
-            self._free(self._held.get(task_id, place))
+            self._free_slot(self._held.get(task_id, place))
 
     def lower(self, task_id: TaskId) -> None:
         """Make a task the first to be evicted, because it is unlikely to pay a fee."""
         if task_id in self._held:
-            self._put(replace(self._held[task_id], price=0))
+            self._store_slot(replace(self._held[task_id], price=0))
 
-    def _put(self, place: _Slot) -> None:
+    def _store_slot(self, place: _Slot) -> None:
         self._held[place.task_id] = place
         self._cheapest = None
 
-    def _free(self, place: _Slot) -> None:
+    def _free_slot(self, place: _Slot) -> None:
         if self._held.pop(place.task_id, None) is None:  # it was already evicted
             return
         self._cheapest = None

@@ -1,4 +1,4 @@
-"""The keeper's calls for restaked stake: readings, pending slashes, and the transfer of slashed tokens."""
+"""Maintenance calls for restaked funds: refreshing amounts on chain, executing slashes, and moving slashed tokens."""
 
 from collections.abc import Awaitable, Callable, Sequence
 from typing import Final, NamedTuple
@@ -22,14 +22,17 @@ SendCapped = Callable[[Contract, str, Sequence[object], int], Awaitable[Receipt]
 
 
 class SourceCall(NamedTuple):
-    """A call that runs the stake source's code, and its gas limit."""
+    """A call that reaches the external staking contract, such as the EigenLayer adapter, and its gas limit."""
 
     view: ViewCall
     gas: int
 
 
 class RestakingWatcher:
-    """Finds and sends the keeper's calls for restaked stake. Each is simulated first, so a pause costs no gas."""
+    """Finds and sends the maintenance calls for restaked funds.
+
+    Each call is simulated first, so a paused contract costs no gas.
+    """
 
     def __init__(self, rpc: Rpc, deployment: Deployment, send: SendCapped, metrics: Metrics) -> None:
         self._rpc = rpc
@@ -49,12 +52,12 @@ class RestakingWatcher:
         self.backings = await self._tracker.fetch()
 
     def list_readings(self, *, is_sealing: bool) -> list[SourceCall]:
-        """Return the `readBacking` calls that were due at the last `refresh`."""
+        """Return the calls that update operators' restaked amounts on chain, as due at the last `refresh`."""
         stale = self.backings.list_stale(is_sealing=is_sealing)
         return [SourceCall(ViewCall(self._governance, "readBacking", (operator,)), READ_GAS) for operator in stale]
 
     def has_unbacked_votes(self, sealed: Sequence[Operator]) -> bool:
-        """Return whether an operator of the sealed set has lost more than half of the stake behind its votes.
+        """Return whether an operator in the current set now has less than half of the stake that it votes with.
 
         No single slash takes that much, so the stake is leaving, and may soon be beyond the reach of a slash.
         """
@@ -86,7 +89,7 @@ class RestakingWatcher:
         return [ViewCall(adapter.contract, "redistribute", (slash_id,)) for slash_id in slash_ids]
 
     async def send(self, call: SourceCall) -> Receipt | None:
-        """Send the call; return None if another keeper has made it, or if it would fail.
+        """Send a restaking maintenance call. Return None if another operator has made it, or if it would fail.
 
         Raises Invalid(NO_EFFECT) or Invalid(GAS_CAP) if it fails although its simulation succeeded.
         """
@@ -101,5 +104,5 @@ class RestakingWatcher:
         return None
 
     def stand_by(self) -> None:
-        """Stop reporting pending slashes: another replica is the keeper now."""
+        """Clear the metric of pending slashes, because another replica has become the leader and reports it."""
         self._pending.clear()

@@ -25,7 +25,10 @@ Execute = Callable[[TaskId], Awaitable[Evaluated]]
 
 
 def build_routes(execute: Execute) -> list[web.RouteDef]:
-    """Build the `/task/execute` route. `execute` raises Invalid if the attempt is not ours, or Retry for 503."""
+    """Build the `/task/execute` route, which evaluates a task on request.
+
+    `execute` raises Invalid if another operator is the selected performer, and Retry for a 503 response.
+    """
 
     async def answer(task_id: TaskId) -> Reply:
         return Reply(build_document(await execute(task_id)))

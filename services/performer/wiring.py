@@ -94,7 +94,7 @@ def build_jobs_with(
 
 
 def build_keeper(settings: Settings, runtime: Runtime, parts: Parts, signer: EcdsaSigner) -> Keeper | None:
-    """Return the keeper, or None when no key is configured for it."""
+    """Build the keeper, which sends maintenance transactions, or return None if it has no key configured."""
     if settings.keeper_key_file is None or settings.keeper_key_password is None:
         return None
     chain = parts.chain

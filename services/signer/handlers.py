@@ -27,7 +27,7 @@ Answer = Callable[[bytes], Awaitable[bytes]]
 
 
 class VoteDesk:
-    """Serves signing requests from an operator's validators while this signer holds the lease."""
+    """Serves signing requests from an operator's validators while this signer is the leader among its replicas."""
 
     def __init__(self, signer: SharedSigner, metrics: Metrics) -> None:
         self._signer = signer
@@ -38,13 +38,16 @@ class VoteDesk:
     def build_routes(self, path: str) -> list[web.RouteDef]:
         """Return the signer's routes under the operator-specific prefix `path`."""
         return [
-            web.post(f"{path}/sign", self._answer_with(self.sign)),
-            web.post(f"{path}/find", self._answer_with(self.find)),
-            web.get(path, self._answer_with(self.identify)),
+            web.post(f"{path}/sign", self._build_http_handler(self.sign)),
+            web.post(f"{path}/find", self._build_http_handler(self.find)),
+            web.get(path, self._build_http_handler(self.identify)),
         ]
 
     async def sign(self, body: bytes) -> bytes:
-        """Sign the vote encoded in `body`, and return the BLS signature. Raises as `Signer.sign_vote`."""
+        """Sign the vote encoded in `body`, and return the BLS signature.
+
+        Raises Invalid(ALREADY_VOTED) for a conflicting vote, and Retry(LEASE_LOST) if this replica is not the leader.
+        """
         vote, input_hash = decode_vote(body[:KEY_BYTES], body[KEY_BYTES:])
         signature = await self._signer.sign_vote(vote, input_hash)
         self._signed.inc()
@@ -59,7 +62,7 @@ class VoteDesk:
     async def identify(self, _body: bytes) -> bytes:
         return self._signer.public_key
 
-    def _answer_with(self, answer: Answer) -> Callable[[web.Request], Awaitable[web.Response]]:
+    def _build_http_handler(self, answer: Answer) -> Callable[[web.Request], Awaitable[web.Response]]:
         async def on_request(request: web.Request) -> web.Response:
             try:
                 self._signer.check_term()  # a standby may not know the latest votes

@@ -1,4 +1,4 @@
-"""Builds and starts the signer service: its voting key, slashing-protection database, lease and HTTP server."""
+"""Builds and starts the signer service: its voting key, slashing-protection database, leader election and server."""
 
 import asyncio
 import os
@@ -42,11 +42,11 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> dict[str, Job]:
     """Build the signer's leader election and health check jobs. `signer` must use the lease of `candidate`."""
 
-    async def vote(over: asyncio.Event) -> None:
+    async def idle_while_leader(over: asyncio.Event) -> None:
         await over.wait()  # the HTTP handlers do the work
 
     return {
-        "lease": lambda: run_in_terms(signer, candidate, "signer", vote),
+        "lease": lambda: run_in_terms(signer, candidate, "signer", idle_while_leader),
         "probes": lambda: keep_probing({"bus": probe_bus(candidate.consumer)}, runtime),
     }
 
@@ -55,7 +55,10 @@ def build_jobs(runtime: Runtime, candidate: Candidate, signer: SharedSigner) -> 
 async def serve_votes(
     routes: Iterable[web.RouteDef], listen: str, certificates: Certificates | None = None
 ) -> AsyncIterator[int]:
-    """Serve the signing routes on `listen`, and yield the port, or 0 for a Unix socket. Raises as `parse_address`."""
+    """Serve the signing routes on `listen`, and yield the port, or 0 for a Unix socket.
+
+    Raises Invalid(BAD_SETTING) if `listen` is not an acceptable address.
+    """
     address = parse_address(listen, has_certificates=certificates is not None)
     tls = None if certificates is None else certificates.build_server_context()
     app = web.Application()

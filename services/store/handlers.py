@@ -95,7 +95,7 @@ class _Api:
         root = parse_cid(options.take_path())
         offset, length = options.take_integer("offset", default=0), options.take_integer("length", default=-1)
         options.refuse_others()
-        pieces = _cut(iter_file(root, self._blocks.get, max_bytes=MAX_FILE_BYTES), offset, length)
+        pieces = _slice_stream(iter_file(root, self._blocks.get, max_bytes=MAX_FILE_BYTES), offset, length)
         return await _stream(request, pieces)
 
     async def version(self, request: web.Request) -> web.Response:
@@ -133,7 +133,7 @@ class _Api:
         options.refuse_others()
         block_id = parse_cid(asked)
         block = await asyncio.to_thread(self._blocks.get, block_id)
-        return web.json_response({"Key": _as_asked(block_id, asked), "Size": len(block)})
+        return web.json_response({"Key": _format_cid_like(block_id, asked), "Size": len(block)})
 
     async def pin_add(self, request: web.Request) -> web.Response:
         options = Options(request)
@@ -143,7 +143,7 @@ class _Api:
         options.refuse_others()
         block_id = parse_cid(asked)
         await asyncio.to_thread(self._pin_whole_file, block_id, name)
-        return web.json_response({"Pins": [_as_asked(block_id, asked)]})
+        return web.json_response({"Pins": [_format_cid_like(block_id, asked)]})
 
     async def pin_rm(self, request: web.Request) -> web.Response:
         options = Options(request)
@@ -152,7 +152,7 @@ class _Api:
         options.refuse_others()
         block_id = parse_cid(asked)
         await asyncio.to_thread(self._blocks.unpin, block_id)
-        return web.json_response({"Pins": [_as_asked(block_id, asked)]})
+        return web.json_response({"Pins": [_format_cid_like(block_id, asked)]})
 
     async def pin_ls(self, request: web.Request) -> web.Response:
         """List the pins. All are recursive, so the types `all` and `recursive` give the same list."""
@@ -220,10 +220,10 @@ class _Api:
         name = self._blocks.get_pin_name(block_id)
         if name is None:
             raise Retry(Reason.UNAVAILABLE, f"path {asked!r} is not pinned")
-        return {_as_asked(block_id, asked): name}
+        return {_format_cid_like(block_id, asked): name}
 
 
-def _as_asked(block_id: BlockId, asked: str) -> str:
+def _format_cid_like(block_id: BlockId, asked: str) -> str:
     """Format a CID in the version that the client used, as Kubo does."""
     return block_id.v0_text if asked.startswith("Qm") else block_id.cid
 
@@ -232,7 +232,7 @@ def _discard(_block_id: BlockId, _block: bytes) -> None:
     """Discard a block. This is the sink for `add` with `only-hash`."""
 
 
-def _cut(pieces: Iterator[bytes], offset: int, length: int) -> Iterator[bytes]:
+def _slice_stream(pieces: Iterator[bytes], offset: int, length: int) -> Iterator[bytes]:
     """Yield bytes `offset` … `offset + length` of a file in pieces; a negative length means to the end."""
     left = length
     for piece in pieces:

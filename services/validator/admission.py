@@ -31,7 +31,7 @@ DecisionKey = tuple[TaskId, Attempt, bytes]  # with the input hash
 
 
 @dataclass
-class _Decided:
+class _ProposalDecision:
     evaluation: Evaluation
     answer: Record | None = None  # None while it is being decided
     repeats: int = 0
@@ -41,7 +41,7 @@ class Decisions:
     """Remembers one decision per (task, attempt, input), so that further proposals for it cost no evaluation."""
 
     def __init__(self) -> None:
-        self._decided = BoundedDict[DecisionKey, _Decided](MAX_DECISIONS)
+        self._decided = BoundedDict[DecisionKey, _ProposalDecision](MAX_DECISIONS)
         self._places = Counter[OperatorId]()
         self._waiting = PerBlockLimiter(MAX_WAITING)
 
@@ -52,7 +52,7 @@ class Decisions:
         at most MAX_REPEATS times, and not while the decision is still pending. Raises Invalid(ALREADY_VOTED) for a
         different proposal in the same attempt.
         """
-        decided = self._decided.get(_key(evaluation))
+        decided = self._decided.get(_decision_key(evaluation))
         if decided is None:
             return None
         if decided.evaluation != evaluation:
@@ -63,30 +63,36 @@ class Decisions:
         return (decided.answer,)
 
     def check_place(self, evaluation: Evaluation, head: BlockNumber) -> None:
-        """Raise TooEarly if the performer has no free slot, or Invalid if too many of its proposals are waiting."""
+        """Check that the proposing operator does not already have too many proposals under evaluation.
+
+        Raises TooEarly if the proposal must wait for a slot, and Invalid if too many are already waiting.
+        """
         if self._places[evaluation.performer] >= MAX_PLACES:
             self._waiting.admit(evaluation.performer, evaluation, head)
             raise TooEarly(Reason.TOO_MANY_RECORDS, "the performer has too many proposals in progress")
 
     @contextmanager
     def deciding(self, evaluation: Evaluation) -> Iterator["PendingAnswer"]:
-        """Mark a decision as in progress and hold one of the performer's slots. Without a response, it is forgotten."""
-        decided = _Decided(evaluation)
-        self._decided[_key(evaluation)] = decided
+        """Context manager that marks a proposal as under evaluation, and counts it against its sender's limit.
+
+        If the block ends without a response, the proposal is forgotten, so that a duplicate is evaluated again.
+        """
+        decided = _ProposalDecision(evaluation)
+        self._decided[_decision_key(evaluation)] = decided
         self._places[evaluation.performer] += 1
         try:
             yield PendingAnswer(decided)
         finally:
             self._places[evaluation.performer] -= 1
-            if decided.answer is None and self._decided.get(_key(evaluation)) is decided:
-                del self._decided[_key(evaluation)]
+            if decided.answer is None and self._decided.get(_decision_key(evaluation)) is decided:
+                del self._decided[_decision_key(evaluation)]
 
 
 @dataclass(frozen=True)
 class PendingAnswer:
     """Handle for recording the response to a proposal that is being decided."""
 
-    _decided: _Decided
+    _decided: _ProposalDecision
 
     def give(self, record: Record) -> Record:
         """Store the response for duplicates of the proposal, and return it."""
@@ -94,5 +100,5 @@ class PendingAnswer:
         return record
 
 
-def _key(evaluation: Evaluation) -> DecisionKey:
+def _decision_key(evaluation: Evaluation) -> DecisionKey:
     return evaluation.task_id, evaluation.attempt, evaluation.input_hash

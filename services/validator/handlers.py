@@ -111,12 +111,12 @@ class Validator:
         Raises TooEarly if our node cannot verify the proposal yet, or its performer has no free slot.
         """
         await self._check_claimed_sender(delivery)
-        evaluation, proof_of_task = self._open(delivery)
+        evaluation, proof_of_task = self._decode_and_verify_proposal(delivery)
         self._unknown.check(evaluation.performer, evaluation.task_id, self._ports.clock.head)
         try:
-            case = await self._open_case(evaluation, proof_of_task)
+            case = await self._check_against_chain(evaluation, proof_of_task)
         except Retry as error:
-            self._count_unsettled(evaluation, error)
+            self._rate_limit_requeued(evaluation, error)
             raise
         known = self._decisions.find_answer(evaluation)
         if known is not None:
@@ -129,9 +129,9 @@ class Validator:
             return [answer.give(await say(case, decision))]
 
     async def on_attestation(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `attestations.v1`: check its evaluation proof.
+        """Handle another operator's vote by checking its proof that it ran the evaluation itself.
 
-        Never a dead letter or a retry: the aggregator reports invalid records, and a lost check costs nothing.
+        A bad record is never retried or dead-lettered: the aggregator reports it, and a missed check costs nothing.
         """
         with suppress(Invalid, Retry):
             await self._check_claimed_sender(delivery)
@@ -146,7 +146,7 @@ class Validator:
         Raises Invalid if the evaluation is not eligible for a vote, and Retry if we cannot decide now.
         """
         _check_proof(evaluation, proof_of_task)
-        case = await self._open_case(evaluation, proof_of_task)
+        case = await self._check_against_chain(evaluation, proof_of_task)
         return await self._ports.clock.run_until(case.last_block, self._decide(case))
 
     async def _check_claimed_sender(self, delivery: Delivery) -> None:
@@ -155,7 +155,7 @@ class Validator:
         if claimed is not None and not await self._ports.view.is_listed(OperatorId(claimed)):
             raise Invalid(Reason.UNKNOWN_OPERATOR, "sender is in no current operator set", sender=claimed[:20].hex())
 
-    def _open(self, delivery: Delivery) -> tuple[Evaluation, Cid]:
+    def _decode_and_verify_proposal(self, delivery: Delivery) -> tuple[Evaluation, Cid]:
         """Decode a proposal and verify its signatures. Return the evaluation and its report's CID."""
         sender, message = read_message(delivery, self._ports.domain)
         if not isinstance(message, EvaluationProposed):
@@ -170,7 +170,7 @@ class Validator:
         _check_proof(evaluation, message.proof_of_task)
         return evaluation, message.proof_of_task
 
-    async def _open_case(self, evaluation: Evaluation, proof_of_task: Cid) -> Case:
+    async def _check_against_chain(self, evaluation: Evaluation, proof_of_task: Cid) -> Case:
         """Check a proposal against the chain, and return its `Case`.
 
         Raises TooEarly or Invalid if we may not vote now.
@@ -197,7 +197,7 @@ class Validator:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "we are not in the task's set")
         return operators
 
-    def _count_unsettled(self, evaluation: Evaluation, error: Retry) -> None:
+    def _rate_limit_requeued(self, evaluation: Evaluation, error: Retry) -> None:
         """Rate-limit proposals that are requeued because they are early or their task is unknown.
 
         Raises Invalid if the sender has too many of them.
@@ -246,7 +246,10 @@ class Validator:
                 return Decision(Answer.ABSTAIN, failures[-1])
 
     def _update_priority(self, case: Case, decision: Decision) -> None:
-        """Deprioritize a project after an inconclusive score mismatch, until we agree with another operator on it."""
+        """Deprioritize a project after an inconclusive mismatch between our score and a proposal's.
+
+        The project gets its priority back when we agree with another operator on one of its scores.
+        """
         if decision == Decision(Answer.ABSTAIN, Reason.SCORE_MISMATCH):
             self._deprioritized.add(case.task.project_id)
         elif decision == APPROVAL and case.evaluation.performer != self._ports.signer.operator_id:

@@ -19,7 +19,7 @@ MAX_REMEMBERED: Final = 512  # our results, and attestations per operator, so th
 PROOF_BYTES: Final = 32
 
 
-class _Claim(NamedTuple):
+class _ReceivedProof(NamedTuple):
     proof: bytes
     approved: bool
 
@@ -33,7 +33,7 @@ class ProofChecker:
 
     def __init__(self, metrics: Metrics) -> None:
         self._results = BoundedDict[bytes, Assessment](MAX_REMEMBERED)  # by evaluation hash, as the claims are
-        self._claims = BoundedDict[OperatorId, BoundedDict[bytes, _Claim]](LISTED_SETS * MAX_OPERATORS)
+        self._claims = BoundedDict[OperatorId, BoundedDict[bytes, _ReceivedProof]](LISTED_SETS * MAX_OPERATORS)
         self._log = get_logger(component="proofs")
         self._checked = metrics.counter(
             "evaluation_proofs",
@@ -58,7 +58,7 @@ class ProofChecker:
         claims = self._claims.setdefault(operator, BoundedDict(MAX_REMEMBERED))
         if evaluation_hash not in claims:
             proof = attestation.evaluation_proof[: PROOF_BYTES + 1]  # a longer one stays wrong
-            claims[evaluation_hash] = _Claim(proof, attestation.approved)
+            claims[evaluation_hash] = _ReceivedProof(proof, attestation.approved)
             if evaluation_hash in self._results:
                 self._check(operator, evaluation_hash, claims[evaluation_hash])
 
@@ -67,7 +67,7 @@ class ProofChecker:
         ours = self._results.get(evaluation_hash)
         return b"" if ours is None else compute_proof(operator, evaluation_hash, ours.losses_digest)
 
-    def _check(self, operator: OperatorId, evaluation_hash: bytes, claim: _Claim) -> None:
+    def _check(self, operator: OperatorId, evaluation_hash: bytes, claim: _ReceivedProof) -> None:
         if claim.proof:
             result = "valid" if claim.proof == self.get_proof(operator, evaluation_hash) else "wrong"
         else:

@@ -54,7 +54,7 @@ def build_jobs(
 ) -> dict[str, Job]:
     """Build the validator's jobs on open clients.
 
-    With a remote signer, all replicas share the proposals and vote. With a local key, only the lease holder votes.
+    With a remote signer, all replicas share the proposals and vote. With a local key, only the elected leader votes.
     """
     if isinstance(signer, RemoteSigner):
         probes = {**parts.probes, "signer": build_signer_probe(signer, parts.chain.reader, runtime.log)}

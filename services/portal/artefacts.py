@@ -71,19 +71,19 @@ class Failures(NamedTuple):
 def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Find]:
     """Build the fetch function for each kind of file. Token names need an RPC node."""
 
-    def read(max_bytes: int, describe: Callable[[bytes], object]) -> Find:
-        async def find(cid: str) -> object:
+    def build_fetcher(max_bytes: int, describe: Callable[[bytes], object]) -> Find:
+        async def fetch_and_parse(cid: str) -> object:
             return describe(await artefacts.fetch(cid, max_bytes=max_bytes))
 
-        return find
+        return fetch_and_parse
 
     finders = {
-        METADATA: read(MAX_BYTES, describe_metadata),
-        ARCHITECTURE: read(MAX_ARCHITECTURE_BYTES, describe_architecture),
-        OPEN_TERMS: read(MAX_ARCHITECTURE_BYTES, find_open_terms),
-        EVALUATOR: read(MAX_EVALUATOR_BYTES, describe_evaluator),
-        PREPROCESSING: read(MAX_PREPROCESSING_BYTES, find_target_scale),
-        REPORT: read(MAX_REPORT_BYTES, find_reason),
+        METADATA: build_fetcher(MAX_BYTES, describe_metadata),
+        ARCHITECTURE: build_fetcher(MAX_ARCHITECTURE_BYTES, describe_architecture),
+        OPEN_TERMS: build_fetcher(MAX_ARCHITECTURE_BYTES, find_open_terms),
+        EVALUATOR: build_fetcher(MAX_EVALUATOR_BYTES, describe_evaluator),
+        PREPROCESSING: build_fetcher(MAX_PREPROCESSING_BYTES, find_target_scale),
+        REPORT: build_fetcher(MAX_REPORT_BYTES, find_reason),
     }
     return finders if rpc is None else {**finders, TOKEN: partial(fetch_token, rpc)}
 
@@ -98,7 +98,7 @@ def describe_metadata(raw: bytes) -> About:
 
 
 def find_target_scale(raw: bytes) -> float | None:
-    """Return what a preprocessing file divides the target by; None for a text, which has no target."""
+    """Return the scale by which a preprocessing file divides the target column; None for text data."""
     found = parse_preprocessing(raw)
     return None if isinstance(found, TextPreprocessing) else found.target.scale
 
@@ -120,7 +120,10 @@ def describe_architecture(raw: bytes) -> ParametersForm:
 
 
 def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:
-    """Return an open architecture's ceilings and the scale of its first output; None for a fixed architecture."""
+    """Return the model size and compute limits of a project that accepts any architecture, and its output scale.
+
+    The scale is that of the first output. Returns None if the project has a fixed architecture.
+    """
     if not is_open_architecture(raw):
         return None
     found = parse_open_architecture(raw)
@@ -128,7 +131,7 @@ def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:
 
 
 def find_reason(raw: bytes) -> str:
-    """Return the reason code of a report that has no scores."""
+    """Return the failure reason code in an evaluation report, or "" if it has none."""
     return str(parse_object(raw, max_bytes=MAX_REPORT_BYTES).get("reason", ""))
 
 

@@ -1,4 +1,4 @@
-"""File downloads: a project's files, brief and badge, the network file, and verdict receipts."""
+"""File downloads: a project's files, instructions and badge, the network file, and the evidence for verdicts."""
 
 import json
 from collections.abc import Callable, Mapping
@@ -110,7 +110,7 @@ class Downloads:
 
     @property
     def has_receipts(self) -> bool:
-        """Whether the portal has an RPC node, from which it reads the signatures in a receipt."""
+        """Whether the portal can serve verdict receipts, whose signatures it reads from an RPC node."""
         return self._rpc is not None and self._record is not None
 
     @property
@@ -189,7 +189,7 @@ class Downloads:
             raise Invalid(Reason.NOT_FOUND, "no receipt yet: `zarathustra verify --save` writes one")
         outcome = Outcome[submission.outcome]
 
-        async def build() -> bytes:
+        async def build_receipt() -> bytes:
             self._new_receipts.take(name_client(request, self._settings.client_address_header))
             posted = await fetch_posted(rpc, verdict.transaction_hash, verdict.task_id, verdict.block)
             receipt = Receipt(
@@ -209,7 +209,7 @@ class Downloads:
             )
             return encode_receipt(receipt)
 
-        response = respond(request, await self._receipts.get((verdict, outcome), build), JSON)
+        response = respond(request, await self._receipts.get((verdict, outcome), build_receipt), JSON)
         response.headers["Content-Disposition"] = f'attachment; filename="receipt-{place[0]}-{place[1]}.json"'
         return response
 

@@ -1,4 +1,4 @@
-"""Measures the size and work of models in open-architecture projects, without downloading their weights."""
+"""Measures the size and compute cost of models in projects that accept any architecture, from file headers alone."""
 
 from typing import Final
 
@@ -14,7 +14,10 @@ LENGTH_BYTES: Final = 8  # a safetensors file starts with the length of its head
 
 
 async def fetch_usage(artefacts: ArtefactSource, name: str) -> Usage:
-    """Measure a model. `name` is "<architecture CID>/<model CID>". Raises Invalid or Retry."""
+    """Return a model's file size and compute cost per sample, each with the project's limit.
+
+    `name` is "<architecture CID>/<model CID>". Raises Invalid if a file is malformed, and Retry if it is unavailable.
+    """
     architecture_cid, _, model_cid = name.partition("/")
     architecture = parse_open_architecture(await artefacts.fetch(architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES))
     header, size = await _fetch_header(artefacts, Walk(parse_cid(model_cid), max_bytes=architecture.max_bytes))

@@ -87,7 +87,7 @@ def build_portal(
     rpc: Rpc | None = None,
     record: DeploymentRecord | None = None,
 ) -> Portal:
-    """Build the portal from open adapters, real or fake.
+    """Build the portal's jobs and routes from open Kafka, database and IPFS clients, which tests can fake.
 
     Without `rpc`, the portal does not compare its data with the chain and serves no receipts. Without `record`, it
     serves no network file.

@@ -15,7 +15,10 @@ from zarathustra.chain.port import Deployment
 
 
 def build_account_endpoints(deployment: Deployment) -> list[Endpoint]:
-    """Build the endpoints. Deadlines and possible actions depend on the release of each market."""
+    """Build the API endpoints for an account's submissions and to-do list, and for a project's submitted models.
+
+    Deadlines and possible actions depend on the contract release of each market in `deployment`.
+    """
 
     async def find_actions(connection: AsyncConnection, asked: Question) -> list[Action]:
         return await list_actions(

@@ -278,7 +278,7 @@ def build_document(endpoints: Sequence[Endpoint]) -> dict[str, Any]:
     *answers, change, wrong = schemas
     problem = {"description": "An error", "content": {"application/problem+json": {"schema": wrong}}}
     paths = {
-        API + endpoint.path: {"get": _describe(endpoint, schema, problem)}
+        API + endpoint.path: {"get": _build_openapi_operation(endpoint, schema, problem)}
         for endpoint, schema in zip(endpoints, answers, strict=True)
     }
     stream = {
@@ -301,20 +301,20 @@ def build_document(endpoints: Sequence[Endpoint]) -> dict[str, Any]:
 def _build_handler(
     endpoint: Endpoint, database: Database, bodies: Bodies
 ) -> Callable[[web.Request], Awaitable[web.Response]]:
-    async def find(question: Question) -> bytes:
+    async def load_body(question: Question) -> bytes:
         async with database.read() as connection:
             return endpoint.encode(await endpoint.find(connection, question))
 
     async def handle(request: web.Request) -> web.Response:
         question = read_question(request, has_parts=endpoint.has_parts, options=endpoint.options)
-        search = partial(find, question)
+        search = partial(load_body, question)
         body = await (bodies.get(request.path_qs, search) if endpoint.is_shared else search())
         return respond(request, body, endpoint.content_type)
 
     return handle
 
 
-def _describe(endpoint: Endpoint, schema: Any, problem: Any) -> dict[str, Any]:
+def _build_openapi_operation(endpoint: Endpoint, schema: Any, problem: Any) -> dict[str, Any]:
     in_path = [name[1:-1] for name in endpoint.path.split("/") if name.startswith("{")]
     parameters = [_describe_parameter(name, "path") for name in in_path]
     in_query = (*PAGING, *endpoint.options) if endpoint.has_parts else endpoint.options

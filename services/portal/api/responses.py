@@ -87,15 +87,15 @@ def take_turns(routes: Iterable[web.RouteDef], name_reader: Callable[[web.Reques
     """
     turns = FairSemaphore(MAX_ANSWERED)
 
-    def wait(handler: Any) -> Handler:
-        async def handle(request: web.Request) -> web.StreamResponse:
+    def limit_concurrency(handler: Any) -> Handler:
+        async def handle_when_slot_is_free(request: web.Request) -> web.StreamResponse:
             async with turns.take(1, name_site(name_reader(request))):
                 response: web.StreamResponse = await handler(request)
                 return response
 
-        return handle
+        return handle_when_slot_is_free
 
-    return [web.get(route.path, wait(route.handler)) for route in routes]
+    return [web.get(route.path, limit_concurrency(route.handler)) for route in routes]
 
 
 def build_middlewares(take_share: TakeShare, show_problem: ShowProblem) -> tuple[Middleware, ...]:

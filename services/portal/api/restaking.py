@@ -32,7 +32,7 @@ class RestakingReader:
         self._announce = announce
 
     async def run(self) -> None:
-        """Read until the service stops. While no node responds, the last values stay."""
+        """Poll the chain for restaked funds until the service stops. During an RPC outage, the last values are kept."""
         while not self._runtime.stop.is_set():
             try:
                 await self._refresh()
@@ -45,7 +45,7 @@ class RestakingReader:
             return
         backings = await self._tracker.fetch()
         ids = {one.operator for one in backings.operators} | {slash.operator for slash in backings.slashes}
-        operators = {one.operator_id: one for one in (_describe(backings, operator) for operator in sorted(ids))}
+        operators = {one.operator_id: one for one in (_build_restaked(backings, operator) for operator in sorted(ids))}
         if operators != self.operators:
             self.operators = operators
             self._announce()
@@ -57,7 +57,7 @@ class RestakingReader:
         return Endpoint("restaking", "Operators with restaked stake or a pending slash of it", list[Restaked], find)
 
 
-def _describe(backings: Backings, operator: OperatorId) -> Restaked:
+def _build_restaked(backings: Backings, operator: OperatorId) -> Restaked:
     backed, slashes = backings.find(operator), backings.list_slashes(operator)
     return Restaked(
         operator_id=format_address(Address(operator)),

@@ -73,8 +73,8 @@ def profile_numbers(
     """Return a column of numbers, or of dates in days since DATE_ORIGIN. A value that is not finite is missing."""
     values = values.astype(np.float64)
     known = values[np.isfinite(values)]
-    write = _write_date if is_date else _write_number
-    write_cell = _write_date if is_date else "{:.7g}".format
+    write = _format_date if is_date else _format_number
+    write_cell = _format_date if is_date else "{:.7g}".format
     cells = tuple(write_cell(one) if np.isfinite(one) else None for one in values[:SAMPLE_ROWS])
     bars: tuple[Bar, ...] = ()
     statistics = {}
@@ -107,11 +107,11 @@ def _unscale(values: Array, scaling: NumberColumn | Target, *, is_approximate: b
     return np.asarray(np.round(values.astype(np.float64) * scaling.scale + scaling.mean, -ceil(log10(error))) + 0.0)
 
 
-def _write_number(value: float) -> str:
+def _format_number(value: float) -> str:
     if 1_000 <= abs(value) < 1e12:
         return f"{value:,.0f}" if abs(value) >= 10_000 else f"{value:.0f}"
     return f"{value:.4g}"
 
 
-def _write_date(days: float) -> str:
+def _format_date(days: float) -> str:
     return str(np.datetime64(DATE_ORIGIN) + np.timedelta64(int(np.floor(np.clip(days, -MAX_DAYS, MAX_DAYS))), "D"))

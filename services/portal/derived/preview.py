@@ -1,4 +1,4 @@
-"""Builds the preview of a table, of images, of a text or of generated samples. It never runs an owner's code."""
+"""Builds the preview of a project's data: a table, images, text or generated samples. It never runs an owner's code."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -61,32 +61,36 @@ Arrays = Mapping[str, Array]
 def build_preview(job: Job) -> Preview:
     """Return the preview of a project's data. Raises Invalid if a file is malformed."""
     arrays = read_arrays(job.content) if job.content else {}
-    shapes = [(shorten(name), f"{one.dtype.name}, {_write_shape(one.shape)}") for name, one in arrays.items()]
+    shapes = [(shorten(name), f"{one.dtype.name}, {_format_shape(one.shape)}") for name, one in arrays.items()]
     if is_python(job.evaluator):
         preview = replace(_preview_arrays(arrays, {}), source=job.evaluator.decode(errors="replace"))
     else:
-        preview = replace(_preview_declared(job, arrays), recipe=tuple(_list_recipe(json.loads(job.evaluator))))
+        preview = replace(
+            _preview_json_evaluator(job, arrays), recipe=tuple(_describe_data_generation(json.loads(job.evaluator)))
+        )
     return replace(preview, tensors=tuple(shapes[:MAX_TENSORS]), data_bytes=len(job.content))
 
 
-def _preview_declared(job: Job, arrays: Arrays) -> Preview:
+def _preview_json_evaluator(job: Job, arrays: Arrays) -> Preview:
     architecture = parse_any_architecture(job.architecture)
     evaluator = parse_evaluator(job.evaluator, architecture.engine)
     if evaluator.data is None:
         return _preview_generated(architecture, evaluator)
     if evaluator.data.is_stream and (name := next(iter(evaluator.data.changes))) in arrays:
         return preview_text(arrays[name], arrays.get(TOKENIZER), sequences=evaluator.data.rows)
-    preprocessing = _parse_matching(job.preprocessing, arrays)
+    preprocessing = _parse_matching_preprocessing(job.preprocessing, arrays)
     if isinstance(preprocessing, Tabular):
         return _preview_table(preprocessing, arrays, is_approximate=job.is_approximate)
-    targets = {name: _name_target(name, arrays[name], evaluator) for name in evaluator.data.labels if name in arrays}
+    targets = {
+        name: _build_default_target(name, arrays[name], evaluator) for name in evaluator.data.labels if name in arrays
+    }
     if isinstance(preprocessing, ImagePreprocessing):
         targets[TARGET] = preprocessing.target
     return _preview_arrays(arrays, targets)
 
 
-def _parse_matching(raw: bytes, arrays: Arrays) -> Preprocessing | None:
-    """Parse a preprocessing file; None unless it fits the data set. No operator checks that it does."""
+def _parse_matching_preprocessing(raw: bytes, arrays: Arrays) -> Preprocessing | None:
+    """Parse a preprocessing file, or return None if it does not fit the data set, which nothing else checks."""
     with suppress(Invalid, KeyError):
         found, inputs, targets = parse_preprocessing(raw), arrays[INPUT], arrays[TARGET]
         row = (len(list_features(found)),) if isinstance(found, Tabular) else inputs.shape[1:]
@@ -110,19 +114,19 @@ def _preview_generated(architecture: AnyArchitecture, evaluator: Evaluator) -> P
     targets = {}
     for goal, values in zip(example.goals, example.compute_targets(arrays), strict=True):
         name = f"target {goal.output}".strip() + " " * (TARGET in arrays)
-        arrays[name], targets[name] = values, _name_target(name, values, evaluator)
+        arrays[name], targets[name] = values, _build_default_target(name, values, evaluator)
     return replace(_preview_arrays(arrays, targets), figures={})
 
 
-def _name_target(name: str, values: Array, evaluator: Evaluator) -> Target:
-    """Describe a target that no preprocessing file names. Classes are called by their numbers."""
+def _build_default_target(name: str, values: Array, evaluator: Evaluator) -> Target:
+    """Describe the target column of a data set without a preprocessing file. Classes are labelled by number."""
     has_classes = all(METRICS[goal.metric][0] == "classification" for goal in evaluator.goals)
     count = int(values.max()) + 1 if has_classes and 0 <= values.max() < MAX_CLASSES else 0
     return Target(name, tuple(map(str, range(count))))
 
 
 def _preview_arrays(arrays: Arrays, targets: Mapping[str, Target]) -> Preview:
-    """Preview the tensors that have as many rows as the largest one: as images where they look like some."""
+    """Preview the tensors that have as many rows as the largest tensor. Those shaped like images are drawn."""
     rows = max(arrays.values(), key=np.size).shape[:1] if arrays else ()
     if not rows:
         return Preview({})
@@ -134,7 +138,11 @@ def _preview_arrays(arrays: Arrays, targets: Mapping[str, Target]) -> Preview:
     if images is None:
         return Preview({"Rows": f"{rows[0]:,}", "Columns": f"{count:,}"}, columns, count - len(columns))
     channels, *size = aligned[images].shape[1:]
-    figures = {"Images": f"{rows[0]:,}", "Pixels": _write_shape(size), "Colour": "RGB" if channels > 1 else "Greyscale"}
+    figures = {
+        "Images": f"{rows[0]:,}",
+        "Pixels": _format_shape(size),
+        "Colour": "RGB" if channels > 1 else "Greyscale",
+    }
     shown = aligned[images][:IMAGES]
     captions = _list_captions(flat, targets)[: len(shown)] or ("",) * len(shown)
     return Preview(figures, columns, count - len(columns), _draw_sprite(shown), captions)
@@ -149,7 +157,7 @@ def _profile_tensor(name: str, values: Array, target: Target | None) -> Iterator
 
 
 def _list_captions(tensors: Arrays, targets: Mapping[str, Target]) -> tuple[str, ...]:
-    """Return the first target of each sample image."""
+    """Return a caption for each sample image: the value of its first target."""
     for name, target in targets.items():
         if name in tensors:
             rows = tensors[name][:IMAGES, :1]
@@ -174,8 +182,11 @@ def _draw_sprite(images: Array) -> bytes:
     return file.getvalue()
 
 
-def _list_recipe(evaluator: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
-    """Yield how a valid evaluator produces each input and target; nothing if it uses its data set unchanged."""
+def _describe_data_generation(evaluator: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
+    """Yield a description of how each input and target is generated or augmented.
+
+    Yields nothing if the evaluator file, which must be valid, uses its data set unchanged.
+    """
     inputs = evaluator["inputs"]
     if all(one["generator"] == "data" and not one.get("augment") for one in inputs.values()):
         return
@@ -187,5 +198,5 @@ def _list_recipe(evaluator: Mapping[str, Any]) -> Iterator[tuple[str, str]]:
             yield f"target {name}".strip(), goal["target"]
 
 
-def _write_shape(shape: Any) -> str:
+def _format_shape(shape: Any) -> str:
     return " × ".join(f"{size:,}" for size in shape) or "scalar"

@@ -1,4 +1,4 @@
-"""Fetches a project's files, runs the worker on them, and caches the results."""
+"""Computes data previews and converted downloads in a worker process, from a project's files, and caches them."""
 
 import asyncio
 import os
@@ -36,14 +36,17 @@ ENVIRONMENT: Final = {"OPENBLAS_NUM_THREADS": "1", "OMP_NUM_THREADS": "1", "ARRO
 
 @dataclass(frozen=True)
 class Refusal:
-    """Why a result cannot be computed. Files never change, so this is cached like a result."""
+    """The reason why a preview or download cannot be computed. It is cached, because IPFS files never change."""
 
     why: str
 
 
 @dataclass(frozen=True)
 class _Request:
-    """All that a result depends on. `recovered` is the preprocessing of a project that published none."""
+    """The inputs of a preview or converted download, which are also its cache key.
+
+    `recovered` is the preprocessing rebuilt from the description of a project that published no such file.
+    """
 
     output: Output
     architecture_cid: str
@@ -54,7 +57,7 @@ class _Request:
 
 
 class Runner:
-    """Runs one worker at a time, and serves clients round-robin."""
+    """Computes previews and converted downloads in one worker process at a time, and serves clients round-robin."""
 
     def __init__(self, artefacts: ArtefactSource) -> None:
         self._artefacts = artefacts
@@ -66,7 +69,9 @@ class Runner:
     async def compute(
         self, output: Output, project: Project, *, client: str, recovered: bytes = b""
     ) -> bytes | Refusal:
-        """Return a result, from the cache if possible. The computation continues if the caller is cancelled.
+        """Return a preview or converted download, from the cache if possible.
+
+        The computation continues if the caller is cancelled.
 
         Raises Retry if a file cannot be fetched now, and Invalid(TOO_MANY_REQUESTS).
         """
@@ -84,7 +89,8 @@ class Runner:
     async def _compute(self, request: _Request, client: str) -> bytes | Refusal:
         with self._jobs.hold(client):
             try:
-                files = await self._prepare(request)  # before taking the worker: an owner can serve its files slowly
+                # Before taking the worker: an owner can serve its files slowly.
+                files = await self._download_to_node(request)
                 async with self._worker.take(1, name_site(client)), asyncio.timeout(WORKER_SECONDS):
                     return await run_worker(await self._fetch_job(request, files))
             except Invalid as error:
@@ -93,7 +99,7 @@ class Runner:
             except TimeoutError as error:
                 raise Retry(Reason.UNAVAILABLE, "the project's files took too long to process") from error
 
-    async def _prepare(self, request: _Request) -> Mapping[str, tuple[str, int]]:
+    async def _download_to_node(self, request: _Request) -> Mapping[str, tuple[str, int]]:
         """Have the IPFS node fetch the files. Return the CID and size of each, by its field in `Job`."""
         wanted = {
             "architecture": (request.architecture_cid, MAX_ARCHITECTURE_BYTES),

@@ -9,7 +9,7 @@ TILE: Final = 96  # the width and height of a sample image, in pixels
 
 
 class Output(StrEnum):
-    """What the worker can compute."""
+    """The kinds of result that the portal's worker process can compute, such as a data preview or an ONNX file."""
 
     PREVIEW = "preview"
     TABLE = "table"
@@ -18,7 +18,9 @@ class Output(StrEnum):
 
 @dataclass(frozen=True)
 class Job:
-    """The files of one computation; empty if the project has none. `content` is the data set or the model.
+    """The input files for one run of the portal's worker process. A file that the project lacks is empty.
+
+    `content` is the data set or the model.
 
     `is_approximate` means that the preprocessing was recovered from a description, which has six significant digits.
     """

@@ -33,7 +33,10 @@ def main() -> int:
 
 
 def compute(job: Job) -> bytes:
-    """Return a job's result. Raises Invalid. Each kind imports only its own libraries, which are slow to load."""
+    """Compute the data preview or converted file that a job asks for. Raises Invalid if its files are unusable.
+
+    Each kind of job imports only the libraries that it needs, because they are slow to load.
+    """
     if job.output is Output.PREVIEW:
         from services.portal.derived.preview import build_preview
 

@@ -33,7 +33,10 @@ UNPROCESSABLE: Final = 422
 
 
 class DataPages:
-    """These routes can wait for the worker, so they must not take the slots in which other pages are rendered."""
+    """The routes of a project's Data tab and its computed downloads.
+
+    They can wait a long time for the worker process, so they must not share the other pages' concurrency limit.
+    """
 
     def __init__(
         self, database: Database, renderer: Renderer, runner: Runner, name_client: Callable[[web.Request], str]
@@ -46,7 +49,7 @@ class DataPages:
         self._client_downloads = ConcurrencyLimiter(1)
 
     def build_routes(self) -> list[web.RouteDef]:
-        """Build the routes. They must be registered before the general one for a project's files."""
+        """Build the Data tab's routes. Register them before the catch-all route for a project's files."""
         project = "/projects/{project}"
         return [
             web.get(f"{project}/data", self.on_page),
@@ -56,7 +59,7 @@ class DataPages:
         ]
 
     async def on_page(self, request: web.Request) -> web.Response:
-        """Serve the Data tab. Without a preview, it says why and still offers the downloads."""
+        """Serve a project's Data tab. If there is no preview, the page says why and still offers the downloads."""
         project = await self._find_project(request)
         preview, problem = None, ""
         try:
@@ -90,7 +93,7 @@ class DataPages:
         with self._client_downloads.hold(client), self._downloads.hold("all"):
             result = await self._runner.compute(output, project, client=client)
             if not isinstance(result, Refusal):
-                return await _send(request, result, name)
+                return await _send_in_chunks(request, result, name)
         page = await self._render("not_converted.html", project, {"file": name, "why": result.why})
         return web.Response(status=UNPROCESSABLE, body=page, content_type=HTML, charset="utf-8")
 
@@ -120,7 +123,7 @@ class DataPages:
         return await asyncio.to_thread(self._renderer.render, template, project=project, clock=clock, **values)
 
 
-async def _send(request: web.Request, content: bytes, name: str) -> web.StreamResponse:
+async def _send_in_chunks(request: web.Request, content: bytes, name: str) -> web.StreamResponse:
     """Send a file in chunks, and drop a client that reads it too slowly."""
     response = web.StreamResponse(headers={**HEADERS, "Content-Disposition": f'attachment; filename="{name}"'})
     response.content_type, response.content_length = BINARY, len(content)

@@ -27,9 +27,10 @@ OTHER: Final = "(other)"  # a column with two categories names only the second
 
 @dataclass(frozen=True)
 class Description:
-    """The owner's own text, and the formulas by column name.
+    """A project's description, split into the owner's own text and the generated formula of each column.
 
-    `target` is None if the description was cut off before it. `table` also needs a formula for every input.
+    `target` is None if the description was truncated before the target's formula. `table` is None unless every input
+    has a formula too.
     """
 
     text: str
@@ -39,7 +40,10 @@ class Description:
 
 
 def read_description(project: Project) -> Description:
-    """Return a project's description. With a preprocessing file it is all the owner's, even if it has formulas."""
+    """Return a project's description, with any generated column formulas separated from the owner's text.
+
+    If the project has a preprocessing file, the whole description counts as the owner's text.
+    """
     if project.about is None:
         return Description("")
     text = project.about.description
@@ -47,7 +51,10 @@ def read_description(project: Project) -> Description:
 
 
 def write_description(parsed: Description) -> str:
-    """Return a description as Markdown. If it has only formulas, the problem is stated in their place."""
+    """Return the Markdown to show as a project's description.
+
+    If the owner wrote no text, a sentence about the prediction task is generated from the column formulas.
+    """
     if parsed.text or not parsed.formulas:
         return parsed.text
     if parsed.target is None:
@@ -63,7 +70,10 @@ def summarize(project: Project) -> str:
 
 @lru_cache(MAX_CACHED)
 def parse_description(description: str) -> Description:
-    """Split a description. One without at least two formulas, the last of them a target's, is all text."""
+    """Split a project's description into the owner's text and the generated column formulas.
+
+    It is treated as plain text unless it has at least two formulas, of which the last is the target's.
+    """
     lines = [(line, FORMULA.fullmatch(line)) for line in description.split("\n")]
     formulas = tuple((found[1], found[2]) for _, found in lines if found)
     if len(description) == MAX_TEXT and len(lines) > 1 and all(found for _, found in lines[:-1]):

@@ -60,11 +60,11 @@ def show_amount(amount: str | None, token: str = COIN, unit: Token | None = None
     if token == COIN:
         unit = Token("ETH", COIN_DECIMALS)
     if unit is None:
-        return f"{_show_number(Decimal(amount))} units of {shorten(token)}"
-    return f"{_show_number(Decimal(amount).scaleb(-unit.decimals))} {unit.symbol}"
+        return f"{_format_compact_number(Decimal(amount))} units of {shorten(token)}"
+    return f"{_format_compact_number(Decimal(amount).scaleb(-unit.decimals))} {unit.symbol}"
 
 
-def _show_number(value: Decimal) -> str:
+def _format_compact_number(value: Decimal) -> str:
     """Format a number in at most 15 characters, so that it fits in a table cell."""
     if value >= LONGEST:
         digits, power = f"{value:.2e}".split("e")
@@ -81,7 +81,7 @@ def show_price(project: Project) -> str:
 def invite(project: Project) -> str:
     """Write the sentence under a project's title: the score to beat and the prize, or why nothing can be won."""
     if project.competition is not None:
-        return _invite_to_competition(project, project.competition)
+        return _write_competition_tagline(project, project.competition)
     if project.obstacle or project.champion_score is None:
         return f"Nothing can be won now: {project.obstacle or 'there is no champion yet'}."
     metric = find_metric(project)
@@ -93,7 +93,7 @@ def _show_reward(project: Project) -> str:
     return ("" if project.terms.reward_rule == RewardRule.FIXED.name else "up to ") + show_price(project)
 
 
-def _invite_to_competition(project: Project, competition: Competition) -> str:
+def _write_competition_tagline(project: Project, competition: Competition) -> str:
     metric = find_metric(project)
     if competition.winner is not None:
         reward = show_amount(competition.winner.reward, project.token, project.unit)
@@ -108,7 +108,7 @@ def _invite_to_competition(project: Project, competition: Competition) -> str:
 
 
 def name_test_data(project: Project) -> str:
-    """Return the kind of a project's test data in a few words."""
+    """Return a short label for the source of a project's test data."""
     is_released = project.test_data is DataSource.HIDDEN and project.competition and project.competition.test_set_digest
     return "test set released" if is_released else TEST_DATA[project.test_data]
 
@@ -151,7 +151,7 @@ def describe_test_data(project: Project) -> str:
 
 
 def describe_claim(claim: Claim, phase: str) -> str:
-    """Describe a claim's status for its badge, such as "unverified"."""
+    """Return the badge text for the status of a competition claim, such as "unverified"."""
     if claim.status == ClaimStatus.STANDING.name:
         return "unverified" if claim.submission_index is None or Phase[phase].is_over else "being verified"
     if claim.status == ClaimStatus.WON.name:

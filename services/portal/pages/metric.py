@@ -19,7 +19,7 @@ class Metric:
 
     @property
     def title(self) -> str:
-        """The name at the start of a sentence or as a heading."""
+        """The metric's name, capitalized for a heading or the start of a sentence."""
         return self.name[0].upper() + self.name[1:]
 
     @property

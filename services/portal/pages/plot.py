@@ -59,7 +59,7 @@ def build_plot(
     to_beat: int | None = None,
     metric: Metric = ON_CHAIN,
 ) -> Plot | None:
-    """Place the champions, oldest first, and the other submissions; None while nothing is scored.
+    """Lay out the plot of the champions, given oldest first, and other submissions. None if nothing is scored.
 
     Every champion is drawn at its true value. Outliers among the others are marked as off the scale, because one
     terrible model would otherwise flatten the whole plot.
@@ -73,31 +73,34 @@ def build_plot(
     start, end = min(times), max(*times, until)
     marks = choose_marks([metric.to_value(score) for score in _choose_range(scored, rest, to_beat)])
 
-    def place_y(value: float) -> float:
+    def to_y(value: float) -> float:
         return round(height - BOTTOM - (value - marks[0]) / (marks[-1] - marks[0]) * (height - TOP - BOTTOM), 1)
 
-    def place(one: Submission) -> Dot:
+    def build_dot(one: Submission) -> Dot:
         share = 0.0 if one.settled_at is None or end == start else (one.settled_at - start) / (end - start)
-        y = place_y(metric.to_value(one.challenger_score or 0))
+        y = to_y(metric.to_value(one.challenger_score or 0))
         side = (y < TOP) - (y > height - BOTTOM)
         y = (y, TOP - OFF_SCALE, height - BOTTOM + OFF_SCALE)[side]
         return Dot(round(LEFT + share * (width - LEFT - RIGHT), 1), y, side, one)
 
-    dots = tuple(map(place, scored))
+    dots = tuple(map(build_dot, scored))
     return Plot(
         width=width,
         height=height,
         line=f"M{dots[0].x} {dots[0].y}" + "".join(f"H{dot.x}V{dot.y}" for dot in dots[1:]) + f"H{width - RIGHT}",
         champions=dots,
-        others=tuple(map(place, rest)),
-        scores=tuple(Mark(place_y(mark), _label(mark, count_decimals(marks))) for mark in marks),
-        to_beat=None if to_beat is None else Mark(place_y(metric.to_value(to_beat)), metric.value(to_beat)),
+        others=tuple(map(build_dot, rest)),
+        scores=tuple(Mark(to_y(mark), _format_tick(mark, count_decimals(marks))) for mark in marks),
+        to_beat=None if to_beat is None else Mark(to_y(metric.to_value(to_beat)), metric.value(to_beat)),
         days=(Mark(LEFT, f"{start:%-d %b, %H:%M}"), Mark(width - RIGHT, f"{end:%-d %b, %H:%M} UTC")),
     )
 
 
 def _choose_range(champions: Iterable[Submission], others: Iterable[Submission], to_beat: int | None) -> list[int]:
-    """Return the scores that the axis must cover: all champions', and others that are at most as far away again."""
+    """Return the scores that the y-axis must cover: every champion's, and the others that are not outliers.
+
+    An outlier lies outside the champions' range by more than the width of that range.
+    """
     scores = [one.challenger_score or 0 for one in champions] + ([] if to_beat is None else [to_beat])
     low = min(scores)
     high = max(*scores, low + MIN_SPAN)
@@ -106,7 +109,7 @@ def _choose_range(champions: Iterable[Submission], others: Iterable[Submission],
 
 
 def choose_marks(scores: Sequence[float]) -> list[float]:
-    """Return three to seven round numbers that enclose all values."""
+    """Return three to seven round numbers, for axis ticks, that enclose all values."""
     low, high = min(scores), max(scores)
     span = high - low or abs(high) or 1
     power = 10.0 ** floor(log10(span / 5))
@@ -116,10 +119,10 @@ def choose_marks(scores: Sequence[float]) -> list[float]:
 
 
 def count_decimals(marks: Sequence[float]) -> int:
-    """Return how many decimals tell neighbouring labels apart."""
+    """Return how many decimals are needed to tell neighbouring axis labels apart."""
     return max(0, -floor(log10((marks[1] - marks[0]) * 1.01)))  # a step of 0.1 may have been rounded down
 
 
-def _label(mark: float, decimals: int) -> str:
+def _format_tick(mark: float, decimals: int) -> str:
     text = f"{mark:,.{decimals}f}"
     return (text if len(text) <= MAX_LABEL else f"{mark:.3g}").replace("-", "−")

@@ -30,7 +30,7 @@ SMALLEST_WEIGHT_BYTES: Final = 2  # float16
 
 @dataclass(frozen=True)
 class RewardRange:
-    """The least and the most that a winner gets. `full_gain` is the smallest proven gain that earns the most."""
+    """A project's minimum and maximum reward. `full_gain` is the smallest proven gain that earns the maximum."""
 
     least: str
     most: str
@@ -71,7 +71,7 @@ async def find_rules(deployment: Deployment, connection: AsyncConnection, asked:
 
 
 def compute_reward_range(terms: Terms) -> RewardRange:
-    """Return what the contract pays for the minimum gain, and what it pays at most."""
+    """Return the reward for the smallest improvement that wins, and the maximum reward."""
     most, rate = int(terms.max_reward), int(terms.reward_rate)
     if terms.reward_rule == RewardRule.FIXED.name or rate * terms.min_gain >= most:
         return RewardRange(terms.max_reward, terms.max_reward, terms.min_gain)

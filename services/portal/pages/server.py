@@ -22,7 +22,7 @@ PageHandler = Callable[[web.Request], Awaitable[web.Response]]
 
 
 class PageServer:
-    """Renders pages from the database, and caches each until the projection changes.
+    """Renders pages from the database, and caches each page until the database changes.
 
     Besides its own values, every template gets `clock` (a `ChainClock`) and `portal_url`.
     """
@@ -38,7 +38,7 @@ class PageServer:
     def show(self, template: str, find: Find, *, has_parts: bool = False, options: Sequence[str] = ()) -> PageHandler:
         """Build a page's handler. `has_parts` allows the paging parameters, and `options` other query parameters."""
 
-        async def build(question: Question, portal_url: str) -> bytes:
+        async def render_page(question: Question, portal_url: str) -> bytes:
             async with self._database.read() as connection:
                 values = await find(connection, question)
                 clock = await read_clock(connection)
@@ -47,7 +47,7 @@ class PageServer:
         async def handle(request: web.Request) -> web.Response:
             question = read_question(request, has_parts=has_parts, options=options)
             portal_url = self._find_url(request)  # part of the key: pages print it, and a portal can have several
-            body = await self._bodies.get(f"{portal_url}{request.path_qs}", partial(build, question, portal_url))
+            body = await self._bodies.get(f"{portal_url}{request.path_qs}", partial(render_page, question, portal_url))
             return respond(request, body, HTML)
 
         return handle

@@ -19,10 +19,10 @@ WIDTHS: Final = {"wide": 760, "narrow": 320}  # of the diagram
 
 
 def build_routes(server: PageServer, *, has_receipts: bool) -> list[web.RouteDef]:
-    async def find(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    async def load_page_values(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         return {**await find_submission(connection, asked), "has_receipt": has_receipts}
 
-    return [web.get("/projects/{project}/submissions/{submission}", server.show("submission.html", find))]
+    return [web.get("/projects/{project}/submissions/{submission}", server.show("submission.html", load_page_values))]
 
 
 async def find_submission(connection: AsyncConnection, asked: Question) -> dict[str, Any]:

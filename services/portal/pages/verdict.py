@@ -1,4 +1,4 @@
-"""Explains a verdict: in one sentence, and as a diagram of the gain against the limits for reward and bond."""
+"""Explains a submission's result in one sentence, and in a diagram of its gain against the win and loss thresholds."""
 
 from dataclasses import dataclass
 from math import asinh
@@ -15,7 +15,7 @@ MARGIN: Final = 64.0  # at both ends, for the labels beside the limits
 
 @dataclass(frozen=True)
 class VerdictPicture:
-    """Horizontal positions in the diagram. `low`, `middle` and `high` are the gain and its confidence interval."""
+    """The x positions in a submission's result diagram. `middle` is its gain, between the bounds `low` and `high`."""
 
     width: int
     loses: Mark  # below this gain the bond is lost
@@ -29,9 +29,12 @@ class VerdictPicture:
 def build_verdict(
     submission: Submission, terms: Terms, *, width: int, claimed: int | None = None, metric: Metric = ON_CHAIN
 ) -> VerdictPicture | None:
-    """Place the gain's interval beside the limits; None without scores. A `claimed` gain is both limits at once.
+    """Lay out a diagram of a submission's gain and confidence interval; None if it has no scores.
 
-    The axis is compressed far from zero, because the interval can be a thousand times further away than the limits.
+    The diagram marks the thresholds for winning the reward and for losing the bond. In a competition, the `claimed`
+    gain is both thresholds.
+
+    The axis is compressed far from zero, because the interval can be a thousand times further away than the thresholds.
     """
     bound = submission.gain_lower_bound
     if submission.challenger_score is None or submission.champion_score is None or bound is None:
@@ -43,14 +46,16 @@ def build_verdict(
     ends = [asinh(value / unit) for value in (low, high, loses, wins, 0)]
     start, span = min(ends), max(ends) - min(ends)
 
-    def place(value: int) -> float:
+    def to_x(value: int) -> float:
         share = (asinh(value / unit) - start) / span
         return round(MARGIN + (width - 2 * MARGIN) * share, 1)
 
-    def mark(value: int) -> Mark:
-        return Mark(place(value), show_signed(value, metric))
+    def build_mark(value: int) -> Mark:
+        return Mark(to_x(value), show_signed(value, metric))
 
-    return VerdictPicture(width, mark(loses), place(0), mark(wins), mark(low), place(gain), mark(high))
+    return VerdictPicture(
+        width, build_mark(loses), to_x(0), build_mark(wins), build_mark(low), to_x(gain), build_mark(high)
+    )
 
 
 def show_signed(gain: int, metric: Metric = ON_CHAIN) -> str:
@@ -66,11 +71,11 @@ def tell_verdict(story: SubmissionStory, project: Project) -> str:
     if one.outcome is None:
         return "The model is not revealed yet." if one.status == "COMMITTED" else "The model is not scored yet."
     if story.claim is not None and one.outcome != "UNAVAILABLE":
-        return _tell_claim_verdict(one, story.claim, metric)
-    return _tell_outcome(one, project, metric)
+        return _describe_claim_verdict(one, story.claim, metric)
+    return _describe_outcome(one, project, metric)
 
 
-def _tell_outcome(one: Submission, project: Project, metric: Metric) -> str:
+def _describe_outcome(one: Submission, project: Project, metric: Metric) -> str:
     cost = "the bond is lost" if one.bond_returned is None else "one fee is lost; the rest of the bond was refunded"
     proven, needed = metric.gain(one.gain_lower_bound), metric.gain(project.terms.min_gain)
     match one.outcome:
@@ -96,7 +101,7 @@ def _tell_outcome(one: Submission, project: Project, metric: Metric) -> str:
             return "The submission ended without a score, and the bond was refunded."
 
 
-def _tell_claim_verdict(submission: Submission, claim: Claim, metric: Metric) -> str:
+def _describe_claim_verdict(submission: Submission, claim: Claim, metric: Metric) -> str:
     bound = submission.gain_lower_bound
     if bound is None:
         return f"Claim {claim.number} ended without a score."

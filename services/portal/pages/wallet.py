@@ -45,32 +45,38 @@ class WalletPages:
     has_network_file: bool
 
     def build_routes(self) -> list[web.RouteDef]:
-        account = self._show("account.html", self._find_account, has_parts=True)
-        enter, manage = self._show("enter.html", self._find_entry), self._show("manage.html", self._find_owned)
+        account = self._build_page_handler("account.html", self._load_account_page, has_parts=True)
+        enter, manage = (
+            self._build_page_handler("enter.html", self._load_entry_page),
+            self._build_page_handler("manage.html", self._load_owner_page),
+        )
         return [
             web.get("/account", self.on_lookup),
-            web.get("/accounts/{account}", self._allow_uploads(account, self._list_account_urls, has_parts=True)),
-            web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_project_urls)),
-            web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_urls)),
-            web.get("/host", self._show("host.html", _find_nothing)),
+            web.get(
+                "/accounts/{account}", self._allow_uploads(account, self._list_account_upload_urls, has_parts=True)
+            ),
+            web.get("/projects/{project}/enter", self._allow_uploads(enter, self._list_project_upload_urls)),
+            web.get("/projects/{project}/manage", self._allow_uploads(manage, self._list_project_upload_urls)),
+            web.get("/host", self._build_page_handler("host.html", _load_no_values)),
         ]
 
     async def on_lookup(self, request: web.Request) -> web.Response:
         """Redirect to the account whose address was typed, or ask for one."""
         if address := request.query.get("address", "").strip():
             raise web.HTTPSeeOther(f"/accounts/{read_account_name(address)}")
-        return await self._show("connect.html", _find_nothing, options=("address",))(request)
+        return await self._build_page_handler("connect.html", _load_no_values, options=("address",))(request)
 
     def get_upload_url(self, project: Project) -> str:
         """Return the upload service for a project's models; empty if there is none.
 
-        A competition never uses the owner's, who could read the winning model and keep it from the operators.
+        A competition never uses the owner's upload service, because the owner could read the winning model and keep it
+        from the operators.
         """
         own = project.about.drop_box if project.about and project.competition is None else ""
         return own or self.settings.public_upload_url or ""
 
-    def _show(self, template: str, find: Find, **options: Any) -> PageHandler:
-        async def find_all(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    def _build_page_handler(self, template: str, find: Find, **options: Any) -> PageHandler:
+        async def load_page_values(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
             shared = {
                 "network": self._network,
                 "upload_url_of": self.get_upload_url,
@@ -79,7 +85,7 @@ class WalletPages:
             }
             return shared | await find(connection, asked)
 
-        return self.server.show(template, find_all, **options)
+        return self.server.show(template, load_page_values, **options)
 
     def _allow_uploads(self, show: PageHandler, list_urls: ListUploadUrls, *, has_parts: bool = False) -> PageHandler:
         """Let a page connect to the upload services that it needs, and to no other origin."""
@@ -112,7 +118,7 @@ class WalletPages:
             "markets": markets,
         }
 
-    async def _find_account(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    async def _load_account_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         account = asked.get_bytes("account", 20)
         summary = await read_account(connection, account)
         entries = await list_entries(connection, account, asked.part, self.deployment)
@@ -126,20 +132,20 @@ class WalletPages:
             "projects": await read_projects(connection, named | {one.project_id for one in actions if one.project_id}),
         }
 
-    async def _find_entry(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    async def _load_entry_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
         is_inexact = project.competition is not None and not await _has_exact_scores(connection, project)
         return {"project": project, "is_inexact": is_inexact}
 
-    async def _find_owned(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
+    async def _load_owner_page(self, connection: AsyncConnection, asked: Question) -> dict[str, Any]:
         project = await _find_project(connection, asked)
         return {"project": project, "owned": await read_owned(connection, project, await read_clock(connection))}
 
-    async def _list_account_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
+    async def _list_account_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         account = f"0x{asked.get_bytes('account', 20).hex()}"
         return [self.get_upload_url(project) for project in await list_pending_projects(connection, account)]
 
-    async def _list_project_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
+    async def _list_project_upload_urls(self, connection: AsyncConnection, asked: Question) -> list[str]:
         return [self.get_upload_url(await _find_project(connection, asked))]
 
 
@@ -152,7 +158,7 @@ def find_origin(url: str) -> tuple[str, ...]:
     return (origin,) if ORIGIN.fullmatch(origin) else ()
 
 
-async def _find_nothing(_connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
+async def _load_no_values(_connection: AsyncConnection, _asked: Question) -> dict[str, Any]:
     return {}
 
 
@@ -161,7 +167,7 @@ async def _find_project(connection: AsyncConnection, asked: Question) -> Project
 
 
 async def _has_exact_scores(connection: AsyncConnection, project: Project) -> bool:
-    """Return whether a true claim is safe: operators must compute exactly the score that the entrant computed."""
+    """Return whether operators will compute exactly the entrant's own score, so that an honest claim cannot fail."""
     of_baseline = and_(facts.c.project_id == project.project_id, facts.c.submission_index == 0)
     created = [one.fact for one in await read_events(connection, of_baseline) if isinstance(one.fact, ProjectCreated)]
     return project.test_data is DataSource.HIDDEN and not any(fact.params.tolerance for fact in created)

@@ -1,4 +1,4 @@
-"""An account's to-do list: what it has to do, now or later, to keep its bonds and collect its money. Pure functions."""
+"""Pure functions that build an account's to-do list: the steps that protect its bonds and collect its money."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -86,14 +86,16 @@ def get_title(project: Project) -> str:
 
 
 def list_pending_actions(project: Project, submission: Submission, queue: QueueState, release: Release) -> list[Action]:
-    """Return the actions for a submission that is not final."""
+    """Return the to-do items for a contributor's submission that has no final result yet."""
     if submission.status == SubmissionStatus.COMMITTED.name:
         found = list(_list_reveal_actions(project, submission, queue, release))
     elif release.protects_contributors and submission.reopened + 1 >= FREE_TASKS + queue.prepaid_tasks:
         text = "Operators gave no verdict in time. Prepay another evaluation, or your public model may expire unpaid."
         deadline = queue.task.deadline if queue.task and submission.status == SubmissionStatus.EVALUATING.name else None
         is_possible = submission.claim_number is None and project.status != ProjectStatus.SUSPENDED.name
-        found = [_build(ActionKind.EXTEND, project, text, f"{RESUME} --wait", block=deadline)] if is_possible else []
+        found = (
+            [_build_action(ActionKind.EXTEND, project, text, f"{RESUME} --wait", block=deadline)] if is_possible else []
+        )
     else:
         found = []
     return [replace(one, submission_index=submission.index, claim_number=submission.claim_number) for one in found]
@@ -104,12 +106,12 @@ def _list_reveal_actions(
 ) -> Iterator[Action]:
     terms = project.terms
     text = "Reveal the model in time, or you lose the bond."
-    reveal = _build(ActionKind.REVEAL, project, text, RESUME, amount=terms.bond, block=submission.reveal_until)
+    reveal = _build_action(ActionKind.REVEAL, project, text, RESUME, amount=terms.bond, block=submission.reveal_until)
     if not release.reveals_in_turn:
         yield replace(reveal, block=(submission.committed_block or 0) + terms.reveal_blocks)
     elif _is_unpayable(project, release):
         text = "The project can no longer pay for this submission. Cancel it to get the whole bond back."
-        yield _build(ActionKind.CANCEL, project, text, RESUME, amount=terms.bond)
+        yield _build_action(ActionKind.CANCEL, project, text, RESUME, amount=terms.bond)
     elif queue.ahead:
         yield replace(reveal, text=f"It is waiting for its turn, with {queue.ahead} ahead. {text}", is_due=False)
     else:
@@ -120,7 +122,10 @@ def _list_reveal_actions(
 
 
 def _is_unpayable(project: Project, release: Release) -> bool:
-    """Return whether the market will cancel the queue. Before contracts 0.3.0, `budget_left` is a lower bound."""
+    """Return whether a project is suspended or out of funds, so that its queued submissions will be cancelled.
+
+    Before contracts 0.3.0, `budget_left` is only a lower bound, so it is not checked.
+    """
     lacks_budget = release.protects_contributors and int(project.budget_left) < int(project.terms.fee)
     lacks_pool = int(project.pool_left) < int(project.terms.max_reward)
     return lacks_pool or lacks_budget or project.status == ProjectStatus.SUSPENDED.name
@@ -134,24 +139,30 @@ def list_expiry_actions(project: Project, first: Submission, queue: QueueState, 
         text, task_id = f"Submission {first.index} was not revealed in time.", None
     else:
         return []
-    return [_build(ActionKind.EXPIRE, project, f"{text} {UNBLOCK}", "", submission_index=first.index, task_id=task_id)]
+    return [
+        _build_action(
+            ActionKind.EXPIRE, project, f"{text} {UNBLOCK}", "", submission_index=first.index, task_id=task_id
+        )
+    ]
 
 
 def list_skip_actions(project: Project, competition: Competition, account: str, now: datetime) -> list[Action]:
-    """Return the step that ends another entrant's turn, if its deadline has passed."""
+    """Return the to-do item that skips another entrant's best claim, if its model was not revealed in time."""
     best, until = competition.best_claim, competition.turn_until
     if best is None or best.author == account or until is None or now < until:
         return []
     text = f"The model of claim {best.number} was not revealed in time. {UNBLOCK}"
-    return [_build(ActionKind.EXPIRE, project, text, "", claim_number=best.number)]
+    return [_build_action(ActionKind.EXPIRE, project, text, "", claim_number=best.number)]
 
 
 def build_reward_action(project: Project, submission: Submission, head: int) -> Action:
-    """Return the release of a withheld reward. `head` is the newest block."""
+    """Build the to-do item for collecting a reward after its dispute period. `head` is the newest block."""
     is_due = head >= (submission.reward_until or 0)
     text = "The dispute period is over." if is_due else "You won. The reward is held until the dispute period ends."
     block = None if is_due else submission.reward_until
-    action = _build(ActionKind.RELEASE_REWARD, project, text, "", is_due=is_due, block=block, amount=submission.reward)
+    action = _build_action(
+        ActionKind.RELEASE_REWARD, project, text, "", is_due=is_due, block=block, amount=submission.reward
+    )
     return replace(action, submission_index=submission.index)
 
 
@@ -163,10 +174,10 @@ def list_entrant_actions(project: Project, competition: Competition, claims: Seq
     match Phase[competition.phase]:
         case Phase.REGISTRATION | Phase.AWAITING_TEST_SET:
             text = "Once the owner has released the test set, score your model on your machine and claim its gain."
-            return [_build(ActionKind.CLAIM, project, text, RESUME, is_due=False, date=competition.release_from)]
+            return [_build_action(ActionKind.CLAIM, project, text, RESUME, is_due=False, date=competition.release_from)]
         case Phase.CLAIMS:
             text = "The test set is released. Score your model on your machine; it is only claimed if it can win."
-            return [_build(ActionKind.CLAIM, project, text, RESUME, date=competition.claims_until)]
+            return [_build_action(ActionKind.CLAIM, project, text, RESUME, date=competition.claims_until)]
     return []
 
 
@@ -174,42 +185,47 @@ def _find_claim_action(project: Project, competition: Competition, claim: Claim)
     phase = Phase[competition.phase]
     if claim.status != ClaimStatus.STANDING.name or phase.is_over:
         text = "Your claim has ended, so its bond is no longer needed."
-        return _build(ActionKind.REFUND, project, text, RESUME) if int(claim.locked) else None
+        return _build_action(ActionKind.REFUND, project, text, RESUME) if int(claim.locked) else None
     if claim.submission_index is not None:
         return None  # its submission has the actions
     if phase is Phase.TURN and competition.best_claim == claim:
         text = "It is your turn: your claim is the highest. Reveal the model in time, or you lose the bond."
-        return _build(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)
+        return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, date=competition.turn_until)
     text = "Reveal the model if your claim gets its turn. Keep the command running: a missed turn loses the bond."
     date = competition.claims_until if phase is Phase.CLAIMS else None
-    return _build(ActionKind.TAKE_TURN, project, text, RESUME, is_due=False, date=date)
+    return _build_action(ActionKind.TAKE_TURN, project, text, RESUME, is_due=False, date=date)
 
 
 def build_settle_action(project: Project, submission: Submission) -> Action:
-    """Return the step that ends the verification of a claim whose submission is final."""
+    """Build the to-do item that records the operators' verdict on an entrant's claim in the competition contract."""
     text = "Operators have checked your claim. Record the result in the competition, which frees what is owed to you."
-    return _build(ActionKind.SETTLE, project, text, "", claim_number=submission.claim_number)
+    return _build_action(ActionKind.SETTLE, project, text, "", claim_number=submission.claim_number)
 
 
 def list_owner_actions(project: Project, now: datetime, *, escrow: int, pending: int) -> list[Action]:
-    """Return an owner's actions. `escrow` is what is left in the project, and `pending` counts its queue."""
+    """Return a project owner's to-do items.
+
+    `escrow` is the project's remaining funds, and `pending` is the number of its queued submissions.
+    """
     competition, number = project.competition, project.project_id
     if project.status == ProjectStatus.CLOSED.name:
         text = "Available once no submission is pending." if pending else "The project is closed."
         command = f"zarathustra project withdraw {number}"
-        action = _build(ActionKind.WITHDRAW_ESCROW, project, text, command, is_due=not pending, amount=str(escrow))
+        action = _build_action(
+            ActionKind.WITHDRAW_ESCROW, project, text, command, is_due=not pending, amount=str(escrow)
+        )
         return [action] if escrow else []
     if competition and competition.is_sealed and competition.phase in ("REGISTRATION", "AWAITING_TEST_SET"):
         text = "Entrants cannot score their models until you release it."
         command = f"zarathustra project release-test-set {number}"
-        action = _build(ActionKind.RELEASE_TEST_SET, project, text, command)
+        action = _build_action(ActionKind.RELEASE_TEST_SET, project, text, command)
         start = competition.release_from
         return [replace(action, is_due=False, date=start) if start and now < start else action]
     if project.status in (ProjectStatus.OPEN.name, ProjectStatus.SUSPENDED.name) and _has_ended(project):
         text = "Nothing more can be won. Close the project to get the rest of your escrow back."
         is_due = project.status == ProjectStatus.OPEN.name or not pending
         command = f"zarathustra project close {number}"
-        return [_build(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))]
+        return [_build_action(ActionKind.CLOSE, project, text, command, is_due=is_due, amount=str(escrow))]
     return []
 
 
@@ -226,6 +242,6 @@ def build_withdrawal(balance: Balance) -> Action:
     return Action(ActionKind.WITHDRAW, text, command, balance.token, balance.unit, amount=balance.credit)
 
 
-def _build(kind: ActionKind, project: Project, text: str, command: str, **values: Any) -> Action:
+def _build_action(kind: ActionKind, project: Project, text: str, command: str, **values: Any) -> Action:
     names: dict[str, Any] = {"project_id": project.project_id, "project_title": get_title(project)}
     return Action(kind, text, command, project.token, project.unit, **names, **values)

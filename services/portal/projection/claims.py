@@ -1,4 +1,4 @@
-"""Pairs values in the portal's database with the contract calls that should return the same, for `agreement.py`."""
+"""Pairs values in the portal's database with the contract calls that should return them, to detect differences."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass

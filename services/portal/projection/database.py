@@ -61,14 +61,17 @@ async def open_database(url: str) -> AsyncIterator[Database]:
     """
     async with _open_engine(url) as engine:
         database = Database(engine)
-        await _set_up(database, _prepare)
+        await _run_first_write(database, _create_schema)
         yield database
 
 
 async def empty_database(url: str) -> None:
-    """Drop this version's tables, which the next `open_database` creates again. Raises like `open_database`."""
+    """Drop this version's tables, which the next start creates again.
+
+    Raises Invalid(BAD_SETTING) for an unusable URL, and Retry(DATABASE_UNREACHABLE).
+    """
     async with _open_engine(url) as engine:
-        await _set_up(Database(engine), tables.drop_all)
+        await _run_first_write(Database(engine), tables.drop_all)
 
 
 @asynccontextmanager
@@ -89,7 +92,7 @@ async def _open_engine(url: str) -> AsyncIterator[AsyncEngine]:
         await engine.dispose()
 
 
-async def _set_up(database: Database, change: Callable[[Connection], None]) -> None:
+async def _run_first_write(database: Database, change: Callable[[Connection], None]) -> None:
     """Run the first write, and report a rejected login or a missing privilege as a configuration error."""
     try:
         async with database.write() as connection:
@@ -99,10 +102,10 @@ async def _set_up(database: Database, change: Callable[[Connection], None]) -> N
     except DBAPIError as error:
         if getattr(error.orig, "sqlstate", "") not in NOT_ALLOWED:
             raise
-        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL does not work", error=_describe(error.orig)) from error
+        raise Invalid(Reason.BAD_SETTING, "DATABASE_URL does not work", error=_summarize_error(error.orig)) from error
 
 
-def _prepare(connection: Connection) -> None:
+def _create_schema(connection: Connection) -> None:
     """Create the tables and indexes that are missing."""
     tables.create_all(connection)
     for table in tables.sorted_tables:
@@ -111,10 +114,10 @@ def _prepare(connection: Connection) -> None:
     if connection.scalar(select(state.c.id)) is None:
         connection.execute(insert(state))
         for prefix in EARLIER_PREFIXES:
-            _take_over(connection, prefix)
+            _migrate_earlier_tables(connection, prefix)
 
 
-def _take_over(connection: Connection, prefix: str) -> None:
+def _migrate_earlier_tables(connection: Connection, prefix: str) -> None:
     """Copy the data that may exist nowhere else from an earlier version's tables: old votes and cached metadata.
 
     Rows that were already copied from another version are skipped. On PostgreSQL the old tables stay, because a portal
@@ -163,9 +166,9 @@ def _database_errors() -> Iterator[None]:
             raise Retry(Reason.STORE_FULL, "write the portal's database: is its disk full?") from error
         is_lost = error.connection_invalidated if isinstance(error, DBAPIError) else not code
         if isinstance(error, OperationalError) or is_lost or code.startswith(PASSING):
-            raise Retry(Reason.DATABASE_UNREACHABLE, "use the database", error=_describe(cause)) from error
+            raise Retry(Reason.DATABASE_UNREACHABLE, "use the database", error=_summarize_error(cause)) from error
         raise
 
 
-def _describe(error: BaseException | None) -> str:
+def _summarize_error(error: BaseException | None) -> str:
     return str(error).partition("\n")[0].rpartition(": ")[2]

@@ -1,4 +1,4 @@
-"""Applies bus records to the tables. Duplicates change nothing, and a retracted event leaves no trace in a response.
+"""Applies Kafka records to the portal's tables. Duplicates change nothing, and a reorged event leaves no trace.
 
 record ─▶ a row of `facts` ─▶ the affected documents are rebuilt, once for each batch
                                 └─ starting from the newest earlier snapshot: see `stages.py`
@@ -114,18 +114,18 @@ async def fold_events(connection: AsyncConnection, taken: Sequence[TakenEvent]) 
     of_projects = [row for row in batch.rows if row["project_id"] is not None]
     places = {(row["project_id"], row["submission_index"]) for row in of_projects}
     await _refresh_submissions(connection, sorted(place for place in places if place[1] is not None))
-    await _refresh_projects(connection, _group(of_projects, "project_id"))
+    await _refresh_projects(connection, _group_rows(of_projects, "project_id"))
     of_operators = [row for row in batch.rows if row["project_id"] is None and row["operator"] is not None]
-    await _refresh_operators(connection, _group(of_operators, "operator"))
+    await _refresh_operators(connection, _group_rows(of_operators, "operator"))
     credited = [row for row in batch.rows if row["type"] in ACCOUNT_FACTS]
-    await _refresh_accounts(connection, _group(credited, "account"))
+    await _refresh_accounts(connection, _group_rows(credited, "account"))
     if any(row["type"] in PAUSE_FACTS for row in batch.rows):
         await _refresh_pause(connection)
 
 
 async def fold_message(connection: AsyncConnection, taken: TakenMessage) -> bool:
     """Store an operator's message. Return False if its task or its sender is not known yet."""
-    place = await _find_place(connection, task_of(taken.message))
+    place = await _find_task_submission(connection, task_of(taken.message))
     if place is None or not await _is_operator(connection, taken.sender):
         return False
     is_theirs = and_(facts.c.operator == taken.sender, facts.c.block_number.is_(None))
@@ -142,7 +142,7 @@ async def fold_message(connection: AsyncConnection, taken: TakenMessage) -> bool
             time_ms=taken.time_ms,
             **place,
             operator=taken.sender,
-            vote=_name_vote(taken.message),
+            vote=_encode_vote_key(taken.message),
             value=encode(taken.message),
         )
     )
@@ -160,7 +160,7 @@ async def note_tip(connection: AsyncConnection, tip: Header) -> None:
 
 @dataclass
 class _Batch:
-    """The pending changes to the table `facts` from one batch of records."""
+    """The pending changes to the event table (`facts`) from one batch of Kafka records."""
 
     live: dict[str, dict[str, Any]]  # the unretracted rows of this batch's events, by record id
     indices: dict[bytes, int]  # the submission index of each task in this batch
@@ -174,7 +174,7 @@ class _Batch:
             return
         fact = event.fact
         task_id = getattr(fact, "task_id", ZERO32)
-        index = _find_index(fact)
+        index = _find_submission_index(fact)
         if isinstance(fact, events.TaskOpened):
             self.indices[task_id] = fact.submission_index
         self.live[record_id] = {
@@ -194,7 +194,7 @@ class _Batch:
             "account": _find_account(fact),
             "commitment": getattr(fact, "commitment", None),
             "claim_number": getattr(fact, "number", None),
-            "vote": _name_vote(fact),
+            "vote": _encode_vote_key(fact),
             "value": encode(event),
         }
         self.rows.append(self.live[record_id])
@@ -218,15 +218,15 @@ async def _open_batch(connection: AsyncConnection, taken: Iterable[TakenEvent]) 
     ids = [str(chain_record_id(event)) for event in named]
     tasks = {getattr(event.fact, "task_id", ZERO32) for event in named}
     known = await connection.execute(select(facts).where(facts.c.record_id.in_(ids), facts.c.is_live))
-    opened = await connection.execute(_select_places().where(facts.c.task_id.in_(tasks)))
+    opened = await connection.execute(_select_task_submissions().where(facts.c.task_id.in_(tasks)))
     return _Batch(
         live={row["record_id"]: dict(row) for row in known.mappings()},
         indices={row.task_id: row.submission_index for row in opened},
     )
 
 
-def _find_index(fact: events.Fact) -> int | None:
-    """Return the index of the submission that an event refers to. Creating a project creates its baseline, 0."""
+def _find_submission_index(fact: events.Fact) -> int | None:
+    """Return the index of the submission that an event refers to. For `ProjectCreated` it is 0, the baseline."""
     match fact:
         case events.ProjectCreated():
             return 0
@@ -262,14 +262,14 @@ def _find_account(fact: events.Fact) -> bytes | None:
             return None
 
 
-async def _find_place(connection: AsyncConnection, task_id: bytes) -> RowMapping | None:
+async def _find_task_submission(connection: AsyncConnection, task_id: bytes) -> RowMapping | None:
     """Return a task's project and submission index; None if the task has not been opened."""
-    rows = await connection.execute(_select_places().where(facts.c.task_id == task_id))
+    rows = await connection.execute(_select_task_submissions().where(facts.c.task_id == task_id))
     place: RowMapping | None = rows.mappings().first()
     return place
 
 
-def _select_places() -> Select[Any]:
+def _select_task_submissions() -> Select[Any]:
     """Build a SELECT of each task's project and submission index, from the `TaskOpened` events."""
     places = select(facts.c.task_id, facts.c.project_id, facts.c.submission_index)
     return places.where(facts.c.type == events.TaskOpened.__name__, facts.c.is_live)
@@ -283,7 +283,7 @@ async def _is_operator(connection: AsyncConnection, key: bytes) -> bool:
     return (await connection.scalar(registered)) is not None or key in await read_rotated_keys(connection)
 
 
-def _name_vote(fact: events.Fact | Message) -> str | None:
+def _encode_vote_key(fact: events.Fact | Message) -> str | None:
     """Encode a vote or a verdict as the evaluation hash with + or -, so that the two can be compared in SQL."""
     match fact:
         case AttestationSigned():
@@ -346,7 +346,7 @@ async def _refresh_projects(connection: AsyncConnection, changes: Mapping[int, S
     best_claims = await read_best_claims(connection, created.values())
     best = await _read_submissions(connection, [(one, stage.champion_index or 0) for one, stage in found.items()])
     baselines = await _read_submissions(connection, [(one, 0) for one in found])
-    counts, awaited = await _count_submissions(connection, found), await _find_awaited(connection, found)
+    counts, awaited = await _count_submissions(connection, found), await _find_projects_with_pending(connection, found)
     answers = [
         answer_project(
             stage,
@@ -389,7 +389,7 @@ async def _count_submissions(connection: AsyncConnection, project_ids: Iterable[
     return {row[0]: row[1] for row in rows}
 
 
-async def _find_awaited(connection: AsyncConnection, project_ids: Iterable[int]) -> set[int]:
+async def _find_projects_with_pending(connection: AsyncConnection, project_ids: Iterable[int]) -> set[int]:
     """Return the projects that have a submission that is not final."""
     query = select(submissions.c.project_id).where(submissions.c.project_id.in_(project_ids), ~submissions.c.is_final)
     return set((await connection.execute(query.distinct())).scalars())
@@ -416,14 +416,14 @@ async def _refresh_accounts(connection: AsyncConnection, changes: Mapping[bytes,
 
 
 async def _refresh_pause(connection: AsyncConnection) -> None:
-    """Store when the contracts' last pause ends or ended, matching `Administration.pausedUntil`."""
+    """Store the end time of the contracts' latest emergency pause, matching `Administration.pausedUntil`."""
     until = 0
     for fact, _block, time_ms in await read_events(connection, facts.c.type.in_(PAUSE_FACTS)):
         until = fact.until if isinstance(fact, events.Paused) else time_ms // 1_000
     await connection.execute(update(state).values(paused_until=until))
 
 
-def _group(rows: Iterable[Row], column: str) -> dict[Any, list[Row]]:
+def _group_rows(rows: Iterable[Row], column: str) -> dict[Any, list[Row]]:
     """Group rows by the value of a column."""
     groups: dict[Any, list[Row]] = {}
     for row in rows:

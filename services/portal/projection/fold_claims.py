@@ -1,4 +1,4 @@
-"""Updates the table `claims` from events. A competition can have any number of claims, so each has its own row."""
+"""Updates the table of competition claims from contract events. Their number is unbounded, so each has its own row."""
 
 from collections.abc import Iterable, Mapping
 
@@ -16,7 +16,7 @@ from zarathustra.core.facts import events
 
 
 async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], projects: Mapping[int, Project]) -> None:
-    """Rebuild the claims that new rows of `facts` refer to, whether those rows are events or retractions."""
+    """Rebuild the competition claims that newly stored events, or their retractions after a reorg, refer to."""
     changed = {(row["project_id"], row["claim_number"]) for row in rows if row["claim_number"] is not None}
     if not changed:
         return
@@ -43,7 +43,7 @@ async def refresh_claims(connection: AsyncConnection, rows: Iterable[Row], proje
 
 
 async def read_best_claims(connection: AsyncConnection, projects: Iterable[Project]) -> dict[int, Claim]:
-    """Return the winning or best standing claim of each project that has one."""
+    """Return each competition's winning claim or, until there is one, the best claim still in the running."""
     best: dict[int, Claim] = {}
     for project in projects:
         if project.competition is not None and project.competition.claim_count:

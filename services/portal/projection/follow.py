@@ -94,34 +94,38 @@ class Follower:
         fetched = await self._consumer.fetch(max_records=MAX_BATCH, timeout_s=FETCH_SECONDS)
         self._waiting += fetched
         self._fetched |= {one.get_partition(): one.offset + 1 for one in fetched}
-        await self._take_events()
+        await self._apply_chain_events()
         if await self._has_all_events():
-            await self._take_messages()
+            await self._apply_operator_messages()
             self._runtime.health.fulfil(PROJECTION)
-        self._limit_messages()
+        self._apply_backpressure()
         await self._store_offsets()
 
     def count_behind(self) -> int:
         """Return the consumer lag: the number of records known to be on the bus but not yet in the database."""
         return len(self._waiting) + sum(self._consumer.get_lag(part) or 0 for part in self._consumer.get_assignment())
 
-    async def _take_events(self) -> None:
+    async def _apply_chain_events(self) -> None:
         deliveries = [one for one in self._waiting if one.record.topic in OF_THE_CHAIN]
         if not deliveries:
             return
-        taken = [event for one in deliveries if (event := self._read(one, self._read_event)) is not None]
-        tips = [tip for one in deliveries if (tip := self._read(one, self._read_tip)) is not None]
+        taken = [event for one in deliveries if (event := self._parse_or_drop(one, self._read_event)) is not None]
+        tips = [tip for one in deliveries if (tip := self._parse_or_drop(one, self._read_tip)) is not None]
         async with self._database.write() as connection:
             await fold_events(connection, taken)
             if tips:
                 await note_tip(connection, tips[-1])
-        self._finish(deliveries)
+        self._remove_and_announce(deliveries)
 
-    async def _take_messages(self) -> None:
+    async def _apply_operator_messages(self) -> None:
         """Apply the waiting messages. A message about an unknown task waits briefly, and is then dropped."""
         if not self._waiting:
             return
-        read = [(one, message) for one in self._waiting if (message := self._read(one, self._read_message)) is not None]
+        read = [
+            (one, message)
+            for one in self._waiting
+            if (message := self._parse_or_drop(one, self._read_message)) is not None
+        ]
         async with self._database.write() as connection:
             unknown = [one for one, message in read if not await fold_message(connection, message)]
         # The sender chooses the timestamp, so a future one must not make the message wait until then.
@@ -129,9 +133,9 @@ class Follower:
         for one in unknown:
             if one not in young:
                 self._count_dropped(one, Reason.UNKNOWN_TASK)
-        self._finish([one for one in self._waiting if one not in young])
+        self._remove_and_announce([one for one in self._waiting if one not in young])
 
-    def _finish(self, deliveries: Sequence[Delivery]) -> None:
+    def _remove_and_announce(self, deliveries: Sequence[Delivery]) -> None:
         """Remove records that were applied or dropped from the waiting list, and announce the change."""
         places = {(one.get_partition(), one.offset) for one in deliveries}
         self._waiting = [one for one in self._waiting if (one.get_partition(), one.offset) not in places]
@@ -141,7 +145,7 @@ class Follower:
 
     # ---- one record
 
-    def _read(self, delivery: Delivery, parse: Callable[[Delivery], T | None]) -> T | None:
+    def _parse_or_drop(self, delivery: Delivery, parse: Callable[[Delivery], T | None]) -> T | None:
         """Parse a record; None if it is of another kind, or malformed, which is counted in a metric."""
         try:
             return parse(delivery)
@@ -186,7 +190,7 @@ class Follower:
         parts = [part for part in self._consumer.get_assignment() if part.topic in OF_THE_CHAIN]
         return bool(parts) and all([await self._consumer.fetch_lag(part) == 0 for part in parts])
 
-    def _limit_messages(self) -> None:
+    def _apply_backpressure(self) -> None:
         parts = [part for part in self._consumer.get_assignment() if part.topic in OF_OPERATORS]
         (self._consumer.pause if len(self._waiting) >= MAX_WAITING else self._consumer.resume)(parts)
 

@@ -15,7 +15,7 @@ K = TypeVar("K")
 
 
 async def read_events(connection: AsyncConnection, chosen: ColumnElement[bool]) -> Sequence[Dated]:
-    """Load the unretracted chain events that match a condition on `facts`, in chain order."""
+    """Load the stored chain events that match an SQL condition, in chain order, without those that were reorged."""
     return (await group_events(connection, chosen, lambda _row: None)).get(None, [])
 
 
@@ -32,11 +32,11 @@ async def group_events(
 
 
 def to_dated(row: Mapping[Any, Any]) -> Dated:
-    """Decode the event in a row of `facts`, with its block number and time."""
+    """Decode a stored event row into the event with its block number and time."""
     return Dated(decode_event(row["value"]).fact, row["block_number"], row["time_ms"])
 
 
 async def read_rotated_keys(connection: AsyncConnection) -> dict[bytes, bytes]:
-    """Map each rotated-in signing key to the id of its operator."""
+    """Map each signing address that an operator adopted in a key rotation to that operator's id."""
     rotated = [dated.fact for dated in await read_events(connection, facts.c.type == SigningKeyRotated.__name__)]
     return {fact.signing_key: fact.operator for fact in rotated if isinstance(fact, SigningKeyRotated)}

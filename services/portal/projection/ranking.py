@@ -14,7 +14,7 @@ from zarathustra.core.outcomes import Outcome
 
 
 class Touched(NamedTuple):
-    """The project, model and contributor of a submission that was added, changed or removed."""
+    """The project, model and contributor of a submission that changed, and whose ranking must be recomputed."""
 
     project_id: int
     parameters_cid: str | None
@@ -22,7 +22,7 @@ class Touched(NamedTuple):
 
 
 async def update_ranking(connection: AsyncConnection, touched: Collection[Touched]) -> None:
-    """Recompute the flags of all submissions that share a model or a contributor with the touched ones."""
+    """Recompute `is_copy` and `is_best` for all submissions that share a model or contributor with a changed one."""
     for project_id in {one.project_id for one in touched}:
         theirs = [one for one in touched if one.project_id == project_id]
         affected = await _mark_copies(connection, project_id, {one.parameters_cid for one in theirs})
@@ -30,7 +30,10 @@ async def update_ranking(connection: AsyncConnection, touched: Collection[Touche
 
 
 async def _mark_copies(connection: AsyncConnection, project_id: int, cids: set[str | None]) -> set[str]:
-    """Mark all submissions of a model but the winning or earliest one. Return the contributors whose flags changed."""
+    """Mark resubmissions of the same model as copies, except the winning or else the earliest submission.
+
+    Returns the contributors whose flags changed.
+    """
     model, in_project = submissions.c.parameters_cid, submissions.c.project_id == project_id
     marked = func.sum(case((submissions.c.is_copy, 1), else_=0))
     repeated = (

@@ -28,7 +28,7 @@ Row = Mapping[str, Any]
 
 
 class Kind(NamedTuple, Generic[S]):
-    """A kind of snapshotted subject, such as projects: its key column in `facts`, its event types, and its reducer."""
+    """A type of entity that has snapshots, such as projects: its key column, its event types and its reducer."""
 
     column: Column[Any]
     types: frozenset[str]
@@ -36,20 +36,23 @@ class Kind(NamedTuple, Generic[S]):
     fold: Callable[[S, Sequence[Dated]], S]
 
     def name(self, key: object) -> str:
-        """Return a subject's key in the table `stages`."""
+        """Return the key under which the snapshots of one project, operator or account are stored."""
         return f"{self.column.name} {key.hex() if isinstance(key, bytes) else key}"
 
     def select_events(self, keys: Iterable[object]) -> ColumnElement[bool]:
         return and_(self.column.in_(keys), facts.c.type.in_(self.types))
 
 
-class _Stage(NamedTuple):
+class _Snapshot(NamedTuple):
     block: BlockNumber
     document: bytes
 
 
 async def advance(connection: AsyncConnection, kind: Kind[S], changes: Mapping[Any, Sequence[Row]]) -> dict[Any, S]:
-    """Update and return the state of each subject in `changes`, which maps its key to its newly inserted rows."""
+    """Apply new events to the snapshots of projects, operators or accounts, and return their updated states.
+
+    `changes` maps the key of each one to its newly inserted event rows.
+    """
     newest = await _read_newest(connection, [kind.name(key) for key in changes])
     unknown = [key for key in changes if kind.name(key) not in newest]
     histories = await group_events(connection, kind.select_events(unknown), lambda row: row[kind.column.name])
@@ -62,7 +65,7 @@ async def advance(connection: AsyncConnection, kind: Kind[S], changes: Mapping[A
             added = [row for row in theirs if row["is_live"]]
             seen = [to_dated(row) for row in sorted(added, key=lambda row: (row["block_number"], row["log_index"]))]
         elif stage is not None:
-            stage = await _go_back(connection, name, min(row["block_number"] for row in theirs))
+            stage = await _roll_back_snapshots(connection, name, min(row["block_number"] for row in theirs))
             is_later = facts.c.block_number > (-1 if stage is None else stage.block)
             seen = await read_events(connection, and_(kind.select_events([key]), is_later))
         found[key] = kind.initial if stage is None else msgspec.json.decode(stage.document, type=type(kind.initial))
@@ -70,24 +73,24 @@ async def advance(connection: AsyncConnection, kind: Kind[S], changes: Mapping[A
             found[key] = kind.fold(found[key], seen)
             kept.append({"subject": name, "block_number": seen[-1].block, "document": msgspec.json.encode(found[key])})
     if kept:
-        await _keep(connection, kept)
+        await _store_snapshots(connection, kept)
     return found
 
 
-async def _read_newest(connection: AsyncConnection, names: Sequence[str]) -> dict[str, _Stage]:
+async def _read_newest(connection: AsyncConnection, names: Sequence[str]) -> dict[str, _Snapshot]:
     last = select(stages.c.subject, func.max(stages.c.block_number)).where(stages.c.subject.in_(names))
     newest = tuple_(stages.c.subject, stages.c.block_number).in_(last.group_by(stages.c.subject))
     rows = await connection.execute(select(stages).where(newest))
-    return {row.subject: _Stage(row.block_number, row.document) for row in rows}
+    return {row.subject: _Snapshot(row.block_number, row.document) for row in rows}
 
 
-async def _go_back(connection: AsyncConnection, name: str, block: BlockNumber) -> _Stage | None:
-    """Delete a subject's snapshots from `block` on, and return the newest one that remains."""
+async def _roll_back_snapshots(connection: AsyncConnection, name: str, block: BlockNumber) -> _Snapshot | None:
+    """Delete the snapshots of a project, operator or account from `block` on, and return the newest remaining one."""
     await connection.execute(delete(stages).where(stages.c.subject == name, stages.c.block_number >= block))
     return (await _read_newest(connection, [name])).get(name)
 
 
-async def _keep(connection: AsyncConnection, rows: Sequence[dict[str, Any]]) -> None:
+async def _store_snapshots(connection: AsyncConnection, rows: Sequence[dict[str, Any]]) -> None:
     """Store new snapshots, and delete those that are too old for any usual reorg to need."""
     await connection.execute(insert(stages), rows)
     theirs = stages.c.subject == bindparam("name")

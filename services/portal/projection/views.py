@@ -62,7 +62,7 @@ def fold_submission(seen: Iterable[Dated]) -> Submission | None:
         if isinstance(fact, events.SubmissionPaidFor):  # the market emits it before the commit
             payer = format_address(fact.payer)
         elif isinstance(fact, events.ProjectCreated | events.SubmissionCommitted):
-            found = replace(_begin(fact, block, to_time(time_ms)), payer=payer)
+            found = replace(_create_submission(fact, block, to_time(time_ms)), payer=payer)
         elif found is not None:
             found = _change_submission(found, fact, to_time(time_ms))
     return found
@@ -74,7 +74,7 @@ def fold_project(before: ProjectStage, seen: Sequence[Dated]) -> ProjectStage:
     for fact, block, time_ms in seen:
         match fact:
             case events.ProjectCreated():
-                found = _create(fact, block, to_time(time_ms))
+                found = _create_project(fact, block, to_time(time_ms))
             case events.ModelImproved() | events.ChampionRestored():
                 champion_index = fact.index
             case _ if found is not None:
@@ -131,7 +131,7 @@ def add(score: int | None, gain: int) -> int | None:
 
 
 def build_offer(project: Project, block: BlockNumber | None) -> Offer:
-    """Return what a project offers for a model that is submitted after `block`, which is None if unknown."""
+    """Return the reward and conditions for a model that is submitted after `block` (None if that is unknown)."""
     return Offer(
         status=ProjectStatus[project.status],
         is_over=block is not None and block >= project.open_until,
@@ -203,8 +203,10 @@ def to_time(time_ms: int) -> datetime:
     return datetime.fromtimestamp(time_ms / 1000, UTC)
 
 
-def _begin(fact: events.ProjectCreated | events.SubmissionCommitted, block: BlockNumber, at: datetime) -> Submission:
-    """Return the new submission. The baseline is created, and revealed, with its project."""
+def _create_submission(
+    fact: events.ProjectCreated | events.SubmissionCommitted, block: BlockNumber, at: datetime
+) -> Submission:
+    """Build a submission from the event that created it. A project's baseline starts out as already revealed."""
     if isinstance(fact, events.SubmissionCommitted):
         return Submission(
             project_id=fact.project_id,
@@ -251,10 +253,10 @@ def _change_submission(old: Submission, fact: events.Fact, at: datetime) -> Subm
                 gain_lower_bound=fact.gain_lower_bound,
             )
         case _:
-            return _pay_submission(old, fact)
+            return _apply_payment_event(old, fact)
 
 
-def _pay_submission(old: Submission, fact: events.Fact) -> Submission:
+def _apply_payment_event(old: Submission, fact: events.Fact) -> Submission:
     match fact:
         case events.BondReturned():
             return replace(old, bond_returned=str(fact.amount))
@@ -270,7 +272,7 @@ def _pay_submission(old: Submission, fact: events.Fact) -> Submission:
             return old
 
 
-def _create(fact: events.ProjectCreated, block: BlockNumber, at: datetime) -> Project:
+def _create_project(fact: events.ProjectCreated, block: BlockNumber, at: datetime) -> Project:
     params = fact.params
     values = {field.name: getattr(params, field.name) for field in fields(Terms)}
     amounts = {name: str(values[name]) for name in ("max_reward", "reward_rate", "bond", "fee")}

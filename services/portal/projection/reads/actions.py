@@ -31,7 +31,10 @@ CHAMPION_CHANGES: Final = (events.ModelImproved.__name__, events.ChampionRestore
 
 @dataclass(frozen=True)
 class OwnedProject:
-    """A project as its owner sees it. Unlike the project's own fields, `pool` and `budget` outlast its closing."""
+    """A project with its remaining funds and its owner's to-do items.
+
+    `pool` and `budget` show funds that are not withdrawn yet, even after the project has closed.
+    """
 
     project: Project
     pool: int
@@ -121,7 +124,7 @@ async def _count_pending(connection: AsyncConnection, project_id: int, *, before
 
 
 async def list_owned(connection: AsyncConnection, project_ids: Sequence[int]) -> list[OwnedProject]:
-    """Return projects as their owner sees them, in the given order."""
+    """Return these projects with their remaining funds and their owner's to-do items, in the given order."""
     projects, clock = await read_projects(connection, set(project_ids[:MAX_OWNED])), await read_clock(connection)
     return [await read_owned(connection, projects[number], clock) for number in project_ids if number in projects]
 

@@ -34,14 +34,14 @@ async def read_conduct(connection: AsyncConnection, operator_id: bytes) -> Condu
     rotated = await read_rotated_keys(connection)
     names = frozenset({operator_id, *(key for key, name in rotated.items() if name == operator_id)})
     is_theirs = facts.c.operator.in_(names)
-    votes = await _read_lateness(connection, is_theirs)
+    votes = await _read_vote_latencies(connection, is_theirs)
     governance = await read_events(connection, facts.c.type.in_([kind.__name__ for kind in get_args(GovernanceFact)]))
     return Conduct(
         operator=operator,
         lateness=count_lateness(seconds for _day, seconds in votes),
         abstentions=await _count_abstentions(connection, is_theirs),
-        earnings=await _name_units(connection, await _sum_earnings(connection, operator_id)),
-        unclaimed=await _name_units(connection, await estimate_unclaimed(connection, operator, names, governance)),
+        earnings=await _add_token_units(connection, await _sum_earnings(connection, operator_id)),
+        unclaimed=await _add_token_units(connection, await estimate_unclaimed(connection, operator, names, governance)),
         days=list_days(votes),
     )
 
@@ -55,7 +55,7 @@ def list_days(votes: Iterable[tuple[date, float]]) -> tuple[WorkingDay, ...]:
     return tuple(WorkingDay(day, len(taken), median(taken)) for day, taken in newest)
 
 
-async def _name_units(connection: AsyncConnection, earnings: Sequence[Earning]) -> tuple[Earning, ...]:
+async def _add_token_units(connection: AsyncConnection, earnings: Sequence[Earning]) -> tuple[Earning, ...]:
     units = await read_units(connection, [one.token for one in earnings])
     return tuple(replace(one, unit=units.get(one.token)) for one in earnings)
 
@@ -66,7 +66,9 @@ def count_lateness(seconds: Iterable[float]) -> tuple[LatenessCount, ...]:
     return tuple(LatenessCount(limit, counts[place]) for place, limit in enumerate((*LIMITS, None)))
 
 
-async def _read_lateness(connection: AsyncConnection, is_theirs: ColumnElement[bool]) -> Sequence[tuple[date, float]]:
+async def _read_vote_latencies(
+    connection: AsyncConnection, is_theirs: ColumnElement[bool]
+) -> Sequence[tuple[date, float]]:
     """Return each vote's day and its latency after the evaluation, using the two senders' own timestamps."""
     proposal = facts.alias()
     is_before = and_(
@@ -98,9 +100,11 @@ async def _sum_earnings(connection: AsyncConnection, operator_id: bytes) -> tupl
     accounts: anyone can batch a claim with other calls, and each of those emits its own event before it credits
     anything.
     """
-    claims = await _read_chain(connection, and_(facts.c.operator == operator_id, facts.c.type.in_(FEE_CLAIMS)))
+    claims = await _read_chain_events(connection, and_(facts.c.operator == operator_id, facts.c.type.in_(FEE_CLAIMS)))
     blocks = {claim.block_number for claim in claims}
-    credited = await _read_chain(connection, and_(facts.c.type == Credited.__name__, facts.c.block_number.in_(blocks)))
+    credited = await _read_chain_events(
+        connection, and_(facts.c.type == Credited.__name__, facts.c.block_number.in_(blocks))
+    )
     logs = {(event.transaction_hash, event.log_index): event.fact for event in credited}
     sums = Counter[str]()
     for claim in claims:
@@ -111,7 +115,7 @@ async def _sum_earnings(connection: AsyncConnection, operator_id: bytes) -> tupl
     return tuple(Earning(token, str(amount)) for token, amount in sorted(sums.items()))
 
 
-async def _read_chain(connection: AsyncConnection, chosen: ColumnElement[bool]) -> Sequence[ChainEvent]:
+async def _read_chain_events(connection: AsyncConnection, chosen: ColumnElement[bool]) -> Sequence[ChainEvent]:
     values = await connection.scalars(select(facts.c.value).where(chosen, facts.c.is_live))
     return [decode_as(ChainEvent, value) for value in values]
 

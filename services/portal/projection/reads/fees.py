@@ -45,7 +45,7 @@ async def estimate_unclaimed(
 
 
 async def _read_cursors(connection: AsyncConnection, names: frozenset[bytes]) -> dict[int, int]:
-    """Return the number of the first unclaimed settlement in each market."""
+    """Return, for each market, the number of the first settled task whose fee the operator has not claimed."""
     claims = await read_events(connection, and_(facts.c.operator.in_(names), facts.c.type.in_(FEE_CLAIMS)))
     found = [dated.fact for dated in claims]
     return {

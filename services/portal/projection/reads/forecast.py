@@ -38,13 +38,16 @@ async def read_forecast(connection: AsyncConnection, project_id: int, ahead: int
 
 
 def forecast(taken_ms: Sequence[int], ahead: int, *, now_ms: int, begun_ms: int) -> Forecast | None:
-    """Estimate when the evaluation after `ahead` others ends. The running one began at `begun_ms`."""
+    """Estimate when a submission gets its verdict if `ahead` others are evaluated first; None with too little data.
+
+    `taken_ms` holds the durations of recent evaluations, and the current evaluation began at `begun_ms`.
+    """
     if len(taken_ms) < MIN_EVALUATIONS:
         return None
     ordered = sorted(taken_ms)
 
-    def find_end(each_ms: int) -> datetime:
+    def estimate_end(each_ms: int) -> datetime:
         return to_time(max(now_ms, begun_ms + (ahead + 1) * each_ms))
 
-    usual_at, slow_at = find_end(ordered[len(ordered) // 2]), find_end(ordered[len(ordered) * 9 // 10])
+    usual_at, slow_at = estimate_end(ordered[len(ordered) // 2]), estimate_end(ordered[len(ordered) * 9 // 10])
     return Forecast(ahead, usual_at, slow_at, len(ordered))

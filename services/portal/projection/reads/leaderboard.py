@@ -30,7 +30,7 @@ async def read_usages(connection: AsyncConnection, project: Project, shown: Iter
 
 
 async def list_best_claims(connection: AsyncConnection, project_id: int, limit: int) -> Sequence[Claim]:
-    """Return each entrant's highest claim that has not failed, in the order of verification."""
+    """Return each entrant's highest claimed gain that has not failed, in the order in which operators verify them."""
     other = claims.alias()
     is_higher = tuple_(-other.c.gain, other.c.registered_s, other.c.number) < tuple_(
         -claims.c.gain, claims.c.registered_s, claims.c.number
@@ -44,7 +44,7 @@ async def list_best_claims(connection: AsyncConnection, project_id: int, limit: 
 
 
 async def list_failed_claims(connection: AsyncConnection, project_id: int, limit: int) -> Sequence[Claim]:
-    """Return the claims that were false, overturned or not revealed, the highest first."""
+    """Return a competition's claims that were false, overturned or never revealed, the highest gain first."""
     query = select(claims.c.document).where(claims.c.project_id == project_id, claims.c.has_failed)
     documents = await connection.scalars(query.order_by(*CLAIM_RANKING).limit(limit))
     return [msgspec.json.decode(document, type=Claim) for document in documents]

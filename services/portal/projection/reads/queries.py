@@ -208,7 +208,7 @@ def _is_ranked(project: Project) -> ColumnElement[bool]:
 
 
 async def list_claims(connection: AsyncConnection, project_id: int, part: Part) -> Page[Claim]:
-    """List a competition's claims in the order of verification, the highest first."""
+    """List the gains that a competition's entrants have claimed, highest first, which is the order of verification."""
     query = select(claims.c.document).where(claims.c.project_id == project_id)
     if place := part.parse(3):
         query = query.where(tuple_(-claims.c.gain, claims.c.registered_s, claims.c.number) > (-place[0], *place[1:]))
@@ -218,7 +218,7 @@ async def list_claims(connection: AsyncConnection, project_id: int, part: Part) 
 
 
 async def read_claim(connection: AsyncConnection, submission: Submission) -> Claim | None:
-    """Return the claim that a submission verifies; None outside competitions, and for a baseline."""
+    """Return the competition claim that a submission was made to verify; None for any other submission."""
     if submission.claim_number is None:
         return None
     is_it = and_(claims.c.project_id == submission.project_id, claims.c.number == submission.claim_number)
@@ -243,7 +243,7 @@ async def list_operators(connection: AsyncConnection, part: Part) -> Page[Operat
     if part.after is not None:
         query = query.where(operators.c.operator_id > _parse_address(part.after))
     rows = (await connection.execute(query)).mappings().all()
-    work = await _count_work(connection, [row["operator_id"] for row in rows])
+    work = await _count_operator_activity(connection, [row["operator_id"] for row in rows])
     found = [
         replace(msgspec.json.decode(row["document"], type=Operator), work=work[row["operator_id"]]) for row in rows
     ]
@@ -255,7 +255,7 @@ async def find_operator(connection: AsyncConnection, operator_id: bytes) -> Oper
     document = await connection.scalar(select(operators.c.document).where(operators.c.operator_id == operator_id))
     if document is None:
         raise Invalid(Reason.NOT_FOUND, "no such operator", operator=operator_id.hex())
-    work = await _count_work(connection, [operator_id])
+    work = await _count_operator_activity(connection, [operator_id])
     return replace(msgspec.json.decode(document, type=Operator), work=work[operator_id])
 
 
@@ -363,13 +363,13 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
     )
     offer = build_offer(stored, tip.block)
     if stored.competition is not None or (measure is not None and measure.test_rows is not None):
-        return _offer_competition(project, offer, tip)
+        return _add_competition_state(project, offer, tip)
     if obstacle := offer.obstacle or find_ceiling(project, measure):
         return replace(project, obstacle=obstacle)
     return replace(project, reward=str(offer.reward), winners=offer.winners)
 
 
-def _offer_competition(project: Project, offer: Offer, tip: _Tip) -> Project:
+def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project:
     """Fill in a competition's current phase and reward. It offers one reward, and only during registration."""
     is_open = not offer.is_over and offer.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN)
     stored = project.competition or Competition(Phase.NONE.name)
@@ -381,7 +381,10 @@ def _offer_competition(project: Project, offer: Offer, tip: _Tip) -> Project:
 
 
 def find_data_source(project: Project, measure: Measure | None) -> DataSource:
-    """Return where a project's test data come from. A gate can only replace a data set that the evaluator names."""
+    """Return where a project's test data come from, such as a generator, a public data set or a hidden test set.
+
+    A gate (the owner's contract that chooses test data) counts only if the evaluator file names a data set.
+    """
     if measure is None:
         return DataSource.UNKNOWN
     if measure.data_cid is None:
@@ -438,7 +441,7 @@ def _read_task(row: RowMapping) -> Task:
     )
 
 
-async def _count_work(connection: AsyncConnection, names: Sequence[bytes]) -> dict[bytes, Work]:
+async def _count_operator_activity(connection: AsyncConnection, names: Sequence[bytes]) -> dict[bytes, Work]:
     """Count each operator's evaluations, votes, abstentions, and votes that matched the verdict."""
     fields = {
         events.TaskSubmitted.__name__: "evaluations",

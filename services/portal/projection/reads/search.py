@@ -56,12 +56,12 @@ async def search_project_files(connection: AsyncConnection, file: BlockId) -> Se
 
 
 async def search_hash(connection: AsyncConnection, value: bytes) -> Sequence[Mention]:
-    """Return the subjects of the events in a transaction or task."""
+    """Return the projects, submissions, operators and accounts that a transaction hash or task id refers to."""
     return await _list_mentions(connection, or_(facts.c.transaction_hash == value, facts.c.task_id == value))
 
 
 async def search_cid(connection: AsyncConnection, file: BlockId) -> Sequence[Mention]:
-    """Return the subjects of the events that name a model, a report or a metadata file."""
+    """Return the projects and submissions that a model, report or metadata CID belongs to."""
     return await _list_mentions(connection, facts.c.cid.in_((file.cid, file.v0_text)))
 
 

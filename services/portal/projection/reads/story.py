@@ -40,8 +40,8 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
     is_about = and_(facts.c.project_id == project_id, facts.c.submission_index == index, facts.c.is_live)
     order = (facts.c.block_number.is_(None), facts.c.block_number, facts.c.log_index, facts.c.time_ms)
     rows = (await connection.execute(select(facts).where(is_about).order_by(*order))).mappings().all()
-    seen = [_read_seen(row) for row in rows]
-    situation = await _read_situation(connection, seen, project_id, index)
+    seen = [_decode_history_row(row) for row in rows]
+    situation = await _read_queue_and_stakes(connection, seen, project_id, index)
     steps = build_timeline(seen, situation)
     is_waiting = submission.status in (SubmissionStatus.REVEALED.name, SubmissionStatus.EVALUATING.name)
     reports = [one.fact.proof_of_task for one in seen if isinstance(one.fact, events.TaskSubmitted)]
@@ -117,7 +117,9 @@ async def find_newest(connection: AsyncConnection) -> int:
     return await connection.scalar(select(func.max(facts.c.sequence))) or 0
 
 
-async def _read_situation(connection: AsyncConnection, seen: Iterable[Seen], project_id: int, index: int) -> Situation:
+async def _read_queue_and_stakes(
+    connection: AsyncConnection, seen: Iterable[Seen], project_id: int, index: int
+) -> Situation:
     waiting = and_(submissions.c.project_id == project_id, submissions.c.index < index, ~submissions.c.is_final)
     versions = [one.fact.set_version for one in seen if isinstance(one.fact, events.TaskOpened)]
     return Situation(
@@ -132,7 +134,7 @@ async def _read_stakes(connection: AsyncConnection, version: SetVersion) -> Mapp
     return find_stakes(await read_events(connection, facts.c.type.in_(kinds)), {version}).get(version, {})
 
 
-def _read_seen(row: RowMapping) -> Seen:
+def _decode_history_row(row: RowMapping) -> Seen:
     if row["block_number"] is None:
         return Seen(_read_message(row), row["time_ms"])
     event = decode_event(row["value"])
@@ -147,7 +149,7 @@ def _read_message(row: RowMapping) -> Message:
 
 
 def _read_change(row: RowMapping) -> Change:
-    seen = _read_seen(row)
+    seen = _decode_history_row(row)
     return Change(
         sequence=row["sequence"],
         type=row["type"],
@@ -166,7 +168,7 @@ def _describe_steps(steps: Sequence[Step]) -> tuple[TimelineStep, ...]:
             stage=step.stage.value,
             text=step.text,
             since=None if step.since_ms is None else to_time(step.since_ms),
-            seconds=_measure(step, following),
+            seconds=_compute_step_seconds(step, following),
             actor=_to_hex(step.actor),
             transaction_hash=_to_hex(step.transaction_hash),
             reason=explain_code(step.reason),
@@ -175,7 +177,7 @@ def _describe_steps(steps: Sequence[Step]) -> tuple[TimelineStep, ...]:
     )
 
 
-def _measure(step: Step, following: Step | None) -> float | None:
+def _compute_step_seconds(step: Step, following: Step | None) -> float | None:
     """Return a step's duration in seconds; None if it is unknown, or would mix block and message timestamps."""
     if following is None or step.since_ms is None or following.since_ms is None:
         return None

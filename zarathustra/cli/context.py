@@ -124,7 +124,7 @@ class PlainFileType(PathType):
 
 
 class WholeRange(click.IntRange):
-    """An integer in plain digits. Python's `int` alone would read 1_0 as project 10."""
+    """A click parameter type for an integer in plain digits. Python's `int` alone would read 1_0 as 10."""
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> int:
         if isinstance(value, str) and _WHOLE.fullmatch(value) is None:
@@ -211,11 +211,11 @@ def network_option(command: F) -> F:
 def optional_network_option(command: F) -> F:
     """Add an optional --network. The command receives None if the profile has no network either."""
 
-    def find(context: click.Context, _parameter: click.Parameter, value: Path | None) -> Network | None:
+    def resolve_network(context: click.Context, _parameter: click.Parameter, value: Path | None) -> Network | None:
         path = value or load_context_profile(context).network
         return None if path is None else load_network(path)
 
-    return _build_network_option(find)(command)
+    return _build_network_option(resolve_network)(command)
 
 
 def network_file_option(command: F) -> F:
@@ -224,7 +224,7 @@ def network_file_option(command: F) -> F:
 
 
 def services_network_option(command: F) -> F:
-    """Add --network as a `NetworkFile`, falling back to the services' environment variables."""
+    """Add the --network option as a `NetworkFile`. Without a file, an operator's environment variables are used."""
     return _add_network_option(command, load_network_file, find_other=load_services_network)
 
 
@@ -234,12 +234,14 @@ def _add_network_option(
     *,
     find_other: Callable[[], NetworkFile | None] = lambda: None,
 ) -> F:
-    def find(context: click.Context, parameter: click.Parameter, value: Path | None) -> Network | NetworkFile:
+    def resolve_network(
+        context: click.Context, parameter: click.Parameter, value: Path | None
+    ) -> Network | NetworkFile:
         path = value or load_context_profile(context).network
         other = None if path else find_other()
-        return other or load(_require(context, parameter, path))
+        return other or load(_require_path_option(context, parameter, path))
 
-    return _build_network_option(find)(command)
+    return _build_network_option(resolve_network)(command)
 
 
 def _build_network_option(find: Callable[[click.Context, click.Parameter, Path | None], object]) -> Callable[[F], F]:
@@ -261,7 +263,7 @@ def account_options(command: F) -> F:
     """Add --key-file and --password-file, which the command receives together as `account`."""
 
     def find_key(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
-        return _require(context, parameter, value or load_context_profile(context).key_file)
+        return _require_path_option(context, parameter, value or load_context_profile(context).key_file)
 
     key = click.option(
         "--key-file",
@@ -279,13 +281,13 @@ def account_options(command: F) -> F:
     )
 
     @wraps(command)
-    def run(*arguments: Any, key_file: Path, password_file: Path | None, **options: Any) -> Any:
+    def call_with_account(*arguments: Any, key_file: Path, password_file: Path | None, **options: Any) -> Any:
         stored = Profile() if password_file else load_context_profile(click.get_current_context())
         profile = stored.override(key_file=key_file, password_file=password_file)
         account = Account(key_file, profile.password_file, profile.shared_password_file)
         return command(*arguments, account=account, **options)
 
-    return cast(F, key(password(run)))
+    return cast(F, key(password(call_with_account)))
 
 
 def signing_options(command: F) -> F:
@@ -294,7 +296,7 @@ def signing_options(command: F) -> F:
 
 
 def owner_options(command: F) -> F:
-    """Add the options of `signing_options`, but pass the network as a `NetworkFile`."""
+    """Add --network (passed as a `NetworkFile`), --key-file, --password-file and --json to a command."""
     return json_option(account_options(network_file_option(command)))
 
 
@@ -303,7 +305,7 @@ def load_context_profile(context: click.Context) -> Profile:
     return load_profile(context.find_root().params.get("profile"))
 
 
-def _require(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
+def _require_path_option(context: click.Context, parameter: click.Parameter, value: Path | None) -> Path:
     if value is None:
         message = f"pass {parameter.opts[0]}, set {parameter.envvar}, or run `zarathustra config init`"
         raise click.MissingParameter(message, context, parameter)

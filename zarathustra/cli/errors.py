@@ -21,7 +21,7 @@ def find_status(error: ZarathustraError) -> int:
 
 def describe_error(error: ZarathustraError) -> str:
     """Format an error for the terminal, with the explanations of its reason and revert, and any notes."""
-    return "\n".join((f"zarathustra: {error}", *_explain(error)))
+    return "\n".join((f"zarathustra: {error}", *_list_explanations(error)))
 
 
 def to_document(error: ZarathustraError) -> dict[str, Any]:
@@ -30,9 +30,9 @@ def to_document(error: ZarathustraError) -> dict[str, Any]:
         "reason": error.reason.code,
         "message": error.message,
         "details": {name: str(value) for name, value in error.details.items()},
-        "explanation": " ".join(_explain(error)),
+        "explanation": " ".join(_list_explanations(error)),
     }
 
 
-def _explain(error: ZarathustraError) -> list[str]:
+def _list_explanations(error: ZarathustraError) -> list[str]:
     return [text for text in (error.reason.long, explain_revert(error), *getattr(error, "__notes__", ())) if text]

@@ -102,17 +102,19 @@ def main(arguments: Sequence[str] | None = None) -> None:
     try:
         cli(arguments, prog_name="zarathustra")
     except ZarathustraError as error:
-        _fail(error, as_json=as_json)
+        _exit_with_error(error, as_json=as_json)
     except ModuleNotFoundError as error:
         package = (error.name or "").partition(".")[0]
         if package not in EXTRAS:
             raise
-        _fail(describe_missing(package), as_json=as_json)
+        _exit_with_error(describe_missing(package), as_json=as_json)
     except OSError as error:
-        _fail(Invalid(Reason.UNREADABLE, "cannot access a file or write the output", cause=error), as_json=as_json)
+        _exit_with_error(
+            Invalid(Reason.UNREADABLE, "cannot access a file or write the output", cause=error), as_json=as_json
+        )
 
 
-def _fail(error: ZarathustraError, *, as_json: bool) -> NoReturn:
+def _exit_with_error(error: ZarathustraError, *, as_json: bool) -> NoReturn:
     from zarathustra.cli.errors import describe_error, find_status, to_document
     from zarathustra.cli.output import echo_json, outlive_output
 

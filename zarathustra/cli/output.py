@@ -25,7 +25,7 @@ def json_option(command: F) -> F:
 
 @contextmanager
 def outlive_output() -> Iterator[None]:
-    """Keep the command running without standard output if the pipe is closed or the disk is full."""
+    """Context manager that ignores a closed pipe or a full disk on standard output, so that the command continues."""
     try:
         yield
     except OSError:

@@ -14,20 +14,20 @@ T = TypeVar("T")
 
 
 def read(network: Network, work: Callable[[Reader], Awaitable[T]]) -> T:
-    """Run `work` with a read-only connection to the network, and return its result."""
+    """Run the async callback `work` with a read-only connection to the network, and return its result."""
     return run_with(open_reader(network), work)
 
 
 def act(network: Network, key: EcdsaSecretKey, work: Callable[[Client], Awaitable[T]]) -> T:
-    """Run `work` with a client that signs transactions with `key`, and return its result."""
+    """Run the async callback `work` with a client that signs transactions with `key`, and return its result."""
     return run_with(open_client(network, key), work)
 
 
 def run_with(opening: AbstractAsyncContextManager[C], work: Callable[[C], Awaitable[T]]) -> T:
     """Enter an async context manager, run `work` with its value, and return the result."""
 
-    async def run() -> T:
+    async def enter_and_run() -> T:
         async with opening as opened:
             return await work(opened)
 
-    return asyncio.run(run())
+    return asyncio.run(enter_and_run())

@@ -33,12 +33,12 @@ def call_options(command: F) -> F:
 
 
 def read_checked(network: NetworkFile, work: Callable[[Rpc], Awaitable[T]]) -> T:
-    """Verify the contracts against the network file, then run the read-only `work` and return its result."""
+    """Verify the contracts against the network file, then run the async callback `work` with the RPC connection."""
     return run_with(open_checked(network), work)
 
 
 def administrate(network: NetworkFile, account: Account, work: Callable[[Administrator], Awaitable[T]]) -> T:
-    """Unlock the account, run `work` with it as the administrator, and return the result."""
+    """Unlock the account, and run the async callback `work` with an administrator's connection that signs with it."""
     return run_with(open_administrator(network, account.unlock()), work)
 
 

@@ -115,7 +115,7 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
     chosen, eigenlayer = load_parameters(parameters), load_adapter_parameters(parameters)
     key = account.unlock()
 
-    def show(step: Step, receipt: Receipt) -> None:
+    def print_step(step: Step, receipt: Receipt) -> None:
         line = (
             f"{step.contract:<22}{format_address(step.address)}  block {receipt.block_number}  {receipt.gas_used} gas"
         )
@@ -123,9 +123,11 @@ def deploy(parameters: Path, account: Account, chain_id: int, force: bool, as_js
 
     with ExitStack() as stack:
         write = outputs.reserve(stack, is_overwriting=force)
-        work = deploy_contracts(outputs.rpc_urls, key, chosen, chain_id=chain_id, on_step=show, eigenlayer=eigenlayer)
+        work = deploy_contracts(
+            outputs.rpc_urls, key, chosen, chain_id=chain_id, on_step=print_step, eigenlayer=eigenlayer
+        )
         record = asyncio.run(work)
-        _keep(record, write)
+        _save_or_print_record(record, write)
 
     document, rows = to_document(record), describe_deployment(record) | {"written to": outputs.deployment}
     if eigenlayer is not None:
@@ -148,7 +150,7 @@ def describe_deployment(record: DeploymentRecord) -> dict[str, object]:
     }
 
 
-def _keep(record: DeploymentRecord, write: Write) -> None:
+def _save_or_print_record(record: DeploymentRecord, write: Write) -> None:
     """Write the deployment file. If that fails, print it instead, because the contracts are already paid for."""
     try:
         write(record)

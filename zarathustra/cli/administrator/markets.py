@@ -37,12 +37,12 @@ def deploy(network: NetworkFile, account: Account, number: int, out: Path, as_js
     if number in [market.number for market in network.record.markets]:
         raise Invalid(Reason.BAD_SETTING, "the network file already has a market with this number", number=number)
 
-    async def run(administrator: Administrator) -> DeploymentRecord:
+    async def check_chain_and_deploy(administrator: Administrator) -> DeploymentRecord:
         await validate_chain(administrator.rpc)
         return await deploy_market(administrator.sender, administrator.rpc, network.record, number)
 
     with reserve_file(out) as write:
-        record = administrate(network, account, run)
+        record = administrate(network, account, check_chain_and_deploy)
         write(dump_network(replace(network, record=record)))
     rows = {name: format_address(address) for name, address in find_market(record, number).addresses.items()}
     then_run = f"zarathustra admin admit-market {number} --network {out}"
@@ -62,7 +62,7 @@ def admit(network: NetworkFile, number: int, **options: Any) -> None:
 
 
 def find_market(record: DeploymentRecord, number: int) -> MarketRecord:
-    """Return an additional market by number. Raises Invalid(BAD_SETTING) if the deployment does not have it."""
+    """Return the deployment record of an additional market contract. Raises Invalid(BAD_SETTING) if there is none."""
     for market in record.markets:
         if market.number == number:
             return market

@@ -38,11 +38,11 @@ def params() -> None:
 def show(network: NetworkFile, tokens: tuple[Address, ...], as_json: bool) -> None:
     """Show the current on-chain parameters."""
 
-    async def fetch(rpc: Rpc) -> tuple[Settings, dict[str, Wei]]:
+    async def fetch_settings_and_fees(rpc: Rpc) -> tuple[Settings, dict[str, Wei]]:
         fees = {format_data(token): await fetch_min_fee(rpc, network.record, token) for token in tokens}
         return await fetch_settings(rpc, network.record), fees
 
-    settings, fees = read_checked(network, fetch)
+    settings, fees = read_checked(network, fetch_settings_and_fees)
     document = {"settings": settings, "token_min_fees": fees}
     echo_answer(document, describe_settings(settings, fees), as_json=as_json)
 

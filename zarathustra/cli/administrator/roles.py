@@ -42,7 +42,7 @@ def check(network: NetworkFile, as_json: bool) -> None:
     """
     record = network.record
 
-    async def examine(rpc: Rpc) -> tuple[list[Change], Address, Adapter | None]:
+    async def inspect_deployment(rpc: Rpc) -> tuple[list[Change], Address, Adapter | None]:
         await validate_chain(rpc)
         governance = record.get_contract(abi.GOVERNANCE)
         source, _ = await fetch_backings(rpc, governance, (await fetch_head(rpc)).block_hash)
@@ -51,7 +51,7 @@ def check(network: NetworkFile, as_json: bool) -> None:
             raise Invalid(Reason.WRONG_DEPLOYMENT, "the stake source is another network's adapter, so slashes fail")
         return await fetch_changes(rpc, record), source, adapter
 
-    changes, source, adapter = read_checked(network, examine)
+    changes, source, adapter = read_checked(network, inspect_deployment)
     addresses = {name: contract.address for name, contract in list_contracts(record)}
     rows = {name: f"{format_address(address)}  as in the file" for name, address in addresses.items()}
     rows |= {f"{change.contract}.{change.getter}": _describe_change(change) for change in changes}

@@ -1,1 +1,1 @@
-"""Commands of contributors."""
+"""CLI commands for contributors, who download a project, submit models and withdraw rewards."""

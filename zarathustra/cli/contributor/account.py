@@ -38,10 +38,10 @@ def show(network: Network, account: Account, token: Address, as_json: bool) -> N
     """Show your address, your ETH balance, and your credit (the amount that you can withdraw)."""
     address = account.address
 
-    async def fetch(reader: Reader) -> tuple[Wei, Wei]:
+    async def fetch_balance_and_credit(reader: Reader) -> tuple[Wei, Wei]:
         return await reader.market.fetch_balance(address), await fetch_credit(reader, address, token)
 
-    balance, credit = read(network, fetch)
+    balance, credit = read(network, fetch_balance_and_credit)
     rows = {
         "address": format_address(address),
         "balance": format_ether(balance),
@@ -67,11 +67,11 @@ def history(network: Network, account: Account, as_json: bool) -> None:
     """List your credits and withdrawals."""
     address = account.address
 
-    async def fetch(reader: Reader) -> Sequence[Seen]:
+    async def fetch_payments(reader: Reader) -> Sequence[Seen]:
         search = EventSearch(reader.rpc, reader.deployment)
         return await search.find_payments(address, reader.deployment.deployed_at)
 
-    payments = read(network, fetch)
+    payments = read(network, fetch_payments)
     if as_json:
         echo_json([{"event": type(one.fact).__name__, **vars(one)} for one in payments])
         return

@@ -24,7 +24,7 @@ from zarathustra.sdk.reading.competitions import fetch_measure
 async def register_model(
     client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, steps: Steps
 ) -> None:
-    """Register a model, and print its CID, its ticket and the bond that a claim will need."""
+    """Register a model in a competition, and print its CID, its ticket file and the bond for claiming the prize."""
     ticket = await register(client, tickets, project_id, parameters)
     path = tickets.path / ticket.name
     steps.add("model", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
@@ -37,15 +37,16 @@ async def register_model(
 async def compete(
     client: Client, tickets: TicketFolder, project_id: ProjectId, steps: Steps, wait: float | None
 ) -> None:
-    """Advance the account's entries in one competition as far as possible, and print each stage once.
+    """Take all due steps for the account's entries in one competition, and print each stage once.
 
-    This blocks while a bond is at risk. With `wait`, it blocks until the end, for at most that many seconds.
+    This blocks while a bond is at risk. With `wait`, it blocks until the outcome is final, for at most that many
+    seconds.
     """
     seconds, market = inf if wait is None else wait, client.reader.market
     project = await retry(
         lambda: market.fetch_stored_project(project_id), partial(print_notice, steps), seconds=seconds
     )
-    printer = _Printer(steps, project, await fetch_measure(client.reader, project_id))
+    printer = _StagePrinter(steps, project, await fetch_measure(client.reader, project_id))
     entrant = Entrant(client, tickets, project_id, printer.tell)
     position = await entrant.resume(until_final=wait is not None, seconds=seconds)
     if wait is not None and not position.stage.is_final:
@@ -53,8 +54,8 @@ async def compete(
         raise Retry(Reason.STILL_RUNNING, message, project_id=project_id, stage=position.stage.value)
 
 
-class _Printer:
-    """Prints an entrant's position when its stage changes, and a warning when an outage begins."""
+class _StagePrinter:
+    """Prints each new stage of a competition entry, and a warning when a network outage begins."""
 
     def __init__(self, steps: Steps, project: StoredProject, measure: Measure) -> None:
         self._steps = steps

@@ -26,11 +26,11 @@ def dispute(network: Network, account: Account, project_id: int, index: int, as_
     slashed. Otherwise the submission's contributor gets your bond.
     """
 
-    async def run(client: Client) -> tuple[Receipt, TaskId, Wei]:
+    async def send_dispute(client: Client) -> tuple[Receipt, TaskId, Wei]:
         task_id, bond = await fetch_disputable(client.reader, ProjectId(project_id), SubmissionIndex(index))
         return await client.center.dispute(task_id, bond=bond), task_id, bond
 
-    receipt, task_id, bond = act(network, account.unlock(), run)
+    receipt, task_id, bond = act(network, account.unlock(), send_dispute)
     rows = {
         "disputed": f"submission {index} of project {project_id}",
         "task": format_data(task_id),

@@ -59,7 +59,7 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
     """Show what it costs to submit a model to a project, and what you can win."""
     address = account.address
 
-    async def fetch(reader: Reader) -> tuple[EntryQuote, Project]:
+    async def fetch_quote(reader: Reader) -> tuple[EntryQuote, Project]:
         await print_engine_warning(reader, ProjectId(project_id))
         project = await reader.market.fetch_project(ProjectId(project_id))
         return await quote_submission(reader, address, ProjectId(project_id)), project
@@ -69,7 +69,7 @@ def quote(network: Network, account: Account, project_id: int, as_json: bool) ->
         project = read(network, lambda reader: reader.market.fetch_project(ProjectId(project_id)))
         _echo_competition_quote(project_id, project.params, competition, as_json=as_json)
         return
-    found, project = read(network, fetch)
+    found, project = read(network, fetch_quote)
     params = project.params
     ahead = project.submission_count - project.head
     terms = {"max_reward": params.max_reward, "fee": params.fee, "min_gain": params.min_gain, "ahead": ahead}
@@ -117,7 +117,7 @@ def list_command(
     chosen = None if project_id is None else ProjectId(project_id)
     found = tickets.list_open(network.deployment, address)
 
-    async def fetch(reader: Reader) -> tuple[Sequence[Entry], list[dict[str, object]], list[Position]]:
+    async def fetch_submissions(reader: Reader) -> tuple[Sequence[Entry], list[dict[str, object]], list[Position]]:
         competing: dict[ProjectId, list[Ticket]] = {}
         left: list[dict[str, object]] = []
         for path, ticket in found.tickets:
@@ -128,7 +128,7 @@ def list_command(
         positions = [await fetch_position(reader, own) for one, own in competing.items() if chosen in (None, one)]
         return await list_submissions(reader, address, project_id=chosen), left, positions
 
-    entries, unfinished, positions = read(network, fetch)
+    entries, unfinished, positions = read(network, fetch_submissions)
     if as_json:
         stages = [{"project_id": one.project_id, "stage": one.stage.value} for one in positions]
         echo_json([*entries, *unfinished, *stages, *({"error": to_document(failure)} for failure in found.failures)])
@@ -163,10 +163,10 @@ def watch(network: Network, project_id: int, index: int, timeout: float | None, 
     """Print each stage of a submission until it is final."""
     place = ProjectId(project_id), SubmissionIndex(index)
 
-    async def work(reader: Reader) -> Progress:
+    async def follow_until_final(reader: Reader) -> Progress:
         return await follow_progress(lambda: fetch_progress(reader, *place), *place, seconds=timeout, as_json=as_json)
 
-    progress = read(network, work)
+    progress = read(network, follow_until_final)
     if as_json:
         _echo_progress(progress, as_json=True)
     else:

@@ -1,4 +1,4 @@
-"""Prints the SDK's notices and the warnings about a project."""
+"""Prints the SDK's progress messages and its warnings about a project."""
 
 from contextlib import suppress
 from functools import partial
@@ -16,7 +16,7 @@ INDENT: Final = 16  # the column where the texts of `Steps` start
 
 
 def print_notice(steps: Steps, notice: Notice) -> None:
-    """Print a notice as a step, or a warning on standard error."""
+    """Print a progress message on standard output, or on standard error if it is a warning."""
     text = wrap(notice.text, indent=INDENT)
     if not notice.is_warning:
         steps.add(notice.label, text, **notice.facts)
@@ -35,7 +35,7 @@ async def print_reveal(reader: Reader, project_id: ProjectId, index: SubmissionI
 
 
 async def print_engine_warning(reader: Reader, project_id: ProjectId) -> None:
-    """Warn on standard error if the project's engine can let a worse model win."""
+    """Warn on standard error if the project's scoring engine can let a worse model win."""
     from zarathustra.sdk.reading.engines import fetch_engine_warning  # loads numpy
 
     if warning := await fetch_engine_warning(reader, project_id):

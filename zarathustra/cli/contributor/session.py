@@ -32,16 +32,16 @@ GO_ON: Final = "zarathustra submission resume"
 
 
 def tickets_option(command: F) -> F:
-    """Add the --tickets option, which the command receives as a `TicketFolder`."""
+    """Add the --tickets option: the folder with the secrets for revealing submissions, passed as a `TicketFolder`."""
 
-    def load(_context: click.Context, _parameter: click.Parameter, value: Path | None) -> TicketFolder:
+    def open_ticket_folder(_context: click.Context, _parameter: click.Parameter, value: Path | None) -> TicketFolder:
         return TicketFolder(value or find_folder() / "tickets")
 
     option = click.option(
         "--tickets",
         envvar="ZARATHUSTRA_TICKETS",
         type=FOLDER,
-        callback=load,
+        callback=open_ticket_folder,
         help="The folder for tickets, the files needed to reveal your models. By default, zarathustra/tickets in "
         "$XDG_CONFIG_HOME or ~/.config.",
     )
@@ -50,7 +50,7 @@ def tickets_option(command: F) -> F:
 
 @dataclass(frozen=True)
 class Session:
-    """A contributor's network, key and ticket folder for the duration of one command."""
+    """A contributor's network, key and folder of saved submissions (tickets) for the duration of one command."""
 
     network: Network
     key: EcdsaSecretKey
@@ -58,13 +58,16 @@ class Session:
     as_json: bool = False
 
     def list_open(self) -> OpenTickets:
-        """Return the tickets of the account's unfinished submissions."""
+        """Return the local records (tickets) of the account's unfinished submissions."""
         return self.folder.list_open(self.network.deployment, Address(compute_address(self.key)))
 
     def run(self, work: Callable[[Client], Coroutine[Any, Any, None]]) -> None:
-        """Run `work` with a client. After Ctrl-C, SIGTERM or an outage, print the on-chain state and how to resume."""
+        """Run the async callback `work` with a client.
 
-        async def run() -> None:
+        After Ctrl-C, SIGTERM or an outage, print the on-chain state of unfinished submissions and how to resume them.
+        """
+
+        async def run_cancellably() -> None:
             async with open_client(self.network, self.key) as client:
                 working = asyncio.ensure_future(work(client))
                 # Cancel the task, as asyncio does on SIGINT. Raising in a callback would be reported as a failure.
@@ -73,7 +76,7 @@ class Session:
                 await working
 
         try:
-            asyncio.run(run())
+            asyncio.run(run_cancellably())
         except (KeyboardInterrupt, asyncio.CancelledError):
             left = self.explain()
             if self.as_json:
@@ -85,13 +88,13 @@ class Session:
             raise
 
     def explain(self) -> list[dict[str, object]]:
-        """Print the state of each open ticket and the command to resume, and return the states for --json."""
+        """Print the state of each unfinished submission and the command to resume, and return the states for --json."""
         left = self.list_open().tickets
         if not left:
             click.echo("interrupted     nothing was paid", err=True)
             return []
         try:
-            standings = asyncio.run(_fetch_all(self.network, [ticket for _path, ticket in left]))
+            standings = asyncio.run(_fetch_submission_states(self.network, [ticket for _path, ticket in left]))
         except (ZarathustraError, TimeoutError):
             standings = [None] * len(left)
         for (path, ticket), standing in zip(left, standings, strict=True):
@@ -110,7 +113,7 @@ def is_interruption(error: ZarathustraError) -> bool:
     return is_paid or (isinstance(error, Retry) and error.reason is not Reason.STILL_RUNNING)
 
 
-async def _fetch_all(network: Network, tickets: list[Ticket]) -> list[Standing | Position | None]:
+async def _fetch_submission_states(network: Network, tickets: list[Ticket]) -> list[Standing | Position | None]:
     async with asyncio.timeout(EXPLAIN_SECONDS), open_reader(network) as reader:
         return [
             await fetch_position(reader, [ticket])
@@ -121,7 +124,7 @@ async def _fetch_all(network: Network, tickets: list[Ticket]) -> list[Standing |
 
 
 def describe_standing(standing: Standing | Position) -> str:
-    """Describe the progress of a ticket's submission in one line."""
+    """Describe a submission's on-chain progress in one line."""
     if isinstance(standing, Position):
         return standing.status.rstrip(".")
     index, last = standing.index, standing.reveal_until
@@ -137,7 +140,7 @@ def describe_standing(standing: Standing | Position) -> str:
 
 
 def to_facts(path: Path, ticket: Ticket, standing: Standing | Position | None) -> dict[str, object]:
-    """Return a ticket's state as JSON fields. Without a `standing`, the on-chain fields are null."""
+    """Return a submission's state as JSON fields. If `standing` is None, the on-chain fields are null."""
     if isinstance(standing, Position):
         return {**to_facts(path, ticket, None), "stage": standing.stage.value}
     return {

@@ -1,4 +1,4 @@
-"""`zarathustra submission sign-reveal` and `send-reveal`: let another account reveal a model when its turn comes."""
+"""`zarathustra submission sign-reveal` and `send-reveal`: let another account reveal your model for you."""
 
 from functools import partial
 from pathlib import Path
@@ -54,7 +54,7 @@ def sign(
     key = account.unlock()
     session = Session(network, key, tickets)
 
-    async def work(client: Client) -> None:
+    async def sign_and_save_reveal(client: Client) -> None:
         ticket = await _find_unrevealed(client.reader, session, project_id, index)
         path, model = tickets.find_parameters(ticket), None
         if upload or path is None:  # with no local copy, this only calls the pinning service
@@ -64,7 +64,7 @@ def sign(
         write(pack_reveal(sign_reveal(key, ticket, SubmissionIndex(index), model)))
 
     with reserve_file(file, mode=PRIVATE) as write:
-        session.run(work)
+        session.run(sign_and_save_reveal)
     echo_rows({"signed": file, "then run": f"zarathustra submission send-reveal {file}"})
 
 
@@ -86,8 +86,8 @@ def send(network: Network, account: Account, tickets: TicketFolder, file: Path) 
     """Wait for the turn of the submission in FILE, and reveal it. Your account pays only the gas."""
     signed, steps = load_reveal(file), Steps(as_json=False)
 
-    async def work(client: Client) -> None:
+    async def send_and_print_reveal(client: Client) -> None:
         await send_reveal(client, signed, partial(print_notice, steps))
         await print_reveal(client.reader, signed.ticket.project_id, signed.index, steps)
 
-    Session(network, account.unlock(), tickets).run(work)
+    Session(network, account.unlock(), tickets).run(send_and_print_reveal)

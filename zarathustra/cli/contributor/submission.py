@@ -112,10 +112,10 @@ def submit(
     it again or run `submission resume`. Neither pays twice.
     """
     steps = Steps(as_json=as_json)
-    with _nothing_paid_before_the_ticket(steps):
+    with _add_nothing_paid_note(steps):
         session = Session(network, account.unlock(), tickets, as_json)
 
-        async def work(client: Client) -> None:
+        async def convert_and_submit(client: Client) -> None:
             await print_engine_warning(client.reader, ProjectId(project_id))
             content, usage = await convert_model(client.reader, ProjectId(project_id), parameters)
             if usage is not None:
@@ -125,13 +125,13 @@ def submit(
                 await compete(client, tickets, ProjectId(project_id), steps, wait)
                 steps.finish()
                 return
-            tell, notify = partial(_print_standing, steps), partial(print_notice, steps)
+            tell, notify = partial(_print_commit_progress, steps), partial(print_notice, steps)
             entered = await enter(client, tickets, ProjectId(project_id), content, tell, notify=notify)
-            is_final = await _follow(client, entered, steps, wait, max_extensions)
+            is_final = await _follow_submission(client, entered, steps, wait, max_extensions)
             steps.finish()
             entered.end(tickets, is_final=is_final)
 
-        session.run(work)
+        session.run(convert_and_submit)
 
 
 @submission.command()
@@ -163,37 +163,37 @@ def resume(
     runs = [Run(path, ticket, Steps(as_json=as_json)) for path, ticket in found.tickets]
     failures = Failures()
 
-    async def finish(client: Client, run: Run, earlier: Sequence[Run]) -> None:
+    async def finish_submission(client: Client, run: Run, earlier: Sequence[Run]) -> None:
         for one in earlier:
             await one.is_entered.wait()
-        tell, notify = partial(_print_standing, run.steps), partial(print_notice, run.steps)
+        tell, notify = partial(_print_commit_progress, run.steps), partial(print_notice, run.steps)
         with failures.tell(run.steps):
             try:
                 entered = await go_on(client, tickets, run.path, run.ticket, tell, notify=notify)
             finally:
                 run.is_entered.set()
-            entered.end(tickets, is_final=await _follow(client, entered, run.steps, wait, max_extensions))
+            entered.end(tickets, is_final=await _follow_submission(client, entered, run.steps, wait, max_extensions))
 
     async def finish_competition(client: Client, run: Run) -> None:
         with failures.tell(run.steps):
             await compete(client, tickets, run.ticket.project_id, run.steps, wait)
 
-    async def work(client: Client) -> None:
+    async def resume_all(client: Client) -> None:
         notify, seconds = partial(print_notice, Steps(as_json=as_json)), inf if wait is None else wait
-        competing, standings = await retry(lambda: _sort_runs(client.reader, runs), notify, seconds=seconds)
+        competing, standings = await retry(lambda: _split_by_project_kind(client.reader, runs), notify, seconds=seconds)
         competitions = {run.ticket.project_id: run for run in competing}.values()  # one run per competition
         ours = [one for one in standings if not _waits_for_payer(tickets, *one)]
         order = sorted(ours, key=lambda one: one[0].urgency)
         urgent = [run for standing, run in order if standing.reveal_until is not None]
         # Run paid submissions concurrently, so that none misses its deadline while another waits.
         await asyncio.gather(
-            *(finish(client, run, urgent if standing.index is None else ()) for standing, run in order),
+            *(finish_submission(client, run, urgent if standing.index is None else ()) for standing, run in order),
             *(finish_competition(client, run) for run in competitions),
         )
 
     if not runs:
         click.echo(f"this account has no open ticket for this network in {tickets.path}", err=True)
-    session.run(work)
+    session.run(resume_all)
     told = [run.steps for run in runs if run.steps.document]
     for error in found.failures:
         told.append(Steps(as_json=as_json))
@@ -208,7 +208,10 @@ def resume(
 
 @dataclass(frozen=True)
 class Run:
-    """A ticket that `resume` is working on. `is_entered` is set once its model is revealed or it has failed."""
+    """One unfinished submission that `resume` is continuing.
+
+    `is_entered` is set once its model is revealed or the attempt has failed.
+    """
 
     path: Path
     ticket: Ticket
@@ -216,8 +219,8 @@ class Run:
     is_entered: asyncio.Event = field(default_factory=asyncio.Event)
 
 
-async def _sort_runs(reader: Reader, runs: Sequence[Run]) -> tuple[list[Run], list[tuple[Standing, Run]]]:
-    """Split the runs into those in competitions and the others, which are paired with their on-chain state."""
+async def _split_by_project_kind(reader: Reader, runs: Sequence[Run]) -> tuple[list[Run], list[tuple[Standing, Run]]]:
+    """Split unfinished submissions into competition entries and the rest, which come with their on-chain state."""
     competing = [run for run in runs if await is_in_competition(reader, run.ticket.project_id)]
     return competing, [(await fetch_standing(reader, run.ticket), run) for run in runs if run not in competing]
 
@@ -233,28 +236,28 @@ def _waits_for_payer(tickets: TicketFolder, standing: Standing, run: Run) -> boo
 
 @dataclass(frozen=True)
 class Failures:
-    """Collects the errors of individual tickets, so that the other tickets can continue."""
+    """Collects the errors of individual submissions, so that one failure does not stop the others."""
 
     errors: list[ZarathustraError] = field(default_factory=list)
 
     @contextmanager
     def tell(self, steps: Steps) -> Iterator[None]:
-        """Catch and print an error in the block, and continue after it."""
+        """Context manager that catches, prints and records an error, so that the caller continues."""
         try:
             yield
         except ZarathustraError as error:
             self.add(steps, error)
 
     def add(self, steps: Steps, error: ZarathustraError) -> None:
-        """Print an error, and add it to its ticket's JSON document."""
+        """Print an error, and add it to the JSON output for the submission that failed."""
         self.errors.append(error)
         click.echo(describe_error(error), err=True)
         steps.note(error=to_document(error))
 
 
 @contextmanager
-def _nothing_paid_before_the_ticket(steps: Steps) -> Iterator[None]:
-    """Add the note "Nothing was paid" to an Invalid error that is raised before a ticket is saved."""
+def _add_nothing_paid_note(steps: Steps) -> Iterator[None]:
+    """Add the note "Nothing was paid" to an Invalid error that is raised before the submission is saved locally."""
     try:
         yield
     except Invalid as error:
@@ -263,8 +266,8 @@ def _nothing_paid_before_the_ticket(steps: Steps) -> Iterator[None]:
         raise
 
 
-def _print_standing(steps: Steps, path: Path, standing: Standing) -> None:
-    """Print a submission's ticket and its commit, each only once."""
+def _print_commit_progress(steps: Steps, path: Path, standing: Standing) -> None:
+    """Print the model's CID and ticket file, and the submission's number after the commit, each only once."""
     ticket, index = standing.ticket, standing.index
     if "ticket" not in steps.document:
         steps.add("model", ticket.parameters_cid, parameters_cid=ticket.parameters_cid)
@@ -274,8 +277,13 @@ def _print_standing(steps: Steps, path: Path, standing: Standing) -> None:
         steps.add("committed", place, project_id=ticket.project_id, index=index, reveal_until=standing.reveal_until)
 
 
-async def _follow(client: Client, entered: Entered, steps: Steps, wait: float | None, extensions: int | None) -> bool:
-    """Print a submission's progress for up to `wait` seconds, extending it when due. Return whether it is final."""
+async def _follow_submission(
+    client: Client, entered: Entered, steps: Steps, wait: float | None, extensions: int | None
+) -> bool:
+    """Print a submission's progress for up to `wait` seconds, and return whether it is final.
+
+    If operators give no verdict in time, this pays for up to `extensions` further evaluations.
+    """
     project_id, index, notify = entered.ticket.project_id, entered.index, partial(print_notice, steps)
     await print_reveal(client.reader, project_id, index, steps)
     extender = Extender(client, project_id, index, limit=extensions, notify=notify)

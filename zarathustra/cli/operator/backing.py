@@ -37,13 +37,13 @@ def read(operator: Address, as_json: bool, **options: Any) -> None:
     network's activation delay, confirms it.
     """
 
-    async def work(client: Client) -> tuple[Receipt, Wei, Restaking | None]:
+    async def update_restaked_stake(client: Client) -> tuple[Receipt, Wei, Restaking | None]:
         reader = client.reader
         one = (await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))).operator
         votes = await client.governance.fetch_backing(one)
         return await client.governance.read_backing(one), votes, await fetch_restaking(reader, one)
 
-    receipt, votes, restaking = run_with_account(work, **options)
+    receipt, votes, restaking = run_with_account(update_restaked_stake, **options)
     rows = {"votes of this stake": str(votes)} | describe_restaking(restaking, options["network"].record.parameters)
     echo_receipt(receipt, rows, as_json=as_json)
 

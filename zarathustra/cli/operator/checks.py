@@ -166,15 +166,15 @@ async def check_evaluator(setup: Setup) -> str:
 
 
 def validate_engines(offered: Set[str], *, needed: Set[str]) -> None:
-    """Raise Invalid if the evaluator lacks an engine, with the cause for each missing one."""
-    causes = {engine: _explain_missing(engine, offered) for engine in sorted(needed - offered)}
+    """Raise Invalid if the evaluator service lacks a required scoring engine, and say what each missing one needs."""
+    causes = {engine: _explain_missing_engine(engine, offered) for engine in sorted(needed - offered)}
     if causes:
         reason, _ = next(iter(causes.values()))
         text = "; ".join(f"`{engine}` needs {what}" for engine, (_, what) in causes.items())
         raise Invalid(reason, f"the evaluator lacks engines that this network uses: {text}")
 
 
-def _explain_missing(engine: str, offered: Set[str]) -> tuple[Reason, str]:
+def _explain_missing_engine(engine: str, offered: Set[str]) -> tuple[Reason, str]:
     if engine in {CPU, CUDA} and CPU not in offered:
         return Reason.NO_TORCH, "torch, which the image zarathustra-evaluator and the extra `evaluation` have"
     if engine == CUDA:

@@ -40,10 +40,10 @@ def dead_letters() -> None:
 @json_option
 def list_letters(group: str, as_json: bool) -> None:
     """List the dead letters of GROUP, oldest first."""
-    asyncio.run(_list(load_access(), group, as_json=as_json))
+    asyncio.run(_print_letters(load_access(), group, as_json=as_json))
 
 
-async def _list(access: BusAccess, group: str, *, as_json: bool) -> None:
+async def _print_letters(access: BusAccess, group: str, *, as_json: bool) -> None:
     """Stream the dead letters to stdout, because the topic may not fit in memory."""
     count = 0
     async for letter in iter_topic(access, group_topics(group).dead_letters):
@@ -68,7 +68,7 @@ async def _list(access: BusAccess, group: str, *, as_json: bool) -> None:
 @json_option
 def show(group: str, name: str, as_json: bool) -> None:
     """Show one dead letter of GROUP, with the error and the record's bytes in hexadecimal."""
-    (letter,) = asyncio.run(_find(load_access(), group, [name]))
+    (letter,) = asyncio.run(_fetch_letters(load_access(), group, [name]))
     details = {**describe(letter), "key": letter.record.key.hex(), "value": letter.record.value.hex()}
     if as_json:
         echo_json(details)
@@ -94,7 +94,7 @@ def describe(letter: Delivery) -> dict[str, str]:
     headers = {name: letter.record.headers.get(name, b"").decode(errors="replace") for name in Header}
     source = f"{headers[Header.SOURCE_TOPIC]} {headers[Header.SOURCE_PARTITION]}/{headers[Header.SOURCE_OFFSET]}"
     described = {
-        "name": _name(letter),
+        "name": _format_letter_name(letter),
         "time": format_time(letter.timestamp_ms),
         "reason": headers[Header.CAUSE] or headers[Header.REASON],
         "source": source,
@@ -106,23 +106,23 @@ def describe(letter: Delivery) -> dict[str, str]:
 async def _replay(access: BusAccess, group: str, names: tuple[str, ...]) -> None:
     if group.startswith(STREAM):
         raise Invalid(Reason.BAD_ARGUMENT, "the aggregator's dead letters cannot be replayed", group=group)
-    letters = await _find(access, group, names)
+    letters = await _fetch_letters(access, group, names)
     now_ms = int(time.time() * 1_000)
     records = [build_replay(letter, topic=group_topics(group).retry, now_ms=now_ms) for letter in letters]
     async with KafkaProducer(access, client_id="zarathustra") as producer:
         await producer.send(records)
 
 
-async def _find(access: BusAccess, group: str, names: Sequence[str]) -> list[Delivery]:
+async def _fetch_letters(access: BusAccess, group: str, names: Sequence[str]) -> list[Delivery]:
     """Fetch the named dead letters, in the given order. Raises Invalid(BAD_ARGUMENT) if one is missing."""
     places = [(int(found[1]), int(found[2])) for found in filter(None, map(NAME.fullmatch, names))]
     found = await fetch_records(access, group_topics(group).dead_letters, places)
-    letters = {_name(letter): letter for letter in found}
+    letters = {_format_letter_name(letter): letter for letter in found}
     for name in names:
         if name not in letters:
             raise Invalid(Reason.BAD_ARGUMENT, "the group has no such dead letter", group=group, name=name)
     return [letters[name] for name in names]
 
 
-def _name(letter: Delivery) -> str:
+def _format_letter_name(letter: Delivery) -> str:
     return f"{letter.partition}/{letter.offset}"

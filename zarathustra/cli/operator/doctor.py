@@ -35,7 +35,7 @@ class Finding:
 
     @property
     def status(self) -> int:
-        """The command's exit status if this were the only finding."""
+        """The exit status that `operator doctor` would have if this were its only health check."""
         return find_status(self.error) if self.error else 0
 
 
@@ -60,28 +60,28 @@ def doctor(network: NetworkFile, folder: Path, evaluator: str, skip: tuple[str, 
     """
     settings = load_settings(DoctorSettings, os.environ)
 
-    async def examine() -> list[Finding]:
+    async def run_checks() -> list[Finding]:
         async with open_reader(network.network) as reader:
             setup = Setup(KeyFolder(folder), network, reader, settings.bus_access, evaluator, settings.formats)
-            return [await _run(check, setup) for check in CHECKS if check.name not in skip]
+            return [await _run_check(check, setup) for check in CHECKS if check.name not in skip]
 
-    findings = asyncio.run(examine())
+    findings = asyncio.run(run_checks())
     if as_json:
         echo_json([_to_document(finding) for finding in findings])
     else:
-        click.echo("\n".join(map(_format, findings)))
+        click.echo("\n".join(map(_format_finding, findings)))
     statuses = {finding.status for finding in findings} - {0}
     click.get_current_context().exit(min(statuses, default=0))  # a permanent error outranks a temporary one
 
 
-async def _run(check: Check, setup: Setup) -> Finding:
+async def _run_check(check: Check, setup: Setup) -> Finding:
     try:
         return Finding(check, await check.run(setup))
     except ZarathustraError as error:
         return Finding(check, str(error), error)
 
 
-def _format(finding: Finding) -> str:
+def _format_finding(finding: Finding) -> str:
     if finding.error is None:
         return f"{finding.check.name:<14}ok  {finding.text}"
     return f"{finding.check.name:<14}{wrap(f'{finding.text}. {finding.check.cure}', indent=14)}"

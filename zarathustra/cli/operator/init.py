@@ -118,7 +118,10 @@ def init(folder: Path, wait: bool, yes: bool, as_json: bool, **options: Any) -> 
 
 @dataclass(frozen=True)
 class Setup:
-    """The steps of `operator init`. If the Kafka settings are invalid, `bus` holds the error."""
+    """The steps of `operator init`: check prerequisites, write the configuration, pay, and print what to do next.
+
+    `bus` holds the Kafka credentials, or the error if the Kafka settings are invalid.
+    """
 
     steps: Steps
     network: NetworkFile
@@ -135,7 +138,10 @@ class Setup:
         return self.platform.keys
 
     def check(self, *, is_waiting: bool) -> tuple[Costs, str | None]:
-        """Return the costs, and where the keys would be copied. Raises Invalid listing all missing prerequisites."""
+        """Check the prerequisites, and return the setup's costs and the cluster location that would receive the keys.
+
+        Raises Invalid listing all missing prerequisites.
+        """
         missing, upload = self.settings.find_unreachable() | self._check_kafka(), None
         if "kafka" in missing and isinstance(self.bus, Invalid):
             missing.pop("KAFKA_BOOTSTRAP_SERVERS", None)
@@ -143,7 +149,7 @@ class Setup:
             upload = self.platform.find_upload()
         except Invalid as error:
             missing["cluster"] = error.message
-        missing |= self._check_single(is_uploaded=upload is None)
+        missing |= self._check_no_other_installation(is_uploaded=upload is None)
         owner = self.account.address
         costs, obstacles = read(self.network.network, lambda reader: self._fetch_costs(reader, owner))
         for name, advice in (missing | obstacles).items():
@@ -166,7 +172,7 @@ class Setup:
             costs = await add_restaking(reader, costs, self.keys, owner=owner, percent=self.percent)
         return costs, await fetch_obstacles(reader, self.network.record, owner, costs)
 
-    def _check_single(self, *, is_uploaded: bool) -> dict[str, str]:
+    def _check_no_other_installation(self, *, is_uploaded: bool) -> dict[str, str]:
         """Report a problem if these keys were already set up for another platform, cluster or namespace."""
         for file in (self.keys.path / ENV_FILE, self.keys.path / VALUES_FILE):
             if file.exists() and not (file == self.platform.file and is_uploaded):
@@ -202,7 +208,10 @@ class Setup:
             self.steps.add("copy keys to", upload)
 
     def install(self) -> None:
-        """Create the Kafka topics, and write the settings file unless it exists: the user may have edited it."""
+        """Create the Kafka topics and write the settings file.
+
+        An existing file is kept, as the user may have edited it.
+        """
         from zarathustra.bus.kafka.operator_topics import create_operator_topics
 
         if isinstance(self.bus, BusAccess):
@@ -224,7 +233,7 @@ class Setup:
             for account, amount in costs.transfers.items()
         ]
 
-        async def work(client: Client) -> None:
+        async def fund_and_register(client: Client) -> None:
             for transfer, payment in zip(transfers, payments, strict=True):
                 await client.sender.send_once(transfer, payment)
             if costs.stake:  # needs no payment journal, because the contract rejects a second registration
@@ -233,7 +242,7 @@ class Setup:
                 await restake(client, self.keys.operator_id, costs.restaking)
 
         with paying_once(*payments, as_json=self.steps.as_json):
-            run_with_account(work, network=self.network, account=self.account)
+            run_with_account(fund_and_register, network=self.network, account=self.account)
 
     def show_next_steps(self) -> None:
         async def describe(reader: Reader) -> tuple[str, str]:

@@ -62,12 +62,12 @@ def fund(folder: Path, amount: Wei, as_json: bool, **options: Any) -> None:
     deployment, payer = options["network"].record.deployment, options["account"].address
     payments = [open_payment(deployment, payer, f"fund {format_address(one)}", amount) for one in accounts]
 
-    async def work(client: Client) -> None:
+    async def send_funds(client: Client) -> None:
         for account, payment in zip(accounts, payments, strict=True):
             await client.sender.send_once(Transaction(account, b"", amount), payment)
 
     with paying_once(*payments, as_json=as_json):
-        run_with_account(work, **options)
+        run_with_account(send_funds, **options)
         rows = {"funded": ", ".join(map(format_address, accounts)), "each with": format_ether(amount)}
         echo_answer({"funded": accounts, "amount": amount}, rows, as_json=as_json)
 
@@ -85,11 +85,11 @@ def rotate(folder: Path, as_json: bool, **options: Any) -> None:
     encoded_key = load_backend(FAST).g1_to_eip2537(keys.voting_key)
     signing_key = keys.load_next_signing_key()
 
-    async def work(client: Client) -> Receipt:
+    async def send_key_rotation(client: Client) -> Receipt:
         return await rotate_signing_key(client, keys.operator_id, signing_key, bls_key_eip2537=encoded_key)
 
     address = format_address(read_address(keys.next_signing_file))
-    echo_receipt(run_with_account(work, **options), {"next signing key": address}, as_json=as_json)
+    echo_receipt(run_with_account(send_key_rotation, **options), {"next signing key": address}, as_json=as_json)
 
 
 @click.command("export-env")

@@ -48,13 +48,13 @@ operator_argument = click.argument("operator", type=OPERATOR)
 
 
 def run_with_account(work: Callable[[Client], Awaitable[T]], *, network: NetworkFile, account: Account) -> T:
-    """Run `work` with the account, after verifying the contracts, so that stake cannot go to a wrong address."""
+    """Verify the contracts, so that stake cannot go to a wrong address, then run the async callback `work`."""
 
-    async def run(client: Client) -> T:
+    async def verify_and_run(client: Client) -> T:
         await validate_deployment(client.reader.rpc, network.record)
         return await work(client)
 
-    return act(network.network, account.unlock(), run)
+    return act(network.network, account.unlock(), verify_and_run)
 
 
 @click.command()
@@ -77,9 +77,11 @@ def register(
     keys, record, as_json = KeyFolder(folder), options["network"].record, options.pop("as_json")
     deposit, token = record.parameters.min_stake if stake is None else stake, record.parameters.stake_token
 
-    async def work(client: Client) -> tuple[Standing, Restaking | None]:
+    async def register_and_restake(client: Client) -> tuple[Standing, Restaking | None]:
         reader = client.reader
-        costs = None if percent is None else await _plan(client, record, keys, stake=deposit, percent=percent)
+        costs = (
+            None if percent is None else await _plan_registration(client, record, keys, stake=deposit, percent=percent)
+        )
         if costs is None or costs.stake:
             await register_keys(client, keys, stake=deposit, stake_token=token, rewards_receiver=rewards_receiver)
         if costs and costs.restaking:
@@ -87,7 +89,7 @@ def register(
         standing = await fetch_standing(reader.rpc, reader.deployment, keys.operator_id)
         return standing, await fetch_restaking(reader, standing.operator) if costs else None
 
-    standing, restaking = run_with_account(work, **options)
+    standing, restaking = run_with_account(register_and_restake, **options)
     slot = standing.record.slot
     rows = {"registered": format_address(Address(keys.operator_id)), "slot": slot}
     document = {"registered": keys.operator_id, "slot": slot, "stake": standing.record.stake}
@@ -99,7 +101,9 @@ def register(
     echo_answer(document, rows, as_json=as_json)
 
 
-async def _plan(client: Client, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, percent: int) -> Costs:
+async def _plan_registration(
+    client: Client, record: DeploymentRecord, keys: KeyFolder, *, stake: Wei, percent: int
+) -> Costs:
     """Return the remaining costs of registering and restaking. Raises Invalid listing every obstacle."""
     costs = await fetch_costs(client.reader, record, keys, stake=stake, gas=Wei(0))
     costs = await add_restaking(client.reader, costs, keys, owner=client.address, percent=percent)
@@ -119,11 +123,11 @@ def status(network: NetworkFile, operator: Address, as_json: bool) -> None:
     OPERATOR is its signing address, or the folder of its keys.
     """
 
-    async def fetch(reader: Reader) -> tuple[Standing, Operator | None, Restaking | None]:
+    async def fetch_operator_status(reader: Reader) -> tuple[Standing, Operator | None, Restaking | None]:
         standing = await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))
         return standing, await operators.fetch_seat(reader, standing), await fetch_restaking(reader, standing.operator)
 
-    (standing, seat, restaking), parameters = read(network.network, fetch), network.record.parameters
+    (standing, seat, restaking), parameters = read(network.network, fetch_operator_status), network.record.parameters
     document = {**vars(standing), "unclaimed": standing.unclaimed, "sealed_stake": seat and seat.stake}
     rows = {**_describe(standing, seat, parameters.stake_token), **describe_restaking(restaking, parameters)}
     if restaking and (problems := restaking.list_problems()):
@@ -174,7 +178,7 @@ def top_up(operator: Address, amount: Wei, **options: Any) -> None:
 def claim(operator: Address, as_json: bool, **options: Any) -> None:
     """Credit an operator's fees to its rewards receiver, which can then run `zarathustra account withdraw`."""
 
-    async def work(client: Client) -> tuple[Receipt, Sequence[Credited]]:
+    async def claim_operator_fees(client: Client) -> tuple[Receipt, Sequence[Credited]]:
         reader = client.reader
         one = (await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))).operator
         before = await reader.tasks.fetch_block_number()
@@ -182,7 +186,7 @@ def claim(operator: Address, as_json: bool, **options: Any) -> None:
         search = EventSearch(reader.rpc, reader.deployment)
         return receipt, await search.find_fees(one, BlockNumber(before + 1), receipt.block_number)
 
-    receipt, fees = run_with_account(work, **options)
+    receipt, fees = run_with_account(claim_operator_fees, **options)
     credited = ", ".join(format_payment(fee.token, fee.amount) for fee in fees)
     rows = {"claimed for": format_address(operator), "credited": credited or "nothing: no certificate has its vote"}
     echo_receipt(receipt, rows, as_json=as_json)
@@ -243,11 +247,11 @@ def seal(as_json: bool, **options: Any) -> None:
     first.
     """
 
-    async def work(client: Client) -> SetVersion:
+    async def update_stakes_and_seal(client: Client) -> SetVersion:
         await read_stale_backings(client)
         return await operators.seal_operator_set(client)
 
-    version = run_with_account(work, **options)
+    version = run_with_account(update_stakes_and_seal, **options)
     echo_answer({"set_version": version}, {"sealed set": version}, as_json=as_json)
 
 
@@ -261,8 +265,8 @@ def send_call(
 ) -> None:
     """Send one transaction for an operator, and print its receipt."""
 
-    async def work(client: Client) -> Receipt:
+    async def send_for_operator(client: Client) -> Receipt:
         reader = client.reader
         return await act(client, (await fetch_standing(reader.rpc, reader.deployment, OperatorId(operator))).operator)
 
-    echo_receipt(run_with_account(work, **options), {done: format_address(operator)}, as_json=as_json)
+    echo_receipt(run_with_account(send_for_operator, **options), {done: format_address(operator)}, as_json=as_json)

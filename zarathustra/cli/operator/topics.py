@@ -79,7 +79,7 @@ def acl(
 
     A suggested producer quota is printed to stderr, as arguments for `kafka-configs`.
     """
-    grants = _plan(operator, service, groups)
+    grants = _plan_acl_grants(operator, service, groups)
     if is_applied:
         asyncio.run(allow(load_access(), user, grants))
     if as_json:
@@ -90,7 +90,7 @@ def acl(
     click.echo(f"limit what it may send: kafka-configs {format_quota(user)}", err=True)
 
 
-def _plan(operator: Address | None, service: str | None, groups: tuple[str, ...]) -> list[Grant]:
+def _plan_acl_grants(operator: Address | None, service: str | None, groups: tuple[str, ...]) -> list[Grant]:
     catalogue = load_catalogue()
     names = {name for topic in catalogue.topics for name in (topic.producer, *topic.consumers)}
     if (operator is None) == (service is None):

@@ -1,1 +1,1 @@
-"""Commands of project owners."""
+"""CLI commands for project owners, who create, check, publish and fund projects."""

@@ -59,16 +59,16 @@ def show_models(open_scorer: OpenScorer) -> OpenScorer:
     numbers, started = count(1), time.monotonic()
 
     @asynccontextmanager
-    async def open_shown() -> AsyncIterator[Score]:
+    async def open_scorer_with_progress() -> AsyncIterator[Score]:
         async with open_scorer() as score:
 
-            async def score_shown(job: ScoringJob) -> ModelRun:
+            async def score_with_progress(job: ScoringJob) -> ModelRun:
                 show_progress(f"scoring model {next(numbers)}  {time.monotonic() - started:.0f} s")
                 return await score(job)
 
             try:
-                yield score_shown
+                yield score_with_progress
             finally:
                 show_progress("")
 
-    return open_shown
+    return open_scorer_with_progress

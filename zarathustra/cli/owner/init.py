@@ -151,7 +151,7 @@ def init(context: click.Context, /, folder: Path, data: Path | None, as_json: bo
         written = create_project(folder, options["architecture"], has_code=options["has_code"], **shared)
         document: dict[str, Any] = {}
     else:
-        start = _build_start(data, options, as_json=as_json)
+        start = _build_public_test_project(data, options, as_json=as_json)
         shared |= {"headroom": start.headroom, "block_seconds": asyncio.run(measure_block_seconds(network))}
         written = create_from_data(folder, start.artefacts, start.rounds, **shared)
         document = {"data": start.notes}
@@ -182,8 +182,8 @@ def _validate_options(context: click.Context, given: Mapping[str, Any], *, has_d
             raise click.UsageError(f"{flags[name]} {problem}")
 
 
-def _build_start(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
-    """Warn that the test rows will be public, and build such a project. The data readers are imported lazily."""
+def _build_public_test_project(data: Path, options: Mapping[str, Any], *, as_json: bool) -> "Start":
+    """Build a project with public test rows from a data file, after warning the user that they will be public."""
     from zarathustra.sdk.creating.start import build_start, name_project
     from zarathustra.sdk.creating.texts import build_text_start
     from zarathustra.sdk.tables.features import build_features

@@ -34,14 +34,16 @@ def predict(network: Network | None, project: str, data: Path, output: Path | No
     PROJECT is a project's id or a local project folder. DATA is a table, an image or a folder of images. The result is
     CSV, with one row for each input row, in the same order.
     """
-    with _reserve(output, force) if output else nullcontext(partial(click.echo, nl=False)) as write:
+    with _reserve_output_file(output, force) if output else nullcontext(partial(click.echo, nl=False)) as write:
         predictions = _open_model(network, project).predict(data)
         for column, count in predictions.unseen.items():
             rows = f"{count} of {len(predictions.values)} rows"
-            _tell("warning", f"{column}: {rows} have a category that was not seen in training; treated as missing")
+            _print_to_stderr(
+                "warning", f"{column}: {rows} have a category that was not seen in training; treated as missing"
+            )
         write(predictions.to_csv())
     if output:
-        _tell("wrote", f"{output}, {len(predictions.values)} rows")
+        _print_to_stderr("wrote", f"{output}, {len(predictions.values)} rows")
 
 
 @click.command()
@@ -55,16 +57,18 @@ def export(network: Network | None, project: str, output: Path, force: bool) -> 
     PROJECT is a project's id or a local project folder.
     """
     require_package("onnx")
-    with _reserve(output, force) as write:
+    with _reserve_output_file(output, force) as write:
         predictor = _open_model(network, project)
         write(predictor.to_onnx())
     if isinstance(predictor.preprocessing, Supervised):
-        _tell("wrote", f"{output}, which takes raw inputs and predicts {predictor.preprocessing.target.name}")
+        _print_to_stderr(
+            "wrote", f"{output}, which takes raw inputs and predicts {predictor.preprocessing.target.name}"
+        )
     else:
-        _tell("wrote", f"{output}, the model only, without preprocessing")
+        _print_to_stderr("wrote", f"{output}, the model only, without preprocessing")
 
 
-def _reserve(path: Path, force: bool) -> AbstractContextManager[WriteFile]:
+def _reserve_output_file(path: Path, force: bool) -> AbstractContextManager[WriteFile]:
     if path.exists() and not force:
         raise Invalid(Reason.FILE_EXISTS, "the output file exists; add --force to overwrite it", path=path)
     return reserve_file(path, is_overwriting=force)
@@ -81,10 +85,10 @@ def _open_model(network: Network | None, project: str) -> Predictor:
     else:
         project_id = ProjectId(ID.convert(project, None, None))
         predictor = read(network, lambda reader: fetch_predictor(reader, project_id))
-    _tell("model", predictor.description)
+    _print_to_stderr("model", predictor.description)
     return predictor
 
 
-def _tell(label: str, text: str) -> None:
+def _print_to_stderr(label: str, text: str) -> None:
     """Print to standard error, so that standard output holds nothing but CSV."""
     click.echo(escape(f"{label:<8} {text}"), err=True)

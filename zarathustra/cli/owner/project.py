@@ -70,13 +70,13 @@ def show(network: Network, project_id: int, as_json: bool) -> None:
     from zarathustra.sdk.reading.competitions import UNKNOWN_MEASURE, fetch_measure  # loads numpy
     from zarathustra.sdk.reading.engines import fetch_engine_warning
 
-    async def fetch(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str]:
+    async def fetch_project_details(reader: Reader) -> tuple[Listing, "Measure", list[Claim], str]:
         project = ProjectId(project_id)
         listing, claims = await fetch_listing(reader, project), await reader.holdout.fetch_claims(project)
         measure = UNKNOWN_MEASURE if as_json else await fetch_measure(reader, project)
         return listing, measure, claims, await fetch_engine_warning(reader, project)
 
-    found, measure, claims, warning = read(network, fetch)
+    found, measure, claims, warning = read(network, fetch_project_details)
     if warning:
         click.echo(wrap(f"warning: {warning}", indent=0), err=True)
     if as_json:
@@ -120,20 +120,20 @@ def watch(network: Network, project_id: int, until_open: bool, timeout: float | 
     ends = {ProjectStatus.CLOSED, ProjectStatus.CANCELLED, ProjectStatus.SUSPENDED}
     ends |= {ProjectStatus.OPEN} if until_open else set()
 
-    async def run(reader: Reader) -> tuple[Project, Competition]:
-        async def fetch() -> tuple[Project, Competition]:
+    async def follow_project(reader: Reader) -> tuple[Project, Competition]:
+        async def fetch_state() -> tuple[Project, Competition]:
             project = ProjectId(project_id)
             return await reader.market.fetch_project(project), await reader.holdout.fetch_competition(project)
 
         return await follow(
-            fetch,
+            fetch_state,
             describe=lambda found: _describe_change(*found),
             is_done=lambda found: found[0].status in ends or found[1].phase.is_over,
             seconds=timeout,
             as_json=as_json,
         )
 
-    found, _competition = read(network, run)
+    found, _competition = read(network, follow_project)
     if as_json:
         echo_json({"project_id": project_id, "status": found.status, "champion_index": found.champion_index})
 

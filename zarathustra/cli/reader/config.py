@@ -101,12 +101,12 @@ def use(name: str, as_json: bool) -> None:
     """Make NAME the active profile."""
     folder = find_folder()
 
-    def choose(found: Config) -> Config:
+    def activate_profile(found: Config) -> Config:
         if name not in found.profiles:
             raise Invalid(Reason.BAD_SETTING, f"there is no profile {name!r}", known=" ".join(found.profiles) or "none")
         return replace(found, use=name)
 
-    path = change_config(folder, choose)
+    path = change_config(folder, activate_profile)
     _echo_profile(name, load_config(folder).profiles[name], path, as_json=as_json)
 
 
@@ -151,7 +151,10 @@ def list_networks(as_json: bool) -> None:
     found = load_config(find_folder())
     if as_json:
         echo_json(
-            [{"name": name, "in_use": name == found.use, **_to_texts(one)} for name, one in found.profiles.items()]
+            [
+                {"name": name, "in_use": name == found.use, **_describe_profile(one)}
+                for name, one in found.profiles.items()
+            ]
         )
         return
     rows = [("*" if name == found.use else "", name, one.network or "none") for name, one in found.profiles.items()]
@@ -172,7 +175,7 @@ def _create_key(folder: Path, name: str, password_file: Path | None) -> Path:
 
 
 def _echo_profile(name: str, profile: Profile, path: Path, *, as_json: bool) -> None:
-    texts = _to_texts(profile)
+    texts = _describe_profile(profile)
     shown = {one: text or "none" for one, text in texts.items()}
     password = texts["password_file"] or "asked for"
     rows = {"profile": name, "network": shown["network"], "key": shown["key_file"], "password": password}
@@ -180,7 +183,7 @@ def _echo_profile(name: str, profile: Profile, path: Path, *, as_json: bool) -> 
     echo_answer(document, {**rows, "address": shown["address"], "file": path}, as_json=as_json)
 
 
-def _to_texts(profile: Profile) -> dict[str, str | None]:
+def _describe_profile(profile: Profile) -> dict[str, str | None]:
     """Return a profile's file paths and its account's address as strings."""
     address = find_address(profile.key_file) if profile.key_file else None
     files = {"network": profile.network, "key_file": profile.key_file, "password_file": profile.password_file}

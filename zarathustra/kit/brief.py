@@ -194,7 +194,7 @@ Save the network file as `network.json`. You get it from the network's portal or
 
 @dataclass(frozen=True)
 class Brief:
-    """The facts on the page. Scores and amounts are already formatted."""
+    """The project facts that `brief.md` shows to contributors. Scores and amounts are already formatted."""
 
     project_id: ProjectId
     invitation: str  # what to beat and what it pays, or why nothing can be won
@@ -222,7 +222,7 @@ class Brief:
 
 
 def write_brief(brief: Brief) -> bytes:
-    """Return the page."""
+    """Render `brief.md`, the Markdown page that explains a project's rules and how to submit a model."""
     paid = (
         f"The reward is credited {brief.dispute_blocks:,} blocks after the verdict, which anyone may dispute until "
         "then.\nIf you withdraw earlier, you get only the bond: run the command again later."
@@ -284,11 +284,11 @@ def _write_competition(brief: Brief) -> dict[str, str]:
         model=MODEL,
         bond=brief.bond,
         deadline=_write_deadline(brief),
-        claim_period=f"within {_write_period(periods.claim_time)} of the release"
+        claim_period=f"within {_format_duration(periods.claim_time)} of the release"
         if periods
         else "soon after the release",
         release=f"from {format_date(brief.deadline + periods.release_delay)}" if periods else "after the deadline",
-        turn=_write_period(periods.turn_time) if periods else "a limited time",
+        turn=_format_duration(periods.turn_time) if periods else "a limited time",
     )
     funds = f"Send it a little ETH for gas. You need the bond of {brief.bond} only to claim."
     return {"rules": COMPETITION_RULES, "funds": funds, "steps": steps}
@@ -298,29 +298,29 @@ def _write_deadline(brief: Brief) -> str:
     return format_date(brief.deadline) if brief.deadline else "a date that the owner has not set yet"
 
 
-def _write_period(seconds: int) -> str:
-    """Write a period in the largest unit that divides it."""
+def _format_duration(seconds: int) -> str:
+    """Format a duration in the largest unit that divides it evenly, such as "2 days"."""
     unit, count = next((unit, seconds // length) for unit, length in UNITS if seconds % length == 0)
     return f"{count} {unit}" if count == 1 else f"{count} {unit}s"
 
 
 def write_invitation(champion_score: Micro, min_gain: Micro, reward: str, *, is_fixed: bool) -> str:
-    """Return in one sentence what to beat and what it pays, such as "Beat 0.9907 by 0.001 and get 2 ETH."."""
+    """Return a project's one-sentence offer, such as "Beat 0.9907 by 0.001 and get 2 ETH."."""
     most = "" if is_fixed else "up to "
     return f"Beat {write_score(champion_score)} by {write_gain(min_gain)} and get {most}{reward}."
 
 
 def write_competition_invitation(measure: Measure, min_gain: Micro, reward: str, *, deadline: int) -> str:
-    """Return in one sentence what wins a competition. `reward` is formatted, such as "up to 2 ETH"."""
+    """Return one sentence on how to win a competition. `reward` is already formatted, such as "up to 2 ETH"."""
     beat = f"beat the baseline's {measure.name} on the hidden test set by {measure.format_gain(min_gain)}"
     return f"Register by {format_date(deadline)}, {beat}, and get {reward} if your model is the best."
 
 
 def write_score(score: Micro) -> str:
-    """Write a score to four decimals."""
+    """Format an on-chain score, given in millionths, with four decimal places."""
     return f"{score / ONE:.4f}".replace("-", "−")
 
 
 def write_gain(gain: Micro) -> str:
-    """Write a gain with as many decimals as it has."""
+    """Format a score improvement, given in millionths, as a decimal without trailing zeros."""
     return f"{gain / ONE:.6f}".rstrip("0").rstrip(".")

@@ -1,4 +1,4 @@
-"""The metric of a project: its usual name, and how an on-chain score converts to the number that people know.
+"""A project's metric: its name, and the conversion from on-chain scores to the metric's usual value.
 
 On chain, a score is an integer in millionths and higher is always better, so losses such as RMSE are negated.
 """
@@ -62,7 +62,7 @@ class Measure:
     test_rows: int | None = None
 
     def in_target_unit(self, target_scale: float) -> "Measure":
-        """Return the measure with errors in the target's own unit; scores are in units of `target_scale`."""
+        """Return a copy that reports regression errors in the target's own unit, not in multiples of `target_scale`."""
         if not 1 / MAX_SCALE < target_scale < MAX_SCALE:
             return self
         return replace(self, factor=self.factor * target_scale ** TARGET_POWERS.get(self.metric, 0))
@@ -82,18 +82,21 @@ class Measure:
 
 @dataclass(frozen=True)
 class Ceilings:
-    """The limits that an open-architecture project sets for a model. `max_work` is per sample."""
+    """The limits on a model's file size and compute cost, in a project that accepts any architecture.
+
+    `max_work` is the compute limit per sample.
+    """
 
     max_bytes: int
     max_work: int
 
     @property
     def milliseconds(self) -> float:
-        """The time that `max_work` takes on one CPU core."""
+        """The estimated time per sample on one CPU core for a model at the compute limit."""
         return 1_000 * self.max_work / WORK_PER_SECOND
 
     def describe(self) -> str:
-        """Return the limits in words."""
+        """Describe the size and compute limits in one phrase."""
         work = f"{self.max_work:,} work per sample (about {self.milliseconds:.2g} ms on one core)"
         return f"any architecture, up to {self.max_bytes / 2**20:.3g} MiB and {work}"
 
@@ -105,7 +108,7 @@ def format_number(value: float) -> str:
 
 
 def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: bytes = b"") -> Measure:
-    """Return the metric of an evaluator. Raises Invalid if the evaluator is not valid.
+    """Return the metric that a project's evaluator file defines. Raises Invalid if the file is not valid.
 
     With the project's preprocessing file and architecture, errors are given in the target's own unit.
     """
@@ -113,7 +116,7 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
         code = parse_python_evaluator(raw, EXACT)
         words = "computed by the owner's Python code: see the evaluator"
         return Measure(OWN_CODE, "own", words, None, code.samples, find_named_cid(raw))
-    evaluator = _parse(raw)
+    evaluator = _parse_for_any_engine(raw)
     data = evaluator.data
     cid, rows = (None, None) if data is None else (data.cid, data.rows)
     if len(evaluator.goals) > 1:
@@ -132,7 +135,7 @@ def describe_evaluator(raw: bytes, preprocessing: bytes = b"", architecture: byt
 
 
 def describe_test_data(measure: Measure, *, is_gated: bool = False) -> str:
-    """Say what models are scored on, and whether contributors can see it beforehand."""
+    """Describe the data that models are scored on, and whether contributors can see that data beforehand."""
     if measure.test_rows is not None:
         return f"a hidden test set of {measure.test_rows:,} rows, which is released after the deadline"
     if is_gated:
@@ -157,8 +160,8 @@ def _find_output_scale(architecture: bytes) -> float:
     return 1.0
 
 
-def _parse(raw: bytes) -> Evaluator:
-    """Parse an evaluator without its architecture. The description is the same for every engine."""
+def _parse_for_any_engine(raw: bytes) -> Evaluator:
+    """Parse an evaluator file without knowing the project's scoring engine, which does not affect the metric."""
     try:
         return parse_evaluator(raw, EXACT)
     except Invalid:

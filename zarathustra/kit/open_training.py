@@ -1,4 +1,4 @@
-"""The steps of the training script for an open-architecture project: LightGBM for a table, and torch otherwise."""
+"""Generates the training script of a project that accepts any architecture: LightGBM for a table, else torch."""
 
 import re
 from math import prod
@@ -112,7 +112,10 @@ VALIDATE: Final = "Validate on the last rows, which keeps groups and time order 
 
 
 def build_open_script(architecture: OpenArchitecture, evaluator: bytes, preprocessing: bytes) -> Script | None:
-    """Return the script, or None unless the project has a JSON evaluator, one float input and one flat output."""
+    """Build the training script for a project that accepts any architecture.
+
+    Returns None unless the project has a JSON evaluator, one float input and one flat output.
+    """
     (item, *more_inputs), (shape, *more_outputs) = architecture.inputs, architecture.output_shapes
     if is_python(evaluator) or more_inputs or more_outputs or item.is_integer or len(shape) > 1:
         return None

@@ -23,14 +23,18 @@ class Step:
 
 @dataclass(frozen=True)
 class Script:
-    """The steps, of which the first has the imports, and the settings that follow it. `{folder}` is filled in there."""
+    """A generated training script: its code sections and its hyperparameter settings.
+
+    The first step has the imports, and `settings` is placed after it. `{folder}` in `settings` is a placeholder for the
+    project's folder.
+    """
 
     steps: Sequence[Step]
     settings: str
 
 
 def write_loss(metric: str, columns: int, output: str, target: str) -> str:
-    """Write the loss of one output, which has so many columns a sample."""
+    """Return the source code of the torch loss for one model output, which has `columns` values per sample."""
     if metric in REGRESSION:
         return f"functional.{REGRESSION[metric]}({output}.flatten(1), {target})"
     if metric == NEXT_TOKEN:
@@ -51,7 +55,7 @@ def build_script(name: str, script: Script, then: Iterable[str]) -> bytes:
 
 
 def build_notebook(name: str, script: Script, then: Iterable[str]) -> bytes:
-    """Return the steps in Jupyter's format, nbformat 4.5."""
+    """Render a training script as a Jupyter notebook (nbformat 4.5)."""
     commands = "\n".join(f"    {line}" for line in then)
     cells = [("markdown", f"# Train a model for {name}")]
     for one in script.steps:

@@ -41,7 +41,10 @@ FORMULA: Final = re.compile(r"[=+\-@].*[(|!]")
 
 
 def write_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
-    """Return the table's file by its name. Raises Invalid unless the files describe a table and agree."""
+    """Convert a project's training data to a Parquet or CSV file, and return it as {file name: content}.
+
+    Raises Invalid if the data is not a table or does not match the preprocessing file.
+    """
     table, arrays = parse_preprocessing(preprocessing), read_arrays(data)
     if not isinstance(table, Tabular):
         raise Invalid(Reason.BAD_DATA, "the data set is not a table")
@@ -56,12 +59,12 @@ def write_table(data: bytes, preprocessing: bytes) -> dict[str, bytes]:
 
 
 def build_frame(table: RawPreprocessing, inputs: Array) -> Any:
-    """Return a raw table's inputs as a pandas DataFrame. A categorical column has all categories, in code order."""
+    """Convert unscaled model inputs to a pandas DataFrame. Categorical columns list all categories, in code order."""
     return build_arrow_table(table, inputs).to_pandas()
 
 
 def build_arrow_table(table: RawPreprocessing, inputs: Array) -> pa.Table:
-    """Return a raw table's inputs as named columns. A code that names no category is a missing value."""
+    """Convert unscaled model inputs to an Arrow table. An unknown category code becomes a missing value."""
     columns = [_to_arrow(values, one.categories) for one, values in zip(table.columns, inputs.T, strict=True)]
     return pa.table(columns, names=list_features(table))
 
@@ -94,7 +97,7 @@ def _write_csv(table: TablePreprocessing, inputs: Array, targets: Array) -> byte
     else:
         columns.append(pa.array(_decode_numbers(targets, target.mean, target.scale)))
     file = BytesIO()
-    csv.write_csv(pa.table(columns, names=list(map(_disarm, [*names, target.name]))), file)
+    csv.write_csv(pa.table(columns, names=list(map(_escape_spreadsheet_formula, [*names, target.name]))), file)
     return file.getvalue()
 
 
@@ -107,7 +110,7 @@ def _decode_column(column: NumberColumn | CategoryColumn, features: Array) -> pa
 
 
 def _decode_labels(codes: Array, labels: Sequence[str | None]) -> pa.Array:
-    return pa.array([label and _disarm(label) for label in labels], pa.string()).take(codes)
+    return pa.array([label and _escape_spreadsheet_formula(label) for label in labels], pa.string()).take(codes)
 
 
 def _decode_numbers(standardized: Array, mean: float, scale: float) -> Array:
@@ -124,5 +127,5 @@ def _format_dates(days: Array) -> Array:
     return np.asarray(np.datetime_as_string(moments, "s" if (seconds % 86_400).any() else "D"))
 
 
-def _disarm(label: str) -> str:
+def _escape_spreadsheet_formula(label: str) -> str:
     return f"'{label}" if FORMULA.match(label) else label

@@ -217,7 +217,10 @@ if FROM_BASELINE and best <= baseline:
 def write_training(
     project_id: ProjectId, architecture: bytes, evaluator: bytes, preprocessing: bytes = b""
 ) -> dict[str, bytes]:
-    """Return a project's training script and notebook by file name, if it has any. Raises Invalid for a bad file."""
+    """Generate a project's training script and notebook, by file name; empty if the project is not supported.
+
+    Raises Invalid if one of the project's files is malformed.
+    """
     if (script := _choose_script(architecture, evaluator, preprocessing, "champion.safetensors")) is None:
         return {}
     tries, submits = ("would it win? This is free", "pays the bond and submits it")
@@ -232,7 +235,7 @@ def write_training(
 
 
 def write_owner_script(architecture: bytes, evaluator: bytes, preprocessing: bytes = b"") -> bytes:
-    """Return the script for the owner of an unpublished project, whose baseline is `initial.safetensors`."""
+    """Generate the training script for an unpublished project, whose baseline is `initial.safetensors`."""
     script = _choose_script(architecture, evaluator, preprocessing, "initial.safetensors")
     then = (
         f"mv {MODEL} initial.safetensors    # if it is better: contributors then have to beat it",
@@ -248,7 +251,7 @@ def _choose_script(architecture: bytes, evaluator: bytes, preprocessing: bytes, 
 
 
 def write_settings(architecture: bytes, evaluator: bytes = b"") -> str:
-    """Return the hyperparameters, with values that suit the model's size."""
+    """Return the source code that sets the training script's hyperparameters, chosen for the model's size."""
     parsed = parse_architecture(architecture)
     is_small = parsed.parameters < SMALL
     has_holdout = find_holdout(evaluator) is not None
@@ -303,7 +306,7 @@ def _build_holdout_steps(architecture: Architecture, evaluator: bytes, baseline:
 
 
 def write_losses(architecture: Architecture, goals: Iterable[Goal]) -> list[str]:
-    """Write the lines that compute the loss, a differentiable stand-in for the metric."""
+    """Return the source code that computes the training loss, a differentiable stand-in for the metric."""
     goals = tuple(goals)
     if len(goals) == 1:
         columns = prod(architecture.output_shapes[0])

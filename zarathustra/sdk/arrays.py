@@ -37,12 +37,17 @@ def is_safetensors(content: bytes) -> bool:
 
 
 def decode_arrays(content: bytes) -> dict[str, NDArray[Any]]:
-    """Return the arrays of a safetensors file by name, whatever their dtype. Raises Invalid like `read_tensors`."""
+    """Return the arrays of a safetensors file by name, whatever their dtype.
+
+    Raises Invalid if the file is malformed.
+    """
     found = read_tensors(content, find_shapes(content), DTYPES)
-    return {name: _widen(values) if values.dtype == _UPPER_HALF else values for name, values in found.items()}
+    return {
+        name: _bfloat16_to_float32(values) if values.dtype == _UPPER_HALF else values for name, values in found.items()
+    }
 
 
-def _widen(values: NDArray[Any]) -> NDArray[np.float32]:
+def _bfloat16_to_float32(values: NDArray[Any]) -> NDArray[np.float32]:
     return (values["upper_half"].astype("<u4") << 16).view(np.float32)
 
 
@@ -64,7 +69,7 @@ def encode_data_set(arrays: Mapping[str, Any]) -> bytes:
 def normalise_data_set(content: bytes) -> bytes:
     """Cast a data set file to the dtypes that operators accept. A file that has them is returned unchanged.
 
-    Raises Invalid(BAD_DATA) if the file is not safetensors, and like `encode_data_set`.
+    Raises Invalid(BAD_DATA) if the file is not safetensors, and Invalid if an array cannot be cast without loss.
     """
     if not is_safetensors(content):
         raise Invalid(Reason.BAD_DATA, f"found {describe_content(content)}, expected a safetensors file; {ADVICE}")
@@ -73,8 +78,8 @@ def normalise_data_set(content: bytes) -> bytes:
 
 
 def encode_arrays(arrays: Mapping[str, Any], dtypes: tuple[np.dtype[Any], ...]) -> bytes:
-    """Return a safetensors file of arrays or tensors, in one of these dtypes. Raises Invalid(BAD_SHAPE)."""
-    return bytes(save({name: _cast(name, to_array(values), dtypes) for name, values in arrays.items()}))
+    """Encode arrays or tensors as a safetensors file. Raises Invalid(BAD_SHAPE) if one fits no allowed dtype."""
+    return bytes(save({name: _cast_losslessly(name, to_array(values), dtypes) for name, values in arrays.items()}))
 
 
 def to_array(values: Any) -> NDArray[Any]:
@@ -88,7 +93,7 @@ def to_array(values: Any) -> NDArray[Any]:
     return found
 
 
-def _cast(name: str, values: NDArray[Any], dtypes: tuple[np.dtype[Any], ...]) -> NDArray[Any]:
+def _cast_losslessly(name: str, values: NDArray[Any], dtypes: tuple[np.dtype[Any], ...]) -> NDArray[Any]:
     """Return a C-contiguous array in its own dtype if that is allowed, or else in the first that loses no value."""
     if values.dtype.kind not in "fiub":
         raise Invalid(Reason.BAD_SHAPE, "the tensor is not numeric", name=name, dtype=values.dtype)

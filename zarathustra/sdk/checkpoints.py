@@ -57,7 +57,7 @@ def restore_parameters(arrays: Mapping[str, NDArray[Any]], architecture: Archite
             return None
         restored |= {f"{node.id}.{name}": values for name, values in found[0].items()}
         used |= found[1]
-    _refuse_leftovers(checkpoint, architecture, used)
+    _reject_unused_tensors(checkpoint, architecture, used)
     return restored
 
 
@@ -80,7 +80,7 @@ def _restore_tied(checkpoint: "Checkpoint", nodes: list[Node]) -> tuple[Arrays, 
     return tensors, used
 
 
-def _refuse_leftovers(checkpoint: "Checkpoint", architecture: Architecture, used: set[str]) -> None:
+def _reject_unused_tensors(checkpoint: "Checkpoint", architecture: Architecture, used: set[str]) -> None:
     """Raise Invalid(BAD_SHAPE) if the saved model has tensors that the architecture has no place for."""
     frozen = [checkpoint.restore(node.id, node) for node in architecture.nodes if node.owner in architecture.frozen]
     leftovers = checkpoint.arrays.keys() - used - {name for found in frozen if found for name in found[1]}
@@ -107,43 +107,47 @@ class Checkpoint:
 
     def __init__(self, arrays: Mapping[str, NDArray[Any]]) -> None:
         self.arrays = arrays
-        self._keys = {name: _flatten(name) for name in arrays}
+        self._keys = {name: _normalize_name(name) for name in arrays}
         self._peft_keys = {name: _PEFT.sub("", key) for name, key in self._keys.items()}
 
     def restore(self, node_id: str, node: Node) -> tuple[Arrays, set[str]] | None:
-        """Return the tensors of `node` if its id were `node_id`, and the names that they were read from."""
+        """Look up the checkpoint's tensors for one architecture node, under the id `node_id`.
+
+        Returns the tensors and the checkpoint names that they were read from, or None if any is missing or has another
+        shape.
+        """
         suffix = next((one for one in SUFFIXES if node_id.endswith(one)), "")
         names = {spec.name: f"{node_id}.{spec.name}" for spec in node.cost.tensors}
-        found = self._read(names)
+        found = self._read_tensors(names)
         if found is None or not all(f"{suffix}." in f"{name}." for name in found[1]):  # not under the node's own name
-            found = self._apply(suffix, node_id.removesuffix(suffix), node) if suffix else None
+            found = self._read_transformed(suffix, node_id.removesuffix(suffix), node) if suffix else None
         shapes = {spec.name: spec.shape for spec in node.cost.tensors}
         if found is None or {name: values.shape for name, values in found[0].items()} != shapes:
             return None
         return _limit_variance(found[0]) if "running_var" in shapes else found[0], found[1]
 
-    def _apply(self, suffix: str, layer: str, node: Node) -> tuple[Arrays, set[str]] | None:
+    def _read_transformed(self, suffix: str, layer: str, node: Node) -> tuple[Arrays, set[str]] | None:
         if suffix == ATTENTION:
-            multihead = self._read({ours: f"{layer}.{theirs}" for ours, theirs in _MULTIHEAD.items()})
+            multihead = self._read_tensors({ours: f"{layer}.{theirs}" for ours, theirs in _MULTIHEAD.items()})
             return multihead or self._read_attention(layer, is_transposed=False)
         if suffix == TRANSPOSED_ATTENTION:
             return self._read_attention(layer, is_transposed=True)
-        found = self._read({spec.name: f"{layer}.{spec.name}" for spec in node.cost.tensors})
+        found = self._read_tensors({spec.name: f"{layer}.{spec.name}" for spec in node.cost.tensors})
         if suffix == COMPUTED or found is None or np.ndim(found[0].get("weight", 0)) != 2:
             return None
         tensors, used = found
         rows = node.cost.tensors[0].shape[0]
         return tensors | {"weight": tensors["weight"].T if suffix == TRANSPOSED else tensors["weight"][:rows]}, used
 
-    def _read(self, names: Mapping[str, str]) -> tuple[Arrays, set[str]] | None:
-        found = {ours: one for ours, name in names.items() if (one := self._find(name))}
+    def _read_tensors(self, names: Mapping[str, str]) -> tuple[Arrays, set[str]] | None:
+        found = {ours: one for ours, name in names.items() if (one := self._find_tensor_name(name))}
         if len(found) < len(names):
             return None
         return {ours: self.arrays[name] for ours, name in found.items()}, set(found.values())
 
     def _read_attention(self, layer: str, *, is_transposed: bool) -> tuple[Arrays, set[str]] | None:
         """Join the linear layers around an attention into the tensors of one SelfAttention. A missing bias is zero."""
-        projection = self._find(f"{layer}.weight")
+        projection = self._find_tensor_name(f"{layer}.weight")
         inputs = self._find_attention_inputs(projection) if projection else []
         if projection is None or not inputs:
             return None
@@ -168,14 +172,16 @@ class Checkpoint:
             near = [name for name in self.arrays if name.startswith(scope) and name.endswith(".weight")]
             fused = [name for name in near if self.arrays[name].size == 3 * size]
             square = [name for name in near if self.arrays[name].size == size and name != projection]
-            separate = [name for letter in "qkv" for name in square if _get_initial(name) == letter]
+            separate = [name for letter in "qkv" for name in square if _get_qkv_letter(name) == letter]
             if len(separate) == 3 or len(fused) == 1:
                 return separate if len(separate) == 3 else fused
         return []
 
-    def _find(self, name: str) -> str | None:
-        key = _flatten(name)
-        return _find_closest(key, self._keys.items()) or _find_closest(_PEFT.sub("", key), self._peft_keys.items())
+    def _find_tensor_name(self, name: str) -> str | None:
+        key = _normalize_name(name)
+        return _find_closest_name(key, self._keys.items()) or _find_closest_name(
+            _PEFT.sub("", key), self._peft_keys.items()
+        )
 
 
 def _limit_variance(norm: Arrays) -> Arrays:
@@ -187,17 +193,17 @@ def _limit_variance(norm: Arrays) -> Arrays:
     return norm | {"running_var": limited.astype(np.float32), "weight": (norm["weight"] * factor).astype(np.float32)}
 
 
-def _flatten(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return "_" + re.sub(r"[^A-Za-z0-9_]", "_", name).lstrip("_")
 
 
-def _find_closest(key: str, keys: Iterable[tuple[str, str]]) -> str | None:
-    """Return the name whose key differs from `key` by the shortest prefix; None if there is none, or a tie."""
+def _find_closest_name(key: str, keys: Iterable[tuple[str, str]]) -> str | None:
+    """Return the tensor name whose key equals `key` except for the shortest extra prefix; None if absent or tied."""
     gaps = {name: abs(len(other) - len(key)) for name, other in keys if key.endswith(other) or other.endswith(key)}
     closest = [name for name, gap in gaps.items() if gap == min(gaps.values())]
     return closest[0] if len(closest) == 1 else None
 
 
-def _get_initial(name: str) -> str:
-    """Return `q` for the weight of a layer such as `query`, `q_proj`, `wq` or `to_q`."""
+def _get_qkv_letter(name: str) -> str:
+    """Return the first letter of an attention projection's name: `q` for `query`, `q_proj`, `wq` or `to_q`."""
     return re.sub(r"^(w_?|to_|linear_)", "", name.split(".")[-2].lower())[:1]

@@ -44,7 +44,7 @@ def read_file(path: Path, *, max_bytes: int) -> bytes:
     """
     try:
         if not path.is_file():
-            raise Invalid(Reason.UNREADABLE, f"not a file{_find_other_name(path)}", path=path)
+            raise Invalid(Reason.UNREADABLE, f"not a file{_suggest_similar_file(path)}", path=path)
         size = path.stat().st_size
         if size <= max_bytes:
             with path.open("rb") as file:
@@ -57,7 +57,7 @@ def read_file(path: Path, *, max_bytes: int) -> bytes:
         raise Invalid(Reason.UNREADABLE, "cannot read the file", path=path, error=error) from error
 
 
-def _find_other_name(path: Path) -> str:
+def _suggest_similar_file(path: Path) -> str:
     """Return a "did you mean" hint for a missing file. For example, Windows hides the `.txt` of `terms.toml.txt`."""
     if path.exists() or not path.parent.is_dir():
         return ""

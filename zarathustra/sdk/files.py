@@ -17,7 +17,10 @@ WriteFile = Callable[[str | bytes], None]
 
 
 def read_text(path: Path, *, max_bytes: int) -> str:
-    """Read a text file in any common encoding. Raises like `read_file`, and Invalid(UNREADABLE) if it is not text."""
+    """Read a text file in any common encoding.
+
+    Raises Invalid(UNREADABLE) if it cannot be read or is not text, and Invalid(OVERSIZE) above `max_bytes`.
+    """
     try:
         return decode_text(read_file(path, max_bytes=max_bytes))
     except ValueError as error:
@@ -27,7 +30,7 @@ def read_text(path: Path, *, max_bytes: int) -> str:
 def read_parameters(path: Path) -> bytes:
     """Read the weights in a model file or a `save_pretrained` folder, and return them as safetensors.
 
-    Raises like `read_file` and `models.decode_model`.
+    Raises Invalid if the file is unreadable, too large or not a supported model.
     """
     from zarathustra.sdk.models import encode_model  # lazy, because it imports NumPy
 
@@ -35,7 +38,10 @@ def read_parameters(path: Path) -> bytes:
 
 
 def read_data_set(path: Path) -> bytes:
-    """Return a data set in the dtypes that operators take. Raises like `read_file` and `arrays.normalise_data_set`."""
+    """Read a safetensors data set, and cast it to the dtypes that operators accept.
+
+    Raises Invalid if the file is unreadable, too large or malformed, or cannot be cast without loss.
+    """
     from zarathustra.sdk.arrays import normalise_data_set
 
     content = read_file(path, max_bytes=MAX_DATA_BYTES)
@@ -67,18 +73,18 @@ def reserve_file(path: Path, *, is_overwriting: bool = False, mode: int = SHARED
     if path.is_dir():
         raise Invalid(Reason.BAD_SETTING, "a folder has that name", path=path)
     put = replace_file if is_overwriting else create_file
-    with _explain(path):
+    with _translate_os_error(path):
         TemporaryFile(dir=path.parent).close()
 
     def write(text: str | bytes) -> None:
-        with _explain(path):
+        with _translate_os_error(path):
             put(path, text.encode() if isinstance(text, str) else text, mode=mode)
 
     yield write
 
 
 @contextmanager
-def _explain(path: Path) -> Iterator[None]:
+def _translate_os_error(path: Path) -> Iterator[None]:
     try:
         yield
     except OSError as error:

@@ -39,7 +39,7 @@ class KeptTestSets:
         return path
 
     def find(self, seal: bytes) -> bytes | None:
-        """Return the test set with this seal, or None if the copy is missing or damaged."""
+        """Return the local copy of the test set whose on-chain hash is `seal`, or None if it is missing or damaged."""
         with suppress(Invalid):
             content = read_file(self._locate(seal), max_bytes=MAX_DATA_BYTES)
             if compute_seal(content) == seal:
@@ -47,7 +47,7 @@ class KeptTestSets:
         return None
 
     def forget(self, seal: bytes) -> None:
-        """Delete a copy, if there is one."""
+        """Delete the local copy of a test set, if there is one."""
         with suppress(OSError):  # it only takes up space
             self._locate(seal).unlink()
 

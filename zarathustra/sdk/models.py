@@ -66,7 +66,7 @@ def encode_model(model: Model) -> bytes:
     if isinstance(model, str | Path):
         return _read_path(Path(model))
     try:
-        return _encode(model if isinstance(model, Mapping) else _take_state(model))
+        return _encode_checkpoint(model if isinstance(model, Mapping) else _get_state_dict(model))
     except (AttributeError, TypeError, ValueError, RuntimeError) as error:
         found, wanted = type(model).__name__, "a module, arrays by name or a path"
         raise Invalid(Reason.BAD_SHAPE, f"found a {found}, expected {wanted}", cause=error) from error
@@ -82,7 +82,7 @@ def _read_path(path: Path) -> bytes:
         raise Invalid(error.reason, error.message, **{"path": path, **error.details}) from error
 
 
-def _take_state(model: Module) -> Mapping[str, Any]:
+def _get_state_dict(model: Module) -> Mapping[str, Any]:
     """Return a module's state dict.
 
     If it contains a module from `build_module`, return only that one's trainable tensors.
@@ -96,7 +96,7 @@ def _take_state(model: Module) -> Mapping[str, Any]:
 
 
 def fit_submission(content: bytes, architecture: AnyArchitecture) -> bytes:
-    """Return the file to submit, with a checkpoint's tensors renamed to match a fixed architecture.
+    """Validate a model for submission, and rename its tensors to match the project's architecture if that is fixed.
 
     Raises Invalid if operators would reject it.
     """
@@ -107,7 +107,7 @@ def fit_submission(content: bytes, architecture: AnyArchitecture) -> bytes:
 
 
 def fit_parameters(parameters: bytes, architecture: Architecture) -> bytes:
-    """Rename a checkpoint's tensors to match an architecture; see `checkpoints.py`.
+    """Rename a checkpoint's tensors to the names that a project's architecture uses.
 
     Frozen tensors are left out, because operators have them. A file that lacks a tensor is returned unchanged. Raises
     Invalid(BAD_SHAPE) if the result would compute something different from the saved model.
@@ -125,19 +125,19 @@ def decode_model(content: bytes, read_part: ReadPart) -> bytes:
     `read_part` reads another shard of a sharded model. Raises Invalid with BAD_HEADER if the file is not a model,
     BAD_SHAPE if it is ambiguous, OVERSIZE if it is too large, and NO_TORCH if reading it needs torch.
     """
-    if is_safetensors(content) and not _needs_change(content):
+    if is_safetensors(content) and not _needs_conversion(content):
         return content
-    return _encode(_read_tensors(content, read_part))
+    return _encode_checkpoint(_read_tensors(content, read_part))
 
 
-def _needs_change(content: bytes) -> bool:
+def _needs_conversion(content: bytes) -> bool:
     """Return whether a safetensors file needs renaming or casting. A corrupt file is left for validation to reject."""
     shapes = _read_shapes(content)
     try:
         read_tensors(content, shapes, DTYPES)
     except Invalid as error:
         return error.reason is Reason.BAD_SHAPE
-    return () in shapes.values() or _unwrap_names(shapes) != list(shapes)
+    return () in shapes.values() or _strip_wrapper_prefixes(shapes) != list(shapes)
 
 
 def _read_shapes(content: bytes) -> Mapping[str, Shape]:
@@ -162,7 +162,7 @@ def _read_tensors(content: bytes, read_part: ReadPart) -> Mapping[str, Any]:
     if content.startswith(b"\x80"):
         return _load_torch(content)
     if b'"weight_map"' in content[:MAX_INDEX_BYTES]:
-        return _read_parts(content, read_part)
+        return _read_shards(content, read_part)
     raise Invalid(Reason.BAD_HEADER, f"found {describe_content(content)}, expected a model; {ADVICE}")
 
 
@@ -187,17 +187,19 @@ def _load_torch(content: bytes) -> Mapping[str, Any]:
     try:
         is_archive = content.startswith(b"PK")  # torch cannot list the classes in its old format
         foreign = torch.serialization.get_unsafe_globals_in_checkpoint(BytesIO(content)) if is_archive else []
-        stand_ins: list[Any] = [(_skip_mapping if name.endswith(MAPPINGS) else _Skipped, name) for name in foreign]
+        stand_ins: list[Any] = [
+            (_skip_mapping if name.endswith(MAPPINGS) else _SkippedObject, name) for name in foreign
+        ]
         with torch.serialization.safe_globals(stand_ins):
             found = torch.load(BytesIO(content), map_location="cpu", weights_only=True)
     except (UnpicklingError, RuntimeError, EOFError, ValueError, KeyError, TypeError, AttributeError) as error:
         raise Invalid(Reason.BAD_HEADER, NOT_TENSORS) from error
-    if isinstance(found, _Skipped):
+    if isinstance(found, _SkippedObject):
         raise Invalid(Reason.BAD_HEADER, NOT_TENSORS)
     return found if isinstance(found, Mapping) else {}
 
 
-class _Skipped:
+class _SkippedObject:
     """Inert stand-in for a class or function that a checkpoint names, such as numpy's scalars or a configuration."""
 
     def __init__(self, *_: object) -> None:
@@ -212,7 +214,7 @@ def _skip_mapping(*_: object) -> OrderedDict[object, object]:
     return OrderedDict()
 
 
-def _read_parts(index: bytes, read_part: ReadPart) -> Mapping[str, Any]:
+def _read_shards(index: bytes, read_part: ReadPart) -> Mapping[str, Any]:
     """Load the tensors of a sharded model from the files that its index lists."""
     try:
         names = sorted({Path(name).name for name in json.loads(index)["weight_map"].values()})
@@ -231,16 +233,16 @@ def _read_parts(index: bytes, read_part: ReadPart) -> Mapping[str, Any]:
     return tensors
 
 
-def _encode(found: Mapping[str, Any]) -> bytes:
-    tensors = _find_model(found)
-    return encode_arrays(dict(zip(_unwrap_names(tensors), tensors.values(), strict=True)), PARAMETERS)
+def _encode_checkpoint(found: Mapping[str, Any]) -> bytes:
+    tensors = _find_state_dict(found)
+    return encode_arrays(dict(zip(_strip_wrapper_prefixes(tensors), tensors.values(), strict=True)), PARAMETERS)
 
 
-def _find_model(found: Mapping[str, Any]) -> Mapping[str, Any]:
+def _find_state_dict(found: Mapping[str, Any]) -> Mapping[str, Any]:
     """Find the state dict in a checkpoint. Raises Invalid(BAD_SHAPE) unless there is exactly one."""
-    models = dict(_iter_models(found))
+    models = dict(_iter_state_dicts(found))
     # A checkpoint may also hold RNG state, a loss history or class weights. None of those has layer names.
-    layered = {place: one for place, one in models.items() if any(map(_is_in_layer, one))}
+    layered = {place: one for place, one in models.items() if any(map(_is_layer_tensor, one))}
     models = layered or models
     if not models:
         raise Invalid(Reason.BAD_SHAPE, f"found no named tensors; {ADVICE}")
@@ -250,7 +252,7 @@ def _find_model(found: Mapping[str, Any]) -> Mapping[str, Any]:
     return next(iter(models.values()))
 
 
-def _is_in_layer(name: str) -> bool:
+def _is_layer_tensor(name: str) -> bool:
     return "." in name and LAYER_TENSOR.search(name) is not None
 
 
@@ -258,7 +260,7 @@ def _is_integer(tensor: Any) -> bool:
     return "int" in str(tensor.dtype)
 
 
-def _iter_models(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
+def _iter_state_dicts(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[str, Mapping[str, Any]]]:
     """Yield each candidate state dict in a nested checkpoint, with its dotted path.
 
     Optimizer state is skipped, because its keys are numbers. Scalars are skipped too: they are batch counters or
@@ -266,25 +268,25 @@ def _iter_models(found: Mapping[str, Any], place: str = "") -> Iterator[tuple[st
     """
     named = {name: one for name, one in found.items() if isinstance(name, str) and not name.endswith(COUNTER)}
     tensors = {name: one for name, one in named.items() if hasattr(one, "dtype") and getattr(one, "shape", None)}
-    if any(map(_is_in_layer, tensors)):  # integers beside layers are indices or a generator's state
-        tensors = {name: one for name, one in tensors.items() if _is_in_layer(name) or not _is_integer(one)}
+    if any(map(_is_layer_tensor, tensors)):  # integers beside layers are indices or a generator's state
+        tensors = {name: one for name, one in tensors.items() if _is_layer_tensor(name) or not _is_integer(one)}
     if tensors:
         yield place, tensors
     if place.count(".") < MAX_DEPTH:
         for name, one in named.items():
             if isinstance(one, Mapping):
-                yield from _iter_models(one, f"{place}.{name}".lstrip("."))
+                yield from _iter_state_dicts(one, f"{place}.{name}".lstrip("."))
 
 
-def _unwrap_names(tensors: Iterable[str]) -> list[str]:
+def _strip_wrapper_prefixes(tensors: Iterable[str]) -> list[str]:
     """Strip the prefixes that wrappers such as DataParallel or torch.compile add to tensor names."""
     names = [[part for part in name.split(".") if part != COMPILED] for name in tensors]
-    wrappers = {tuple(name[: -_count_own(name)]) for name in names}
+    wrappers = {tuple(name[: -_count_essential_name_parts(name)]) for name in names}
     if len(wrappers) == 1:
         names = [name[len(next(iter(wrappers))) :] for name in names]
     return [".".join(name) for name in names]
 
 
-def _count_own(name: list[str]) -> int:
-    """Return how many trailing parts of a dotted name identify the node and its tensor."""
+def _count_essential_name_parts(name: list[str]) -> int:
+    """Return how many trailing parts of a dotted tensor name must be kept when wrapper prefixes are stripped."""
     return 3 if name[-2:-1] and name[-2] in PARTS_OF_ATTENTION else 2

@@ -53,13 +53,13 @@ class Network:
 
     @property
     def required_formats(self) -> tuple[str, ...]:
-        """The names that each operator's FORMATS must list."""
+        """The artefact formats and engines that every operator must enable in its FORMATS setting."""
         engines = (FLOAT32,) if FLOAT32_ENGINES.intersection(self.engines) else ()
         return tuple(dict.fromkeys((*self.formats, *engines)))
 
     @property
     def is_local(self) -> bool:
-        """Whether all its nodes are on this machine, as a development network's are."""
+        """Whether all RPC and IPFS endpoints are on this machine, as on a development network."""
         urls = filter(None, (*self.rpc_urls, self.ipfs_api_url, *self.ipfs_gateway_urls))
         return all(is_loopback(urlsplit(url).hostname or "") for url in urls)
 
@@ -94,12 +94,12 @@ class NetworkFile:
 
 
 def load_network(path: Path) -> Network:
-    """Read the network in the file `path`. Raises like `load_network_file`."""
+    """Load a network's endpoints and contract addresses from a network file. Raises Invalid if it is unusable."""
     return load_network_file(path).network
 
 
 def load_network_file(path: Path) -> NetworkFile:
-    """Read the file `path`. Raises Invalid(BAD_SETTING), and like `files.read_file`."""
+    """Read and parse a network file. Raises Invalid if it is unreadable, too large or malformed."""
     raw = read_file(path, max_bytes=MAX_NETWORK_BYTES)
     try:
         return parse_network_file(decode_text(raw), path.parent)
@@ -110,7 +110,7 @@ def load_network_file(path: Path) -> NetworkFile:
 def parse_network_file(text: str, folder: Path) -> NetworkFile:
     """Parse a network file, resolving paths against `folder`.
 
-    Raises ValueError with the cause, and like `load_record`.
+    Raises ValueError if it is malformed, and Invalid if the deployment file that it refers to cannot be loaded.
     """
     document = parse_json(text)
     optional = (*IPFS_NAMES, "engines", "formats", "upload_url")
@@ -131,7 +131,7 @@ def parse_network_file(text: str, folder: Path) -> NetworkFile:
 
 
 def save_network(file: NetworkFile, path: Path) -> None:
-    """Write `file` to `path`, for `load_network`."""
+    """Write a network file to `path` as JSON, atomically."""
     write_file(path, dump_network(file).encode())
 
 

@@ -60,7 +60,7 @@ class Payment:
 
     async def record(self, intent: Intent) -> None:
         """Record a transaction before it is broadcast. Raises Invalid(UNREADABLE), in which case it is not sent."""
-        with self._write():
+        with self._lock_for_writing():
             sent = self._find_sent()
             if sent is not None and (sent.nonce != intent.nonce or intent.transaction_hash == ASKED):
                 raise SentElsewhere(Reason.RPC_ERROR, "another process sends this payment", payment=self._path)
@@ -69,13 +69,13 @@ class Payment:
 
     def forget(self, sent: Sent) -> None:
         """Forget transactions that can never be mined, unless another process has recorded more in the meantime."""
-        with self._write():
+        with self._lock_for_writing():
             if self._find_sent() == sent:
                 self._save(sent.nonce, [])
 
     def finish(self) -> None:
         """Mark the payment as done, so that the next command pays again. Call this only after reporting success."""
-        with self._write():
+        with self._lock_for_writing():
             sent = self.read()
             if sent is not None:
                 self._save(sent.nonce, list(sent.hashes), is_done=True)
@@ -97,7 +97,7 @@ class Payment:
         replace_file(self._path, json.dumps(document, indent=1).encode() + b"\n", mode=PRIVATE)
 
     @contextmanager
-    def _write(self) -> Iterator[None]:
+    def _lock_for_writing(self) -> Iterator[None]:
         try:
             self._path.parent.mkdir(mode=0o700, parents=True, exist_ok=True)
             with lock_folder(self._path.parent):
@@ -115,9 +115,9 @@ class PaymentFolder:
         self._path = path
 
     def open(self, deployment: Deployment, account: Address, about: str, *terms: object) -> Payment:
-        """Open the journal for the payment with these terms.
+        """Open the journal of the payment that `about` and `terms` identify.
 
-        Call this first: later transactions count as this payment.
+        Call this before sending anything: transactions that are recorded later count as this payment.
         """
         place = (deployment.chain_id, deployment.model_submission.hex(), account.hex())
         digest = hashlib.sha256(repr((*place, about, *terms)).encode()).hexdigest()

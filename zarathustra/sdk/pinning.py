@@ -52,7 +52,7 @@ class PinningService:
         headers = {"Authorization": f"Bearer {self.token.reveal()}"}
         try:
             async with asyncio.timeout(self.copy_seconds), aiohttp.ClientSession(headers=headers) as session:
-                state = await self._find_or_request(session, cid)
+                state = await self._find_or_request_pin(session, cid)
                 if self.ipfs_api_url:
                     await connect_to(self.ipfs_api_url, state.get("delegates"))
                 pause = self.poll_seconds
@@ -60,7 +60,7 @@ class PinningService:
                     await asyncio.sleep(pause)
                     pause = min(2 * pause, MAX_POLL_SECONDS)
                     try:
-                        state = await self._ask(session, "GET", f"pins/{state['requestid']}")
+                        state = await self._request(session, "GET", f"pins/{state['requestid']}")
                     except aiohttp.ClientError as error:
                         if isinstance(error, aiohttp.ClientResponseError) and error.status not in PASSING:
                             raise
@@ -72,29 +72,33 @@ class PinningService:
                 Reason.PINNING_FAILED, "cannot pin the model", url=self.url, cause=type(error).__name__
             ) from error
         if state["status"] != "pinned":
-            details = {"url": self.url, "cid": cid, "cause": self._quote(state.get("info") or state["status"])}
+            details = {
+                "url": self.url,
+                "cid": cid,
+                "cause": self._sanitize_error_text(state.get("info") or state["status"]),
+            }
             raise Retry(Reason.PINNING_FAILED, "the service could not copy the model", **details)
 
-    async def _find_or_request(self, session: aiohttp.ClientSession, cid: Cid) -> dict[str, Any]:
+    async def _find_or_request_pin(self, session: aiohttp.ClientSession, cid: Cid) -> dict[str, Any]:
         query = {"cid": cid, "status": "queued,pinning,pinned"}
-        known = (await self._ask(session, "GET", "pins", params=query))["results"]
+        known = (await self._request(session, "GET", "pins", params=query))["results"]
         if known:
             found: dict[str, Any] = known[0]
             return found
         origins = await fetch_origins(self.ipfs_api_url) if self.ipfs_api_url else []
         pin = {"cid": cid, "origins": origins} if origins else {"cid": cid}
-        return await self._ask(session, "POST", "pins", json=pin)
+        return await self._request(session, "POST", "pins", json=pin)
 
-    async def _ask(self, session: aiohttp.ClientSession, method: str, path: str, **options: Any) -> dict[str, Any]:
+    async def _request(self, session: aiohttp.ClientSession, method: str, path: str, **options: Any) -> dict[str, Any]:
         url = f"{self.url.rstrip('/')}/{path}"
         async with session.request(method, url, allow_redirects=False, **options) as response:
             body = await read_bounded(response, MAX_ANSWER_BYTES)
         if response.status >= 300:
-            message = self._quote(_parse_refusal(body) or response.reason)
+            message = self._sanitize_error_text(_parse_error_body(body) or response.reason)
             raise aiohttp.ClientResponseError(response.request_info, (), status=response.status, message=message)
         return parse_object(body, max_bytes=MAX_ANSWER_BYTES)
 
-    def _quote(self, reason: object) -> str:
+    def _sanitize_error_text(self, reason: object) -> str:
         """Shorten the service's error text for display, and redact the token, which some services echo."""
         text = ": ".join(map(str, reason.values())) if isinstance(reason, dict) else str(reason)
         if len(token := self.token.reveal()) >= MIN_TOKEN_LENGTH:
@@ -102,8 +106,8 @@ class PinningService:
         return " ".join(text.split())[:MAX_REASON_LENGTH]
 
 
-def _parse_refusal(body: bytes) -> object:
-    """Return the API's `error`, which has `reason` and `details`, or what a service or proxy sent in its place."""
+def _parse_error_body(body: bytes) -> object:
+    """Extract the error from a pinning service's response: its `error` field, or else the body unless that is HTML."""
     try:
         document = parse_object(body, max_bytes=MAX_ANSWER_BYTES)
     except Invalid:

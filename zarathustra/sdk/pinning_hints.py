@@ -23,7 +23,7 @@ MAX_ANSWER_BYTES: Final = 1 << 18
 
 async def fetch_origins(ipfs_api_url: str) -> list[str]:
     """Return the multiaddrs of the user's IPFS node, public ones first. The list is empty if the request fails."""
-    answer = await _ask(ipfs_api_url, "id")
+    answer = await _call_ipfs_api(ipfs_api_url, "id")
     addresses = answer.get("Addresses")
     known = [item for item in addresses if isinstance(item, str)] if isinstance(addresses, list) else []
     return sorted(dict.fromkeys(known), key=lambda address: not _is_public(address))[:MAX_HINTS]
@@ -32,10 +32,10 @@ async def fetch_origins(ipfs_api_url: str) -> list[str]:
 async def connect_to(ipfs_api_url: str, delegates: Any) -> None:
     """Connect the user's IPFS node to the pinning service's nodes. `delegates` is the service's unvalidated list."""
     known = [item for item in delegates if isinstance(item, str)] if isinstance(delegates, list) else []
-    await asyncio.gather(*(_ask(ipfs_api_url, "swarm/connect", arg=address) for address in known[:MAX_HINTS]))
+    await asyncio.gather(*(_call_ipfs_api(ipfs_api_url, "swarm/connect", arg=address) for address in known[:MAX_HINTS]))
 
 
-async def _ask(ipfs_api_url: str, command: str, **arguments: str) -> dict[str, Any]:
+async def _call_ipfs_api(ipfs_api_url: str, command: str, **arguments: str) -> dict[str, Any]:
     """Call the IPFS node's RPC API, and return an empty dict on failure."""
     url = f"{rpc_endpoint(ipfs_api_url).base}/api/v0/{command}"
     try:

@@ -56,7 +56,11 @@ class Profile:
     shared_password_file: Path | None = None
 
     def override(self, *, key_file: Path | None = None, password_file: Path | None = None) -> "Profile":
-        """Return the profile with the given files in place of its own. Another key may have another password."""
+        """Return a copy of the profile with another key file or password file.
+
+        With a different key, the profile's own password file is only a fallback, because that key may have another
+        password.
+        """
         profile = self
         if key_file is not None and key_file != self.key_file:
             shared = self.password_file or self.shared_password_file
@@ -119,7 +123,10 @@ def read_password(profile: Profile, ask: Callable[[str], str]) -> str:
 
 
 def find_file_password(profile: Profile) -> str | None:
-    """Return the key's password if one of the profile's files has it. Raises like `read_password_file`."""
+    """Return the key's password if one of the profile's password files has it, or else None.
+
+    Raises Invalid(BAD_SETTING) if the key's own password file is unreadable or empty.
+    """
     if profile.password_file is not None:
         return read_password_file(profile.password_file)
     if profile.shared_password_file is not None and profile.key_file is not None:
@@ -157,8 +164,8 @@ def load_config(folder: Path) -> Config:
 
 
 def save_config(folder: Path, config: Config) -> Path:
-    """Write the profiles; return their file. Raises Invalid(BAD_SETTING) when it cannot be written."""
-    _create(folder)
+    """Write the profiles to `config.toml`, and return its path. Raises Invalid(BAD_SETTING) if that fails."""
+    _create_private_folder(folder)
     with reserve_file(folder / "config.toml", is_overwriting=True) as write:
         write(tomli_w.dumps(add_back(_to_document(config), config.added)))
     return folder / "config.toml"
@@ -169,16 +176,19 @@ def change_config(folder: Path, change: Callable[[Config], Config]) -> Path:
 
     Returns the file's path. Raises Invalid(BAD_SETTING), and whatever `change` raises.
     """
-    _create(folder)
+    _create_private_folder(folder)
     with lock_folder(folder):
         return save_config(folder, change(load_config(folder)))
 
 
 def add_network(folder: Path, name: str, source: Path) -> Path:
-    """Check a network file and keep a copy under a name; return the copy. Raises Invalid(BAD_SETTING)."""
+    """Validate a network file, copy it into the configuration folder as `name`, and return the copy's path.
+
+    Raises Invalid(BAD_SETTING) if the name or the file is invalid, or the copy cannot be written.
+    """
     validate_name(name)
     text = dump_network(load_network_file(source))
-    _create(folder / "networks")
+    _create_private_folder(folder / "networks")
     with reserve_file(folder / "networks" / f"{name}.json", is_overwriting=True) as write:
         write(text)
     return folder / "networks" / f"{name}.json"
@@ -210,7 +220,7 @@ def _parse_profile(profile: str, value: Mapping[str, object]) -> Profile:
     return Profile(**{name: Path(str(text)).expanduser() for name, text in texts.items()})
 
 
-def _create(folder: Path) -> None:
+def _create_private_folder(folder: Path) -> None:
     try:
         folder.mkdir(mode=0o700, parents=True, exist_ok=True)
     except OSError as error:

@@ -60,7 +60,10 @@ async def quote_project(reader: Reader, account: Address, terms: Terms) -> Quote
 
 
 def compute_reward(terms: Terms | ProjectParams | StoredProject, gain: Micro) -> Wei:
-    """Return what a competition pays its winner for this lower bound of the gain, as `Rewards.sol` does."""
+    """Return a competition winner's reward, given the lower confidence bound of its gain.
+
+    This mirrors `Rewards.sol`.
+    """
     if gain < terms.min_gain:
         return Wei(0)
     is_fixed = terms.reward_rule is RewardRule.FIXED

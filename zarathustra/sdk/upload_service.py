@@ -49,12 +49,12 @@ class DropBox:
         """Check that the service, and any proxy in front of it, would accept a file of `length` bytes now."""
         if length > FREE_BYTES:
             await self._probe_proxy(length)
-        await self._ask("GET", query=f"bytes={length}")
+        await self._request("GET", query=f"bytes={length}")
 
     async def _probe_proxy(self, length: int) -> None:
         """Detect a proxy's body size limit: send the headers with `Expect: 100-continue`, and abort before the body."""
 
-        async def leave() -> AsyncIterator[bytes]:
+        async def abort_upload() -> AsyncIterator[bytes]:
             raise ConnectionError
             yield b""
 
@@ -66,7 +66,11 @@ class DropBox:
                     timeout=aiohttp.ClientTimeout(total=min(KNOCK_SECONDS, self.answer_seconds)),
                 ) as session,
                 session.post(
-                    self._locate("submissions"), data=leave(), headers=headers, expect100=True, allow_redirects=False
+                    self._build_url("submissions"),
+                    data=abort_upload(),
+                    headers=headers,
+                    expect100=True,
+                    allow_redirects=False,
                 ) as response,
             ):
                 if response.status == CONTENT_TOO_LARGE:
@@ -76,11 +80,11 @@ class DropBox:
     async def put(self, parameters: bytes, cid: Cid, *, salt: bytes = b"") -> None:
         """Upload a model, and check that the service computes the same CID. Idempotent.
 
-        In a competition, the `salt` proves that it is this contributor's turn, which exempts the upload from shared
-        quotas.
+        In a competition, the `salt` proves that the uploader is the contributor whose claim is next, which exempts the
+        upload from shared quotas.
         """
         proof = f"cid={cid}&salt=0x{salt.hex()}" if salt else ""
-        answer = await self._ask("POST", "submissions", body=parameters, query=proof)
+        answer = await self._request("POST", "submissions", body=parameters, query=proof)
         if answer.get("cid") != cid:
             raise Retry(Reason.DROP_BOX_FAILED, "the upload service computed a different CID", expected=cid)
 
@@ -88,7 +92,7 @@ class DropBox:
         """Upload a competition's released test set, which the service then pins. Idempotent."""
         for attempts_left in reversed(range(LAG_ATTEMPTS)):
             try:
-                await self._ask("POST", "test-set", body=test_set)
+                await self._request("POST", "test-set", body=test_set)
             except Retry as error:
                 if error.details.get("answer") != Reason.WRONG_PHASE.code or not attempts_left:
                     raise
@@ -96,14 +100,14 @@ class DropBox:
             else:
                 return
 
-    def _locate(self, *path: str) -> URL:
+    def _build_url(self, *path: str) -> URL:
         return URL(self.address).joinpath("v1", "projects", str(self.project_id), *path).with_query("")
 
-    async def _ask(self, method: str, *path: str, body: bytes = b"", query: str = "") -> dict[str, Any]:
+    async def _request(self, method: str, *path: str, body: bytes = b"", query: str = "") -> dict[str, Any]:
         timeout = aiohttp.ClientTimeout(total=self.answer_seconds + len(body) / BYTES_PER_SECOND)
         connector = build_guarded_connector(may_be_local=self.may_be_local)
         try:
-            url = self._locate(*path).with_query(query)
+            url = self._build_url(*path).with_query(query)
             async with (
                 aiohttp.ClientSession(connector=connector, timeout=timeout, auto_decompress=False) as session,
                 session.request(method, url, data=body, allow_redirects=False) as response,
@@ -135,7 +139,8 @@ def find_upload_service(reader: Reader, project_id: ProjectId) -> DropBox:
 async def find_drop_box(reader: Reader, project_id: ProjectId) -> DropBox:
     """Return the upload service that a project's metadata names, or else the network's.
 
-    Raises Invalid(NO_DROP_BOX) if there is neither, and as `load_metadata`: unavailable metadata might name one.
+    Raises Invalid(NO_DROP_BOX) if there is neither, and Retry if the metadata is unavailable, because it might name
+    one.
     """
     project = await reader.market.fetch_project(project_id)
     metadata = await load_metadata(reader, await fetch_metadata_cid(reader, project_id, project))

@@ -46,7 +46,10 @@ class Web3Door:
 
     @asynccontextmanager
     async def open_client(self, network: Network) -> AsyncIterator[Client]:
-        """Open the network with the account. Raises like `open_reader`, also without a signer."""
+        """Open a client that signs with the user's account.
+
+        Raises Invalid if there is no signer or the chain differs.
+        """
         async with self.open_reader(network) as reader:
             yield build_client(reader, self._build_sender(reader))
 

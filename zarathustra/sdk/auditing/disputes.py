@@ -10,7 +10,10 @@ from zarathustra.sdk.client import Client, Reader
 
 
 async def fetch_disputable(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> tuple[TaskId, Wei]:
-    """Return the task of a verdict that can be disputed, and the bond. Raises Invalid(NOT_DISPUTABLE) for others."""
+    """Return the id of the evaluation task behind a verdict, and the bond that disputing the verdict costs.
+
+    Raises Invalid(NOT_DISPUTABLE) unless the verdict made a new champion whose reward is still withheld.
+    """
     submission = await reader.market.fetch_submission(project_id, index)
     withheld = await reader.market.fetch_withheld(project_id, index)
     head = await reader.tasks.fetch_block_number()

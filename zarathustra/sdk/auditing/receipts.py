@@ -1,8 +1,8 @@
-"""Builds receipts (see `formats.receipt`), and verifies them against the user's own RPC node.
+"""Builds and verifies receipts: files that record the operators' verdict on a submission (`formats.receipt`).
 
-A receipt is untrusted. Every field that this release knows is compared with the chain, and the verdict is verified
-independently of the receipt. If the evaluation report is no longer on IPFS, the receipt's copy is used, provided that
-it has the CID that the operators signed.
+A receipt is untrusted. Every field that this release knows is compared with the chain through the user's own RPC node,
+and the verdict is verified independently of the receipt. If the evaluation report is no longer on IPFS, the receipt's
+copy is used, provided that it has the CID that the operators signed.
 """
 
 from collections.abc import Iterator, Mapping
@@ -67,8 +67,8 @@ def find_changes(claimed: Mapping[str, object], evidence: Evidence) -> list[str]
 async def verify_receipt(reader: Reader, raw: bytes, *, evaluate: Evaluate = evaluate_jailed) -> Mapping[str, str]:
     """Verify a receipt and its verdict. Return an error message for each check by name, or "" if it passed.
 
-    Raises Invalid(BAD_RECEIPT), Invalid(UNKNOWN_TASK) for a task that this network does not know, and like
-    `collect_evidence`.
+    Raises Invalid(BAD_RECEIPT), Invalid(UNKNOWN_TASK) for a task that this network does not know, and the errors of
+    `collect_evidence` if the evaluation cannot be repeated locally.
     """
     claimed = parse_receipt(raw)
     task = await reader.tasks.fetch_task(_find_task_id(claimed))

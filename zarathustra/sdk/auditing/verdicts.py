@@ -53,7 +53,7 @@ NO_REPORTS: Final[Mapping[Cid, bytes]] = {}
 
 @dataclass(frozen=True)
 class ClaimEvidence:
-    """Additional evidence for the verdict on a competition claim. `reward` is the amount that the market granted."""
+    """The on-chain records needed to verify a claim on a competition's prize. `reward` is the amount granted."""
 
     project: StoredProject
     competition: Competition
@@ -81,15 +81,15 @@ class Evidence:
 
     @property
     def seed(self) -> Seed:
-        """The seed that the contract must have used."""
+        """The evaluation's random seed, derived from the block header in the same way as the contract derives it."""
         return self.deployment.derive_seed(self.task, self.seed_header)
 
 
 def check_evidence(evidence: Evidence) -> Mapping[str, str]:
     """Run all checks on a verdict. Return an error message for each check by name, or "" if it passed."""
-    problems = {name: _find_problem(check, evidence) for name, check in CHECKS.items()}
+    problems = {name: _run_check(check, evidence) for name, check in CHECKS.items()}
     if evidence.claimed is not None:
-        problems |= {name: _find_problem(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
+        problems |= {name: _run_check(check, evidence, evidence.claimed) for name, check in CLAIM_CHECKS.items()}
     return problems
 
 
@@ -131,11 +131,11 @@ async def collect_evidence(
         min_gain=project.min_gain,
         worse_tolerance=project.worse_tolerance,
         outcome=(await reader.market.fetch_submission(project_id, index)).outcome,
-        claimed=await _fetch_claimed(reader, project, task, last.block_number),
+        claimed=await _fetch_claim_evidence(reader, project, task, last.block_number),
     )
 
 
-async def _fetch_claimed(
+async def _fetch_claim_evidence(
     reader: Reader, project: StoredProject, task: Task, settled_at: BlockNumber | None
 ) -> ClaimEvidence | None:
     project_id, index = task.project_id, task.submission_index
@@ -179,17 +179,17 @@ async def _fetch_request(reader: Reader, task: Task, task_seed: Seed) -> Evaluat
 def _check_seed(evidence: Evidence) -> None:
     expected = input_hash(evidence.task.input_root, evidence.seed)
     if evidence.posted.evaluation.input_hash != expected:
-        raise _refuse("another input was evaluated", expected=expected.hex())
+        raise _wrong_verdict_error("another input was evaluated", expected=expected.hex())
 
 
 def _check_votes(evidence: Evidence) -> None:
     posted, task = evidence.posted, evidence.task
     signers = [operator for operator in evidence.operators.operators if posted.bitmap >> operator.slot & 1]
     if len(signers) != posted.bitmap.bit_count() or not signers:
-        raise _refuse("the certificate names slots without an operator")
+        raise _wrong_verdict_error("the certificate names slots without an operator")
     signed, total = Wei(sum(signer.stake for signer in signers)), evidence.operators.total_stake
     if not is_approved(signed=signed, total=total, quorum_bps=task.quorum_bps):
-        raise _refuse("the signers have too little stake", signed=signed, total=total)
+        raise _wrong_verdict_error("the signers have too little stake", signed=signed, total=total)
 
     backend = load_backend(FAST)
     domain = Domain(evidence.deployment.chain_id, evidence.deployment.attestation_center)
@@ -200,14 +200,14 @@ def _check_votes(evidence: Evidence) -> None:
 
 def _check_report(evidence: Evidence) -> None:
     if report_hash(evidence.posted.report_cid) != evidence.posted.evaluation.report_hash:
-        raise _refuse("the evaluation names another report")
+        raise _wrong_verdict_error("the evaluation names another report")
     check_report(evidence.report, evidence.posted.evaluation)
 
 
 def _check_scores(evidence: Evidence) -> None:
     theirs = Scores.of(evidence.posted.evaluation)
     if not scores_agree(evidence.ours, theirs, evidence.task.input.tolerance):
-        raise _refuse("this machine computes different scores", ours=evidence.ours, theirs=theirs)
+        raise _wrong_verdict_error("this machine computes different scores", ours=evidence.ours, theirs=theirs)
 
 
 def _check_outcome(evidence: Evidence) -> None:
@@ -215,7 +215,7 @@ def _check_outcome(evidence: Evidence) -> None:
     required = evidence.min_gain if evidence.claimed is None else evidence.claimed.claim.gain
     expected = judge(scores, min_gain=required, worse_tolerance=evidence.worse_tolerance)
     if evidence.outcome is not expected:
-        raise _refuse(
+        raise _wrong_verdict_error(
             "the contract's outcome does not follow from the scores",
             expected=expected.name,
             found=evidence.outcome.name,
@@ -225,16 +225,18 @@ def _check_outcome(evidence: Evidence) -> None:
 def _check_claim(evidence: Evidence, claimed: ClaimEvidence) -> None:
     competition, data = claimed.competition, evidence.task.input.data
     if claimed.claim.registered_at >= competition.deadline:
-        raise _refuse("the model was registered after the deadline", registered_at=claimed.claim.registered_at)
+        raise _wrong_verdict_error(
+            "the model was registered after the deadline", registered_at=claimed.claim.registered_at
+        )
     if data != competition.data or (any(competition.seal) and keccak(data) != competition.seal):
-        raise _refuse("the model was not scored on the sealed test set", scored_on=data.hex())
+        raise _wrong_verdict_error("the model was not scored on the sealed test set", scored_on=data.hex())
 
 
 def _check_reward(evidence: Evidence, claimed: ClaimEvidence) -> None:
     bound = evidence.posted.evaluation.gain_lower_bound
     expected = compute_reward(claimed.project, bound) if evidence.outcome is Outcome.IMPROVED else 0
     if claimed.reward != expected:
-        raise _refuse("the market granted another reward", expected=expected, found=claimed.reward)
+        raise _wrong_verdict_error("the market granted another reward", expected=expected, found=claimed.reward)
 
 
 CHECKS: Mapping[str, Callable[[Evidence], None]] = {
@@ -247,7 +249,7 @@ CHECKS: Mapping[str, Callable[[Evidence], None]] = {
 CLAIM_CHECKS: Mapping[str, Callable[[Evidence, ClaimEvidence], None]] = {"claim": _check_claim, "reward": _check_reward}
 
 
-def _find_problem(check: Callable[..., None], *evidence: Evidence | ClaimEvidence) -> str:
+def _run_check(check: Callable[..., None], *evidence: Evidence | ClaimEvidence) -> str:
     try:
         check(*evidence)
     except Invalid as error:
@@ -255,5 +257,5 @@ def _find_problem(check: Callable[..., None], *evidence: Evidence | ClaimEvidenc
     return ""
 
 
-def _refuse(message: str, **details: object) -> Invalid:
+def _wrong_verdict_error(message: str, **details: object) -> Invalid:
     return Invalid(Reason.WRONG_VERDICT, message, **details)

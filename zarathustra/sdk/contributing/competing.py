@@ -148,11 +148,13 @@ async def _fetch_entry(reader: Reader, ticket: Ticket) -> Registration:
 
 
 async def fetch_position(reader: Reader, tickets: Sequence[Ticket]) -> Position:
-    """Read an account's position in a competition from the chain. `tickets` are its entries; there must be one."""
+    """Read the stage of an account's entries in a competition from the chain. `tickets` must not be empty."""
     project_id = tickets[0].project_id
     competition = await reader.holdout.fetch_competition(project_id)
     entries = [(await _fetch_entry(reader, ticket), ticket) for ticket in tickets]
-    claimed = [await _fetch_claimed(reader, competition, entry.number, one) for entry, one in entries if entry.number]
+    claimed = [
+        await _fetch_claim_position(reader, competition, entry.number, one) for entry, one in entries if entry.number
+    ]
     if claimed:
         return max(claimed, key=lambda one: (not one.stage.is_final, one.stage is not Stage.CLAIMED))
     registered = [entry.registered_at != 0 for entry, _ticket in entries]
@@ -160,7 +162,7 @@ async def fetch_position(reader: Reader, tickets: Sequence[Ticket]) -> Position:
     return Position(project_id, competition, stage)
 
 
-async def _fetch_claimed(reader: Reader, competition: Competition, number: int, ticket: Ticket) -> Position:
+async def _fetch_claim_position(reader: Reader, competition: Competition, number: int, ticket: Ticket) -> Position:
     project_id = ticket.project_id
     claim = await reader.holdout.fetch_claim(project_id, number)
     is_unrevealed = False
@@ -172,7 +174,10 @@ async def _fetch_claimed(reader: Reader, competition: Competition, number: int, 
 
 
 async def _fetch_baseline(reader: Reader, project_id: ProjectId) -> Artefacts:
-    """Download only the files that scoring needs. The training data may be large, and the metadata unavailable."""
+    """Download a competition's baseline model and the files needed to score it.
+
+    The training data is skipped because it may be large, and the metadata because it may be unavailable.
+    """
     params, fetch = (await reader.market.fetch_project(project_id)).params, reader.artefacts.fetch
     architecture = await fetch(params.architecture_cid, max_bytes=MAX_ARCHITECTURE_BYTES)
     return Artefacts(
@@ -194,7 +199,7 @@ class Entrant:
     """Drives one account's entries in a competition from registration to the outcome. It claims only the best model."""
 
     def __init__(self, client: Client, tickets: TicketFolder, project_id: ProjectId, tell: Tell = tell_nobody) -> None:
-        """`tell` is called with each new position, and with each temporary error that will be retried.
+        """Load the account's entries. `tell` receives each new position, and each temporary error that will be retried.
 
         Raises Invalid(BAD_TICKET) if the account has no open ticket for the project.
         """
@@ -212,7 +217,7 @@ class Entrant:
             raise Invalid(Reason.BAD_TICKET, "this account has no open ticket for the project", project_id=project_id)
 
     async def resume(self, *, until_final: bool = False, seconds: float = float("inf")) -> Position:
-        """Take every step that is due, and keep waiting while the bond is at risk or if `until_final` is set.
+        """Take every due step of the competition, and keep waiting while the bond is at risk or `until_final` is set.
 
         Outages are retried while waiting. After `seconds`, this returns as soon as no step is due. The tickets are
         archived once the stage is final.
@@ -224,12 +229,12 @@ class Entrant:
                 position = await fetch_position(self._client.reader, list(self._tickets.values()))
                 is_waiting = until_final or position.stage.is_bond_at_risk
                 if position.stage is Stage.CLAIMABLE:
-                    position = await self._judge(position)
+                    position = await self._decide_whether_to_claim(position)
                 self._tell(position)
                 if position.stage.is_final:
-                    self._put_away(position)
+                    self._archive_local_files(position)
                     return position
-                if await self._act(position):
+                if await self._take_due_step(position):
                     continue
                 if not is_waiting or clock() >= end:
                     return position
@@ -239,18 +244,18 @@ class Entrant:
                 self._tell(error)
             await asyncio.sleep(POLL_SECONDS)
 
-    async def _act(self, position: Position) -> bool:
-        """Take the step that is due. Return whether there was one and it made progress."""
+    async def _take_due_step(self, position: Position) -> bool:
+        """Take the action for the current stage, such as claiming or revealing. Return whether the entry advanced."""
         step = {
             Stage.UNREGISTERED: self._register,
             Stage.CLAIMABLE: self._claim,
-            Stage.YOUR_TURN: self._enter,
+            Stage.YOUR_TURN: self._submit_claim_for_evaluation,
             Stage.REVEALING: self._reveal,
             Stage.REFUNDABLE: self._refund,
         }.get(position.stage)
         if step is None:
             if position.stage is Stage.VERIFYING and self._uploaded != position.competition.index:
-                await self._upload_late(position)
+                await self._upload_during_evaluation(position)
             return False
         try:
             await step(position)
@@ -270,8 +275,8 @@ class Entrant:
             if not await _is_registered(self._client.reader, ticket):
                 await _send_registration(self._client, ticket)
 
-    async def _judge(self, position: Position) -> Position:
-        """Score the models on the released test set, and decide whether the best one is worth a claim."""
+    async def _decide_whether_to_claim(self, position: Position) -> Position:
+        """Score the account's models on the released test set, and decide whether to claim the prize with the best."""
         reader = self._client.reader
         self._scored = ticket, scores = self._scored or await self._score(position.competition)
         position = replace(position, ticket=ticket, scores=scores)
@@ -312,7 +317,7 @@ class Entrant:
             raise
         self._may_have_claimed = True
 
-    async def _enter(self, position: Position) -> None:
+    async def _submit_claim_for_evaluation(self, position: Position) -> None:
         with suppress(Retry):  # a precaution only: the service pinned the file before the claim
             await self._upload_test_set(position.competition)
         await self._client.holdout.enter(self._project_id)
@@ -330,7 +335,7 @@ class Entrant:
             await client.market.reveal(*reveal)
         self._uploaded = index
 
-    async def _upload_late(self, position: Position) -> None:
+    async def _upload_during_evaluation(self, position: Position) -> None:
         """Upload the model again while it is being evaluated, in case the upload before the reveal failed."""
         ticket, index = _get_ticket(position), position.competition.index
         self._may_have_claimed = True  # a model that operators cannot fetch counts as a false claim
@@ -359,7 +364,7 @@ class Entrant:
             raise Invalid(Reason.BAD_TICKET, message, parameters_cid=ticket.parameters_cid)
         return path
 
-    def _put_away(self, position: Position) -> None:
+    def _archive_local_files(self, position: Position) -> None:
         for path in self._tickets:
             self._folder.finish(path)
         self._test_sets.forget(keccak(position.competition.data))

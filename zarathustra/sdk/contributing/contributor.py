@@ -57,7 +57,7 @@ async def check_parameters(client: Client, project_id: ProjectId, parameters: by
     """Validate a model locally against the project's architecture, and return it with the architecture's tensor names.
 
     Without an IPFS node, this also checks that the upload service would accept the file. Raises Invalid if operators
-    would reject the model, and like `find_drop_box`.
+    would reject the model, and Invalid(NO_DROP_BOX) if an upload service is needed and there is none.
     """
     if await is_in_competition(client.reader, project_id):
         message = "this project has a hidden test set: register the model with `submission submit` or `project.submit`"
@@ -77,7 +77,7 @@ async def fit_to_project(reader: Reader, project_id: ProjectId, parameters: byte
 
 
 async def prepare_parameters(client: Client, project_id: ProjectId, parameters: bytes) -> Cid:
-    """Validate a model like `check_parameters`, hold it in memory for `reveal` to upload, and return its CID.
+    """Validate a model against the project's architecture, hold it in memory for `reveal`, and return its CID.
 
     The model is not uploaded before the commit, because anyone who saw it could commit to it first.
     """
@@ -96,15 +96,15 @@ async def keep_ticket(
     *,
     known: Collection[Path] | None = None,
 ) -> tuple[Path, Ticket]:
-    """Return the ticket for submitting a model, and its path. An interrupted submission's ticket is reused.
+    """Save or reuse a model's ticket, the local file with the salt for its reveal. Return its path and the ticket.
 
-    Reusing it prevents a second bond when a command is repeated, or run twice at the same time. A ticket that is not in
-    `known` (by default, those that exist now) belongs to such a concurrent command. If `parameters` is not empty, the
-    model is saved with the ticket until the command ends.
+    Reusing an interrupted submission's ticket prevents a second bond when a command is repeated, or run twice at the
+    same time. A ticket that is not in `known` (by default, those that exist now) belongs to such a concurrent command.
+    If `parameters` is not empty, the model is saved with the ticket until the command ends.
 
     A new ticket is saved only if the market would accept the commit now, because a later `submission resume` would
     commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
-    if the commit would fail, and like `TicketFolder.create`.
+    if the commit would fail, and Invalid(BAD_TICKET) if the ticket cannot be saved.
     """
     parameters = _PREPARED.get(cid, parameters)  # with the architecture's tensor names
     found = list_same(client, tickets, project_id, cid)
@@ -121,7 +121,7 @@ async def keep_ticket(
 
 
 def list_same(client: Client, tickets: TicketFolder, project_id: ProjectId, cid: Cid) -> list[tuple[Path, Ticket]]:
-    """Return the account's open tickets for this model in this project."""
+    """Return the account's unfinished local submission records (tickets) for this model in this project."""
     found = tickets.list_open(client.reader.deployment, client.address).tickets
     return [(path, one) for path, one in found if (one.project_id, one.parameters_cid) == (project_id, cid)]
 
@@ -141,7 +141,7 @@ async def _validate_entry(client: Client, project_id: ProjectId, length: int) ->
 async def draw_ticket(
     client: Client, project_id: ProjectId, parameters_cid: Cid, *, salt: bytes | None = None
 ) -> Ticket:
-    """Create a ticket for the client's account, by default with a random salt. Save it before you commit."""
+    """Create a ticket: the record of a model's CID and a salt, random by default. Save it before you commit."""
     deployment = client.reader.deployment
     return Ticket(
         chain_id=deployment.chain_id,
@@ -155,13 +155,13 @@ async def draw_ticket(
 
 
 async def find_submission(reader: Reader, ticket: Ticket) -> SubmissionIndex | None:
-    """Return the index of the submission with the ticket's commitment, or None if it is not on the chain."""
+    """Search the chain for the commitment in a local ticket, and return that submission's index or None."""
     first = BlockNumber(max(reader.deployment.deployed_at, ticket.drawn_at - REORGANISED_BLOCKS))
     return await reader.market.find_submission(ticket.project_id, ticket.commitment, first)
 
 
 async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:
-    """Return whether the ticket's submission still needs its commit or its reveal."""
+    """Return whether a locally saved submission still needs its commit or its reveal transaction."""
     index = await find_submission(reader, ticket)
     if index is None:
         return True
@@ -172,9 +172,10 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
     """Pay the bond and commit to the ticket's model. Return the submission's index. A repeated call pays nothing.
 
     For an ERC-20 bond, the allowance is set first. `payment` records the requests made to an external wallet for this
-    ticket. Raises like `prepare_payment`, and Invalid(RPC_TIMEOUT) while the wallet may still pay.
+    ticket. Raises Invalid if the balance is too low or the token approval fails, and Invalid(RPC_TIMEOUT) while the
+    wallet may still pay.
     """
-    _require_own(client, ticket)
+    _require_own_ticket(client, ticket)
     index = await find_submission(client.reader, ticket)
     if index is not None:
         return index  # checked first, because the account may not be able to afford a second bond
@@ -189,7 +190,7 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
         if index is not None:
             return index
         try:
-            return await _pay(client, ticket, value, payment)
+            return await _send_commit(client, ticket, value, payment)
         except Invalid:
             # The earlier commit may have just been mined, which makes the market reject this one.
             index = await find_submission(client.reader, ticket)
@@ -201,7 +202,7 @@ async def commit(client: Client, ticket: Ticket, payment: Payment | None = None)
                 raise
 
 
-async def _pay(client: Client, ticket: Ticket, value: Wei, payment: Payment | None) -> SubmissionIndex:
+async def _send_commit(client: Client, ticket: Ticket, value: Wei, payment: Payment | None) -> SubmissionIndex:
     """Send the commit. An external wallet picks the nonce when its user approves, so it must not be asked twice."""
     if payment is not None:
         payment.read()
@@ -217,7 +218,7 @@ async def _pay(client: Client, ticket: Ticket, value: Wei, payment: Payment | No
 
 
 async def reveal(client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | None = None) -> None:
-    """Upload and reveal a model like `show`, then delete the local copy, which operators no longer need."""
+    """Upload and reveal a model when its submission is first in the queue, then delete the local copy."""
     await show(client, ticket, index, parameters)
     if parameters is not None:
         await asyncio.to_thread(parameters.unlink, missing_ok=True)
@@ -231,7 +232,7 @@ async def show(
     *,
     signature: EcdsaSignature | None = None,
 ) -> None:
-    """Wait for the submission's turn, then upload and reveal its model. Does nothing for a final submission.
+    """Wait until the submission may be revealed, then upload and reveal its model. Does nothing if it is final.
 
     `parameters` is the model file that was saved with the ticket, or its content. It is uploaded only if an evaluation
     is running or the reveal would start one, because otherwise the model would become public without a chance of a
@@ -239,10 +240,10 @@ async def show(
     it.
     """
     if signature is None:
-        _require_own(client, ticket)
+        _require_own_ticket(client, ticket)
     is_hidden = await _is_committed(client, ticket, index)
     if is_hidden and await wait_for_action(client, ticket, index) is Action.REVEAL:
-        await _require_data(client.reader, ticket.project_id, index)
+        await _require_test_data(client.reader, ticket.project_id, index)
         shown = (ticket.project_id, index, ticket.parameters_cid, ticket.salt)
         try:
             await client.market.validate_reveal(*shown, signature=signature)
@@ -257,11 +258,11 @@ async def show(
                 raise
         else:
             return
-    await _upload_for_task(client, ticket, index, parameters)
+    await _upload_when_evaluation_starts(client, ticket, index, parameters)
 
 
-async def _require_data(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
-    """Check that the test data from the project's gate can be downloaded. Raises like `fetch` if it cannot.
+async def _require_test_data(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> None:
+    """Check that the test data chosen by the project's gate contract can be downloaded. Raises the download's error.
 
     Without the data nobody could score the model, so revealing it would give it to the owner for free. Leaving it
     unrevealed costs only the fee.
@@ -276,18 +277,18 @@ async def _require_data(reader: Reader, project_id: ProjectId, index: Submission
 async def handing_in(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> AsyncIterator[None]:
-    """Context manager that uploads the model before its body reveals it. The caller has simulated the reveal.
+    """Context manager that uploads the model before the `with` block reveals it. The caller has simulated the reveal.
 
     Close to the deadline the reveal goes first: a missed reveal costs the whole bond, and a late upload at most the
     fee.
     """
     if (await fetch_turn(client.reader, ticket, index)).must_reveal_first:
         yield
-        await _upload_for_task(client, ticket, index, parameters)
+        await _upload_when_evaluation_starts(client, ticket, index, parameters)
         return
     working = asyncio.create_task(hand_in(client, ticket, parameters))
     try:
-        while not await _is_done(working) and await _can_wait(client.reader, ticket, index):
+        while not await _has_succeeded_after_wait(working) and await _can_wait_for_upload(client.reader, ticket, index):
             if working.done():
                 await working  # raises the upload's error
         yield
@@ -296,7 +297,7 @@ async def handing_in(
         working.cancel()
 
 
-async def _upload_for_task(
+async def _upload_when_evaluation_starts(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> None:
     """Upload a revealed submission's model once its evaluation starts, unless the submission ends first."""
@@ -305,13 +306,13 @@ async def _upload_for_task(
         await hand_in(client, ticket, parameters)
 
 
-async def _is_done(working: asyncio.Task[None]) -> bool:
-    """Wait up to one polling interval, and return whether the task has succeeded."""
+async def _has_succeeded_after_wait(working: asyncio.Task[None]) -> bool:
+    """Wait up to one polling interval, and return whether the asyncio task has finished without an error."""
     await asyncio.wait({working}, timeout=POLL_SECONDS)
     return working.done() and working.exception() is None
 
 
-async def _can_wait(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> bool:
+async def _can_wait_for_upload(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> bool:
     """Return whether there is still time to wait for the upload before revealing. An RPC outage counts as yes."""
     try:
         turn = await fetch_turn(reader, ticket, index)
@@ -343,7 +344,7 @@ async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | Non
 
 
 def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
-    """Read the model that was saved with a ticket. Raises Invalid(BAD_TICKET) if it is not the committed one."""
+    """Read the local copy of a submitted model. Raises Invalid(BAD_TICKET) if it is not the committed model."""
     content = read_file(path, max_bytes=MAX_PARAMETERS_BYTES)
     if compute_cid(content) != ticket.parameters_cid:
         raise Invalid(Reason.BAD_TICKET, "the model that was saved with the ticket has changed")
@@ -360,8 +361,8 @@ async def _is_committed(client: Client, ticket: Ticket, index: SubmissionIndex) 
     return submission.status is SubmissionStatus.COMMITTED
 
 
-def _require_own(client: Client, ticket: Ticket) -> None:
-    """Raise Invalid(BAD_TICKET) for the ticket of another account or network."""
+def _require_own_ticket(client: Client, ticket: Ticket) -> None:
+    """Raise Invalid(BAD_TICKET) if the saved submission belongs to another account or network."""
     deployment = client.reader.deployment
     is_here = deployment.has_project(ticket.chain_id, ticket.market, ticket.project_id)
     if not is_here or ticket.contributor != client.address:

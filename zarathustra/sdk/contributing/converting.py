@@ -36,15 +36,16 @@ async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tu
     """Return the file to submit and, in an open-architecture project, its size and compute relative to the limits.
 
     Such a project accepts any model that `import_model` supports, and the conversion is verified on the project's own
-    rows. A fixed architecture accepts weights, as `encode_model` reads them. Raises Invalid like those two functions.
+    rows. A fixed architecture accepts weights, as `encode_model` reads them. Raises Invalid if the model is unsupported
+    or does not fit the project.
     """
     architecture = await fetch_architecture(reader, project_id)
     content = await asyncio.to_thread(_read_if_file, model)
     if not isinstance(architecture, OpenArchitecture):
-        _refuse_whole_model(model, content)
+        _require_weights_only(model, content)
         return await asyncio.to_thread(encode_model, model), None
     if not is_model_file(content):
-        content = await _import(reader, project_id, architecture, model)
+        content = await _import_for_project(reader, project_id, architecture, model)
     return content, measure_usage(architecture, content)
 
 
@@ -54,7 +55,7 @@ def _read_if_file(model: Any) -> bytes:
     return model if isinstance(model, bytes) else b""
 
 
-def _refuse_whole_model(model: Any, content: bytes) -> None:
+def _require_weights_only(model: Any, content: bytes) -> None:
     found = describe_content(content)
     if hasattr(model, "predict") and not hasattr(model, "state_dict"):
         found = f"a {type(model).__name__}"
@@ -64,7 +65,9 @@ def _refuse_whole_model(model: Any, content: bytes) -> None:
     raise Invalid(Reason.BAD_SHAPE, f"found {found}, but {why}: `project pull` downloads a script that trains them")
 
 
-async def _import(reader: Reader, project_id: ProjectId, architecture: OpenArchitecture, model: Any) -> bytes:
+async def _import_for_project(
+    reader: Reader, project_id: ProjectId, architecture: OpenArchitecture, model: Any
+) -> bytes:
     cid = (await reader.market.fetch_project(project_id)).params.evaluator_cid
     raw = await reader.artefacts.fetch(cid, max_bytes=MAX_EVALUATOR_BYTES)
     rows: Any = None

@@ -34,7 +34,7 @@ NEVER: Final = BlockNumber(2**64)
 
 @dataclass(frozen=True)
 class Standing:
-    """The on-chain state of a ticket's submission. `index` is None until it is committed.
+    """The on-chain state of a locally saved submission. `index` is None until the submission is committed.
 
     `reveal_until` is the last block for the reveal, or None while the reveal period is not running.
     """
@@ -59,7 +59,7 @@ class Standing:
 
 @dataclass(frozen=True)
 class Entered:
-    """A submission that has been revealed, forfeited or settled, with the path of its ticket."""
+    """A submission that has been revealed, forfeited or settled, with the path of its local record (ticket)."""
 
     path: Path
     ticket: Ticket
@@ -84,7 +84,7 @@ def tell_nobody(_path: Path, _standing: Standing) -> None:
 
 
 async def fetch_standing(reader: Reader, ticket: Ticket) -> Standing:
-    """Read the state of a ticket's submission from the chain."""
+    """Read the on-chain state of the submission that a local ticket file describes."""
     index = await find_submission(reader, ticket)
     if index is None:
         return Standing(ticket, await reader.tasks.fetch_block_number())
@@ -109,37 +109,40 @@ async def enter(
     notify: Notify = log_notice,
     score: TryModel = try_model,
 ) -> Entered:
-    """Submit a model to a project, and continue as `go_on` does.
+    """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
     A second call before `Entered.end`, even from another process, continues the same submission. Raises Invalid
     before anything is saved or paid if operators or the contracts would reject the model.
     """
-    path, ticket = await _prepare(client, tickets, project_id, parameters, notify)
+    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
     return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
 
 
 async def commit_model(
     client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify = log_notice
 ) -> SubmissionIndex:
-    """Commit to a model and pay the bond, without revealing it. `go_on` must follow. Raises like `enter`."""
-    path, ticket = await _prepare(client, tickets, project_id, parameters, notify)
+    """Commit to a model and pay the bond, without revealing it. Call `go_on` afterwards to reveal it.
+
+    Raises Invalid before anything is saved or paid if operators or the contracts would reject the model.
+    """
+    path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
     return await _commit(client, tickets, path, ticket, notify)
 
 
 async def find_ticket(
     client: Client, tickets: TicketFolder, project_id: ProjectId, index: SubmissionIndex
 ) -> tuple[Path, Ticket] | None:
-    """Return the account's open ticket for a submission with its path, or None if this machine has none."""
+    """Return the local record (ticket) of an unfinished submission with its path, or None if this machine has none."""
     for path, ticket in tickets.list_open(client.reader.deployment, client.address).tickets:
         if ticket.project_id == project_id and await find_submission(client.reader, ticket) == index:
             return path, ticket
     return None
 
 
-async def _prepare(
+async def _validate_and_save_model(
     client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes, notify: Notify
 ) -> tuple[Path, Ticket]:
-    """Check a model, and save it with its ticket."""
+    """Validate a model, and save it on disk together with the salt that is needed to reveal it."""
     known = [path for path, _ticket in tickets.list_open(client.reader.deployment, client.address).tickets]
     parameters = await check_parameters(client, project_id, parameters)
     if client.writer is not None:
@@ -159,7 +162,7 @@ async def go_on(
     notify: Notify = log_notice,
     score: TryModel = try_model,
 ) -> Entered:
-    """Commit a ticket's submission unless that is done, and return once it is revealed, forfeited or final.
+    """Resume a saved submission: commit it if necessary, and return once it is revealed, forfeited or final.
 
     Outages are retried. `tell` is called before and after the commit, and `notify` with every other update.
     `score` compares the model with a new champion. Errors have the details `ticket`, `index` and `reveal_until`. Raises
@@ -171,7 +174,9 @@ async def go_on(
         if standing.index is None and client.writer is None and tickets.find_parameters(ticket) is None:
             raise Invalid(Reason.BAD_TICKET, "the ticket's model is missing: submit its file again")
         index = await _commit(client, tickets, path, ticket, notify)
-        standing = await retry(lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_never)
+        standing = await retry(
+            lambda: _fetch_submission(client.reader, ticket, index), notify, is_fatal=_is_never_fatal
+        )
         tell(path, standing)
         return Entered(path, ticket, await Revealer(client, tickets, ticket, notify, score).run())
     except ZarathustraError as error:
@@ -182,12 +187,15 @@ async def go_on(
         raise
 
 
-def _never(_error: ZarathustraError) -> bool:
+def _is_never_fatal(_error: ZarathustraError) -> bool:
     return False  # an RPC node that has not seen the commit yet reports an unknown submission
 
 
 async def _commit(client: Client, tickets: TicketFolder, path: Path, ticket: Ticket, notify: Notify) -> SubmissionIndex:
-    """Commit, and retry during outages: an unanswered request may have paid. A rejected ticket is archived."""
+    """Send the commit transaction, and retry during outages, because an unanswered request may have paid the bond.
+
+    If the commit is rejected, the submission's ticket is archived.
+    """
 
     def is_fatal(error: ZarathustraError) -> bool:
         return isinstance(error, Invalid | Refused) or isinstance(client.sender, WalletSender)  # never prompt twice
@@ -208,7 +216,7 @@ async def _commit(client: Client, tickets: TicketFolder, path: Path, ticket: Tic
 
 
 async def _may_be_paid(client: Client, tickets: TicketFolder, ticket: Ticket) -> bool:
-    """Return whether a payer, a wallet or a pending transaction could still commit the ticket."""
+    """Return whether a sponsor, an external wallet or a pending transaction could still pay this submission's bond."""
     if tickets.is_left_to_payer(ticket) or tickets.open_payment(ticket).is_begun:
         return True
     account = AccountView(client.reader.rpc, client.address)

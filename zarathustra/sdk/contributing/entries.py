@@ -59,10 +59,10 @@ class SignedEntry:
 
 
 async def prepare_entry(client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes) -> Ticket:
-    """Create and save the author's ticket for a sponsored submission. This needs no ETH.
+    """Save a submission whose bond a sponsor will pay, and return its local record (ticket). This needs no ETH.
 
-    An open ticket for the same model is reused. `submission resume` will not pay this ticket's bond. Raises like
-    `check_parameters`.
+    An open ticket for the same model is reused. `submission resume` will not pay this ticket's bond. Raises Invalid if
+    operators would reject the model.
     """
     parameters = await check_parameters(client, project_id, parameters)
     cid = compute_cid(parameters)
@@ -78,13 +78,13 @@ async def prepare_entry(client: Client, tickets: TicketFolder, project_id: Proje
 
 
 def sign_entry(key: EcdsaSecretKey, ticket: Ticket, payer: Address) -> SignedEntry:
-    """Sign, with the author's key, the permission for `payer` to submit a ticket's commitment."""
+    """Sign, with the author's key, the permission for `payer` to submit the author's commitment and pay the bond."""
     entry = build_entry(ticket, payer)
     return build_entry(ticket, payer, signature=sign_digest(key, entry.digest))
 
 
 def build_entry(ticket: Ticket, payer: Address, *, signature: bytes = b"") -> SignedEntry:
-    """Build an entry for an author who signs its `digest` externally, such as an ERC-1271 contract wallet."""
+    """Build a sponsored submission for an author who signs its `digest` externally, such as an ERC-1271 wallet."""
     return SignedEntry(
         chain_id=ticket.chain_id,
         market=ticket.market,
@@ -100,7 +100,8 @@ def build_entry(ticket: Ticket, payer: Address, *, signature: bytes = b"") -> Si
 async def pay_entry(client: Client, entry: SignedEntry) -> SubmissionIndex:
     """Pay the bond for an author's signed entry, and return the submission's index. A repeated call pays nothing.
 
-    Raises Invalid(BAD_TICKET) if the entry names another payer or network, and like `prepare_payment`.
+    Raises Invalid(BAD_TICKET) if the entry names another payer or network, and Invalid if the balance is too low or the
+    token approval fails.
     """
     deployment, market = client.reader.deployment, client.reader.market
     if not deployment.has_project(entry.chain_id, entry.market, entry.project_id) or entry.payer != client.address:
@@ -122,7 +123,7 @@ async def pay_entry(client: Client, entry: SignedEntry) -> SubmissionIndex:
 
 
 def encode_entry(entry: SignedEntry) -> str:
-    """Return the entry as JSON."""
+    """Serialize an author's signed permission for a sponsored submission as JSON."""
     document = {
         "format": FORMAT,
         "chain_id": entry.chain_id,
@@ -140,7 +141,7 @@ def encode_entry(entry: SignedEntry) -> str:
 def load_entry(path: Path) -> SignedEntry:
     """Read a signed entry from a file. The signature is not verified here; the contract does that.
 
-    Raises like `files.read_text`, and Invalid(BAD_TICKET).
+    Raises Invalid(BAD_TICKET) if the file is malformed, and Invalid(UNREADABLE | OVERSIZE) if it cannot be read.
     """
     document = parse_document(read_text(path, max_bytes=MAX_BYTES), FORMAT)
     return SignedEntry(

@@ -21,7 +21,10 @@ from zarathustra.sdk.reading.watch import POLL_SECONDS
 
 
 class Extender:
-    """Pays for up to `limit` extra evaluation tasks for a submission, including those of earlier processes."""
+    """Pays for extra evaluation attempts when operators give no verdict on a submission in time.
+
+    It pays for at most `limit`, counting those that earlier processes paid for.
+    """
 
     def __init__(
         self,
@@ -32,7 +35,7 @@ class Extender:
         limit: int | None = None,
         notify: Notify = log_notice,
     ) -> None:
-        """Without a `limit`, the fees add up to at most the bond."""
+        """`limit` is the maximum number of paid extra evaluations. By default, their fees total at most the bond."""
         self._client = client
         self._place = project_id, index
         self._limit = limit
@@ -41,7 +44,10 @@ class Extender:
         self._failure: str | None = None
 
     async def wait_for_outcome(self) -> Submission:
-        """Extend the submission whenever that is due, and return it once it is final. Outages are retried."""
+        """Wait until the submission is final and return it, paying for extra evaluations as needed.
+
+        Outages are retried.
+        """
         market = self._client.reader.market
         while True:
             submission = await retry(lambda: market.fetch_submission(*self._place), self._notify)
@@ -51,16 +57,19 @@ class Extender:
             await asyncio.sleep(POLL_SECONDS)
 
     async def extend_if_due(self) -> None:
-        """Prepay one task if the last one has begun. A failure is reported instead of raised: the next call retries."""
+        """Prepay one more evaluation if the last available one has begun.
+
+        A failure is reported instead of raised, because the next call retries.
+        """
         try:
             if not self._is_exhausted and await self._client.reader.market.fetch_is_extension_due(*self._place):
-                await self._extend()
+                await self._pay_for_extra_evaluation()
         except ZarathustraError as error:
             if error.reason.code != self._failure:
                 self._notify(Notice("retrying", str(error), is_warning=True))
             self._failure = error.reason.code
 
-    async def _extend(self) -> None:
+    async def _pay_for_extra_evaluation(self) -> None:
         reader, (project_id, index) = self._client.reader, self._place
         project = await reader.market.fetch_stored_project(project_id)
         revealed_at = (await reader.market.fetch_stored_submission(project_id, index)).since

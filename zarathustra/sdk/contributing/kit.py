@@ -85,7 +85,7 @@ async def build_kit(
         competition = await reader.holdout.fetch_competition(project_id)
         periods = await reader.holdout.fetch_periods(project_id) if competition.deadline else None
         brief = replace(_add_competition(brief, project, measure, competition), periods=periods)
-        obstacle = _find_obstacle(competition) or obstacle
+        obstacle = _explain_closed_registration(competition) or obstacle
     if obstacle:
         brief = replace(brief, invitation=f"Nothing can be won now: {obstacle}.")
     elif warning := describe_leak(architecture, evaluator):
@@ -127,7 +127,7 @@ def _add_competition(brief: Brief, project: StoredProject, measure: Measure, com
     )
 
 
-def _find_obstacle(competition: Competition) -> str:
+def _explain_closed_registration(competition: Competition) -> str:
     """Return why a new model cannot be registered, or an empty string if it can."""
     if competition.phase is Phase.NONE:
         return "the owner has not opened the competition"

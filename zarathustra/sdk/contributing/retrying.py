@@ -17,7 +17,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True)
 class Notice:
-    """A message for the contributor. `facts` are for `--json`; warnings go to standard error."""
+    """A progress message for the contributor. `facts` are its `--json` fields; warnings go to standard error."""
 
     label: str
     text: str

@@ -1,4 +1,4 @@
-"""Takes a committed submission to its reveal without anybody at the terminal.
+"""Waits in the queue and reveals a committed model, without user interaction.
 
     wait for the turn ─ champion changed? ─ no ──────────────────────────┬─ upload ─ reveal
                                           └ yes ─ score locally ─ can win ┘
@@ -40,7 +40,7 @@ TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
 
 
 class Revealer:
-    """Reveals one committed submission at its turn, or gives it up if a new champion has left it no chance."""
+    """Reveals one committed model when it is first in the queue, or forfeits if it cannot beat a new champion."""
 
     def __init__(self, client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify, score: TryModel) -> None:
         self._client = client
@@ -54,10 +54,10 @@ class Revealer:
         self._plan: Plan | None = None
 
     async def run(self) -> SubmissionIndex:
-        """Return the submission's index once operators have its model, or it was given up, or it is final."""
-        return await retry(self._attempt, self._notify, is_fatal=can_never_reveal)
+        """Reveal or forfeit the submission, retrying through outages, and return its index."""
+        return await retry(self._attempt_reveal, self._notify, is_fatal=can_never_reveal)
 
-    async def _attempt(self) -> SubmissionIndex:
+    async def _attempt_reveal(self) -> SubmissionIndex:
         client, ticket = self._client, self._ticket
         index = await find_submission(self._reader, ticket)  # each time: a reorg can change it
         if index is None:
@@ -67,7 +67,7 @@ class Revealer:
             if not turn.is_due and not self._is_wait_announced:
                 await self._announce_wait(index, turn)
             if await wait_for_action(client, ticket, index) is Action.REVEAL:
-                self._plan = self._plan or await self._choose_plan(index, model)
+                self._plan = self._plan or await self._choose_reveal_or_forfeit(index, model)
                 if self._plan is not Plan.REVEAL:
                     await self._give_up(index)
                     return index
@@ -99,16 +99,16 @@ class Revealer:
     def _can_forfeit(self) -> bool:
         return self._reader.deployment.get_release(self._project_id).protects_contributors
 
-    async def _choose_plan(self, index: SubmissionIndex, model: Path | None) -> Plan:
+    async def _choose_reveal_or_forfeit(self, index: SubmissionIndex, model: Path | None) -> Plan:
         """Decide whether to reveal or forfeit if the champion has changed.
 
         A model that cannot be scored is revealed.
         """
-        if model is None or not await self._is_overtaken(index):
+        if model is None or not await self._has_champion_changed(index):
             return Plan.REVEAL
         project = await self._reader.market.fetch_stored_project(self._project_id)
         try:
-            trial = await self._score_in_time(index, model, project.reveal_blocks)
+            trial = await self._score_before_deadline(index, model, project.reveal_blocks)
         except ZarathustraError as error:
             self._notify(Notice("new champion", f"your model is revealed without a local check: {error.message}"))
             return Plan.REVEAL
@@ -118,7 +118,7 @@ class Revealer:
         self._notify(Notice("new champion", text, {"promotion_chance": chance, "plan": plan.name.lower()}))
         return plan
 
-    async def _is_overtaken(self, index: SubmissionIndex) -> bool:
+    async def _has_champion_changed(self, index: SubmissionIndex) -> bool:
         reader = self._reader
         if self._can_forfeit:
             return await reader.market.fetch_is_overtaken(self._project_id, index)
@@ -126,8 +126,11 @@ class Revealer:
         history = ChainHistory(reader.rpc, reader.deployment)
         return bool(await history.fetch_since(ModelImproved, self._project_id, committed_at))
 
-    async def _score_in_time(self, index: SubmissionIndex, model: Path, reveal_blocks: int) -> Trial:
-        """Score the model in the first half of the remaining time; the second half is for the upload."""
+    async def _score_before_deadline(self, index: SubmissionIndex, model: Path, reveal_blocks: int) -> Trial:
+        """Score the model locally, using at most half of the time until the reveal deadline.
+
+        The rest is for the upload.
+        """
 
         async def count_blocks_left() -> int:
             left = (await retry(lambda: fetch_turn(self._reader, self._ticket, index), self._notify)).blocks_left
@@ -137,7 +140,7 @@ class Revealer:
             return isinstance(error, Invalid) or error.reason in NO_ENGINE
 
         margin = max(LAST_BLOCKS, await count_blocks_left() // 2)
-        scoring = asyncio.create_task(retry(lambda: self._try_model(model), self._notify, is_fatal=is_fatal))
+        scoring = asyncio.create_task(retry(lambda: self._dry_run_model(model), self._notify, is_fatal=is_fatal))
         try:
             while not scoring.done():
                 if await count_blocks_left() <= margin:
@@ -148,7 +151,7 @@ class Revealer:
             scoring.cancel()
             await asyncio.gather(scoring, return_exceptions=True)  # its sandbox must be gone before the command ends
 
-    async def _try_model(self, model: Path) -> Trial:
+    async def _dry_run_model(self, model: Path) -> Trial:
         reader = self._reader
         if await reader.market.find_gate(self._project_id) is not None:
             raise Invalid(Reason.BAD_EVALUATOR, "the public rows of a gated project do not predict its verdict")

@@ -46,7 +46,7 @@ MAX_JSON_BYTES: Final = 2 * MAX_TICKET_BYTES
 
 @dataclass(frozen=True)
 class SignedReveal:
-    """A ticket with the contributor's signature, which lets any account send the reveal."""
+    """A submission's reveal data with the contributor's signature, which lets any account send the reveal."""
 
     ticket: Ticket
     index: SubmissionIndex
@@ -57,7 +57,7 @@ class SignedReveal:
 def sign_reveal(
     key: EcdsaSecretKey, ticket: Ticket, index: SubmissionIndex, parameters: bytes | None = None
 ) -> SignedReveal:
-    """Sign the reveal of a ticket's submission with the contributor's key. The sender will upload `parameters`."""
+    """Sign a submission's reveal with the contributor's key. The sender will upload the model in `parameters`."""
     return SignedReveal(ticket, index, sign_digest(key, _compute_digest(ticket, index)), parameters)
 
 
@@ -76,12 +76,12 @@ async def send_reveal(client: Client, signed: SignedReveal, notify: Notify = log
 
 
 def encode_reveal(signed: SignedReveal) -> str:
-    """Return the reveal as JSON, without its model."""
+    """Serialize a signed reveal as JSON, without the model's bytes."""
     return _encode(signed, FORMAT)
 
 
 def pack_reveal(signed: SignedReveal) -> bytes:
-    """Return the content of a reveal's file, with the model if the reveal has one."""
+    """Serialize a signed reveal for its file: the JSON, followed by the model's bytes if it includes them."""
     if signed.parameters is None:
         return encode_reveal(signed).encode()
     return _encode(signed, WITH_MODEL).encode() + SEPARATOR + signed.parameters
@@ -96,7 +96,8 @@ def _encode(signed: SignedReveal, form: str) -> str:
 def load_reveal(path: Path) -> SignedReveal:
     """Read the file of a signed reveal.
 
-    Raises like `files.read_file`, and Invalid(BAD_TICKET), also for a wrong signature or a damaged model.
+    Raises Invalid(BAD_TICKET) for a malformed file, a wrong signature or a damaged model, and Invalid(UNREADABLE |
+    OVERSIZE) if the file cannot be read.
     """
     header, has_model, model = read_file(path, max_bytes=MAX_JSON_BYTES + MAX_PARAMETERS_BYTES).partition(SEPARATOR)
     text = header[:MAX_JSON_BYTES].decode(errors="replace") if has_model else read_text(path, max_bytes=MAX_JSON_BYTES)

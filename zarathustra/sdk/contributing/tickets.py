@@ -67,7 +67,7 @@ class Ticket:
 
 @dataclass(frozen=True)
 class OpenTickets:
-    """An account's open tickets with their paths, and an error for each file that could not be read.
+    """The records of an account's unfinished submissions with their paths, and an error for each unreadable file.
 
     A damaged file must not prevent the other tickets from being revealed in time.
     """
@@ -126,7 +126,7 @@ def draw_salt() -> bytes:
 
 
 class TicketFolder:
-    """On-disk store of a user's tickets, for all networks and accounts."""
+    """On-disk store of tickets (the secrets for revealing submissions), for all of a user's networks and accounts."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -142,7 +142,7 @@ class TicketFolder:
         it already exists or the folder cannot be written.
         """
         path = self._folder / ticket.name
-        with self._write(path):
+        with self._lock_for_writing(path):
             self._create(path, ticket, parameters)
         return path
 
@@ -152,7 +152,7 @@ class TicketFolder:
         `known` lists the tickets that existed when the caller started. Returns the ticket to use, with its path.
         """
         path = self._folder / ticket.name
-        with self._write(path):
+        with self._lock_for_writing(path):
             duplicate = self._find_duplicate(ticket, known)
             if duplicate is not None:
                 return duplicate
@@ -160,25 +160,28 @@ class TicketFolder:
         return path, ticket
 
     def keep_parameters(self, ticket: Ticket, parameters: bytes) -> None:
-        """Save a ticket's model if it is missing. Raises Invalid(BAD_TICKET) if the folder cannot be written."""
-        path = _name_parameters(self._folder / ticket.name)
-        with self._write(path):
+        """Save a copy of a submission's model unless one exists.
+
+        Raises Invalid(BAD_TICKET) if the folder is unwritable.
+        """
+        path = _get_model_path(self._folder / ticket.name)
+        with self._lock_for_writing(path):
             if not path.exists():
                 create_file(path, parameters, mode=PRIVATE)
 
     def leave_to_payer(self, ticket: Ticket) -> None:
         """Record that another account pays the bond, so `submission resume` will not. Raises Invalid(BAD_TICKET)."""
-        path = _name_payer(self._folder / ticket.name)
-        with self._write(path):
+        path = _get_payer_marker_path(self._folder / ticket.name)
+        with self._lock_for_writing(path):
             if not path.exists():
                 create_file(path, b"", mode=PRIVATE)
 
     def is_left_to_payer(self, ticket: Ticket) -> bool:
         """Return whether another account was asked to pay the bond."""
-        return _name_payer(self._folder / ticket.name).exists()
+        return _get_payer_marker_path(self._folder / ticket.name).exists()
 
     def open_payment(self, ticket: Ticket) -> Payment:
-        """Open the journal of the payment requests made to an external wallet for this ticket."""
+        """Open the journal that stops an external wallet from being asked twice to pay this submission's bond."""
         return Payment((self._folder / ticket.name).with_suffix(".payment"), "commit")
 
     def _find_duplicate(self, ticket: Ticket, known: Collection[Path]) -> tuple[Path, Ticket] | None:
@@ -190,7 +193,7 @@ class TicketFolder:
         return None
 
     @contextmanager
-    def _write(self, path: Path) -> Iterator[None]:
+    def _lock_for_writing(self, path: Path) -> Iterator[None]:
         """Lock the folder for writing, and remove incomplete files afterwards."""
         try:
             self._folder.mkdir(mode=0o700, parents=True, exist_ok=True)
@@ -204,7 +207,7 @@ class TicketFolder:
 
     def _create(self, path: Path, ticket: Ticket, parameters: bytes | None) -> None:
         if parameters is not None:
-            create_file(_name_parameters(path), parameters, mode=PRIVATE)
+            create_file(_get_model_path(path), parameters, mode=PRIVATE)
         create_file(path, encode_ticket(ticket).encode(), mode=PRIVATE)
 
     def _remove_incomplete(self) -> None:
@@ -244,13 +247,13 @@ class TicketFolder:
 
     def find_parameters(self, ticket: Ticket) -> Path | None:
         """Return the path of the model that was saved with a ticket, or None if there is none."""
-        path = _name_parameters(self._folder / ticket.name)
+        path = _get_model_path(self._folder / ticket.name)
         return path if path.exists() else None
 
     def forget_parameters(self, ticket: Ticket) -> None:
         """Delete the model that was saved with a ticket. Idempotent."""
         with suppress(OSError):  # it only wastes disk space, and `finish` tries again
-            _name_parameters(self._folder / ticket.name).unlink(missing_ok=True)
+            _get_model_path(self._folder / ticket.name).unlink(missing_ok=True)
 
     def finish(self, path: Path) -> None:
         """Archive the ticket of a final submission, and delete its model. Idempotent.
@@ -259,8 +262,8 @@ class TicketFolder:
         """
         finished = path.parent / FINISHED
         try:
-            _name_parameters(path).unlink(missing_ok=True)
-            _name_payer(path).unlink(missing_ok=True)
+            _get_model_path(path).unlink(missing_ok=True)
+            _get_payer_marker_path(path).unlink(missing_ok=True)
             path.with_suffix(".payment").unlink(missing_ok=True)
             finished.mkdir(mode=0o700, exist_ok=True)
             path.replace(finished / path.name)
@@ -272,11 +275,11 @@ class TicketFolder:
             raise Invalid(Reason.BAD_TICKET, "cannot archive the ticket", path=path, error=error.strerror) from error
 
 
-def _name_parameters(path: Path) -> Path:
+def _get_model_path(path: Path) -> Path:
     return path.with_suffix(".safetensors")
 
 
-def _name_payer(path: Path) -> Path:
+def _get_payer_marker_path(path: Path) -> Path:
     return path.with_suffix(".payer")
 
 

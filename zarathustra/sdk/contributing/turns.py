@@ -1,4 +1,4 @@
-"""Reads a submission's place in the queue from the chain, and waits for its turn. `core.turn` decides what to do."""
+"""Reads a submission's place in the evaluation queue, and waits until its contributor has to act."""
 
 import asyncio
 from contextlib import suppress
@@ -31,9 +31,9 @@ async def wait_for_action(client: Client, ticket: Ticket, index: SubmissionIndex
 
 
 async def fetch_turn(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> Turn:
-    """Read the state of a ticket's submission.
+    """Read from the chain how many submissions are ahead of this one, and whether it can be revealed now.
 
-    Raises Invalid(BAD_TICKET) if `index` is another account's, which a reorg can bring about.
+    Raises Invalid(BAD_TICKET) if `index` belongs to another account, which can happen after a reorg.
     """
     market, project_id = reader.market, ticket.project_id
     stored, project = await asyncio.gather(
@@ -48,12 +48,15 @@ async def fetch_turn(reader: Reader, ticket: Ticket, index: SubmissionIndex) -> 
     last = await market.fetch_reveal_end(project_id, index) if is_hidden else None
     blocks_left = None if last is None else last - await reader.tasks.fetch_block_number()
     is_due = project.status is not ProjectStatus.SUSPENDED and await market.fetch_can_reveal(project_id, index)
-    is_task_certain = is_in_turn or await _is_task_certain(reader, ticket, project, ahead)
+    is_task_certain = is_in_turn or await _is_evaluation_certain(reader, ticket, project, ahead)
     return Turn(stored.status, is_due, is_task_certain, blocks_left, ahead)
 
 
-async def _is_task_certain(reader: Reader, ticket: Ticket, project: StoredProject, ahead: int) -> bool:
-    """Return whether a reveal is sure to be evaluated: operators are ready, and funds suffice even if all ahead win."""
+async def _is_evaluation_certain(reader: Reader, ticket: Ticket, project: StoredProject, ahead: int) -> bool:
+    """Return whether revealing a model is sure to start its evaluation.
+
+    That requires operators to be ready, and enough funds even if every earlier submission in the queue wins.
+    """
     offer = await fetch_offer(reader, ticket.project_id, project)
     view = ViewCall(reader.deployment.get_contract(abi.ATTESTATION_CENTER), "canOpen")
     (can_open,) = view.parse(await fetch_view(reader.rpc, view))

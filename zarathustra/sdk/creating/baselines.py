@@ -1,8 +1,8 @@
 """Trains a competition's baseline for a table or images, and compares it with reference models on validation folds.
 
-An open-architecture table uses scikit-learn models, and its baseline is converted to a model file. Otherwise the
-baseline has the project's fixed architecture. For images, the convolutions keep their random initial weights and serve
-as a feature extractor.
+For a tabular competition that accepts any architecture, the baseline is a scikit-learn model, converted to the
+submission format. Otherwise the baseline has the project's fixed architecture. For images, the convolutions keep their
+random initial weights and serve as a feature extractor.
 """
 
 from collections.abc import Mapping, Sequence
@@ -91,19 +91,19 @@ class Problem:
 
 
 def find_scale(architecture: bytes) -> float:
-    """Return the unit in which regression errors are scored."""
+    """Return the divisor for regression errors: the output's scale in an open architecture, and otherwise 1."""
     return parse_open_architecture(architecture).output_specs[0].scale if is_open_architecture(architecture) else 1.0
 
 
 def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> tuple[bytes, Validation]:
-    """Return the baseline, trained on all rows, and all validation scores.
+    """Train a competition's baseline on all public rows, and return it with every candidate's validation scores.
 
-    A raw table's baseline is boosted trees, unless the linear model is provably better. Otherwise it is the MLP or the
-    linear model, whichever validates better.
+    For a table that accepts any architecture, the baseline is boosted trees, unless the linear model is provably
+    better. Otherwise it is the MLP or the linear model, whichever validates better.
     """
     with threadpool_limits(THREADS):
         models = _choose_models(problem, progress)
-        runs = _validate(problem, models, REFERENCES if is_linear else models.candidates, progress)
+        runs = _cross_validate(problem, models, REFERENCES if is_linear else models.candidates, progress)
         name = LINEAR if is_linear else models.choose_baseline(runs)
         progress(f"training the baseline ({name})")
         return models.build_baseline(name), Validation(len(problem.validation_rows), runs, name, models.remark)
@@ -112,11 +112,11 @@ def train_baseline(problem: Problem, *, is_linear: bool, progress: Progress) -> 
 def validate_references(problem: Problem, progress: Progress) -> Mapping[str, PseudoValues]:
     """Return the validation scores of the constant, linear and boosted models."""
     with threadpool_limits(THREADS):
-        return _validate(problem, _choose_models(problem, progress), REFERENCES, progress)
+        return _cross_validate(problem, _choose_models(problem, progress), REFERENCES, progress)
 
 
 def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Validation:
-    """Score the owner's model file beside the reference models."""
+    """Score the owner's own baseline and the constant, linear and boosted models on the validation rows."""
     references, rows = validate_references(problem, progress), problem.validation_rows
     progress(f"validating: {OWN}")
     graph = build_graph(*read_model(parse_open_architecture(problem.architecture), model))
@@ -124,13 +124,17 @@ def validate_own_model(problem: Problem, model: bytes, progress: Progress) -> Va
     return Validation(len(rows), {**references, OWN: problem.score(outputs)}, OWN, OWN_REMARK)
 
 
-def _choose_models(problem: Problem, progress: Progress) -> "_Estimators | _Networks":
+def _choose_models(problem: Problem, progress: Progress) -> "_SklearnCandidates | _NetworkCandidates":
     table = problem.preprocessing
-    return _Estimators(problem, table) if isinstance(table, RawPreprocessing) else _Networks(problem, progress)
+    return (
+        _SklearnCandidates(problem, table)
+        if isinstance(table, RawPreprocessing)
+        else _NetworkCandidates(problem, progress)
+    )
 
 
-def _validate(
-    problem: Problem, models: "_Estimators | _Networks", names: Sequence[str], progress: Progress
+def _cross_validate(
+    problem: Problem, models: "_SklearnCandidates | _NetworkCandidates", names: Sequence[str], progress: Progress
 ) -> dict[str, PseudoValues]:
     constant = _fit_constant(problem.targets, problem.metric, problem.outputs)  # shared by all folds, so AUC is 0.5
 
@@ -148,8 +152,11 @@ def _validate(
     return runs
 
 
-class _Estimators:
-    """The scikit-learn models for an open-architecture table. The first fold sets the number of boosting rounds."""
+class _SklearnCandidates:
+    """The scikit-learn baseline candidates for a tabular competition that accepts any architecture.
+
+    The number of boosting rounds is chosen on the first fold.
+    """
 
     remark = ""
     # Untuned boosting makes similar errors to a contributor's trees, so it shows how small a provable gain can be.
@@ -188,8 +195,8 @@ class _Estimators:
         return fit_boosted_trees(self._table, inputs, targets, metric=self._problem.metric, **tuning)
 
 
-class _Networks:
-    """The models that can be trained for the fixed architecture, on its flat features."""
+class _NetworkCandidates:
+    """The baseline candidates for a competition with a fixed neural network, trained on flat feature vectors."""
 
     candidates: Sequence[str] = (*REFERENCES, MLP)
 
@@ -255,7 +262,7 @@ def _predict_boosted(problem: Problem, features: Array, training: Rows, validati
 
 
 def _convolve(architecture: Architecture, tensors: Mapping[str, Array], images: Array) -> Array:
-    """Run the convolutional layers of `start.describe_network` in NumPy, ten times as fast as the exact engine."""
+    """Compute image features with the default CNN's convolutions in NumPy, ten times as fast as the `exact` engine."""
     batches = []
     for first in range(0, len(images), IMAGE_BATCH):
         values = images[first : first + IMAGE_BATCH].astype(np.float32).transpose(0, 2, 3, 1)

@@ -43,7 +43,7 @@ def build_bigram_baseline(
 def validate_counts(
     training: Array, validation: Array, text: TextPreprocessing, *, unit: float
 ) -> Mapping[str, PseudoValues]:
-    """Return the scores of the constant and the bigram model on a stream of whole sequences."""
+    """Return the validation scores of the unigram and bigram baselines. `validation` holds whole token sequences."""
     bigrams = _fit_bigrams(training, text.vocabulary)
     models = {CONSTANT: bigrams | fit_frequencies(training, text.vocabulary), BIGRAM: bigrams}
     return {name: _score(tensors, validation, len(validation) // text.length, unit) for name, tensors in models.items()}
@@ -80,7 +80,7 @@ def _fit_bigrams(tokens: Array, vocabulary: int) -> dict[str, Array]:
 
 
 def _score(tensors: Tensors, tokens: Array, rows: int, unit: float) -> PseudoValues:
-    """Score a model that sees only the current token. This is a shortcut: the scoring engine would take minutes."""
+    """Score a bigram model directly in NumPy, because the operators' scoring engine would take minutes."""
     embedding, weight, bias = tensors[EMBEDDING], tensors[WEIGHT], tensors[BIAS]
     used = weight.any(axis=1)  # the logits of all other tokens are their bias
     totals = np.exp(bias[~used]).sum() + np.exp(embedding @ weight[used].T + bias[used]).sum(axis=1)

@@ -1,4 +1,4 @@
-"""Builds the open architecture of a new project, with its ceilings: the limits on a model's size and compute."""
+"""Builds the architecture file of a project that accepts any model within size and compute limits (ceilings)."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -39,7 +39,7 @@ def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, b
     """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
 
     An open `architecture` is kept as it is. A fixed one supplies the inputs and outputs. If `architecture` is empty,
-    they are taken from the model. Raises Invalid like `import_model`.
+    they are taken from the model. Raises Invalid if the model is unsupported or does not fit.
     """
     if is_open_architecture(architecture):
         return architecture, import_model(model, parse_open_architecture(architecture))
@@ -60,7 +60,7 @@ def import_own_model(
 ) -> tuple[bytes, bytes]:
     """Convert the owner's model, and raise the architecture's limits so that contributors can submit larger ones.
 
-    Returns the architecture and the model file. Raises Invalid like `import_model`.
+    Returns the architecture and the model file. Raises Invalid if the model is unsupported or does not fit.
     """
     project = parse_open_architecture(architecture)
     widest = replace(project, max_bytes=STANDARD_MODEL_BYTES, max_work=project.price.max_work)

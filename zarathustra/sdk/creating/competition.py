@@ -115,7 +115,7 @@ class Encoded:
 def init_competition(folder: Path, data: Path | Any, options: Options) -> Draft:
     """Write a competition into a new folder, and its test set beside it. This is `project init --holdout`.
 
-    Raises like `build_competition` and `write_competition`.
+    Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """
     require_empty(folder)  # before a large file is read
     draft = build_competition(data, options)
@@ -137,13 +137,16 @@ def build_competition(data: Path | Any, options: Options) -> Draft:
             return build_draft(build_text_parts(data, options), options)
     elif options.tokenizer:
         raise Invalid(Reason.BAD_SETTING, "a tokenizer is for a text file, and this is a table")
-    table, keys = _load(data, options)
+    table, keys = _load_table_and_split_keys(data, options)
     title = name_project(table, data) if isinstance(data, Path) else table.target
-    return build_draft(_build_parts(table, keys, options, title=title), options)
+    return build_draft(_build_competition_files(table, keys, options, title=title), options)
 
 
-def _load(data: Path | Any, options: Options) -> tuple[Table, Array | None]:
-    """Load the table and each row's group or time. The group column is dropped, because test groups are all unseen."""
+def _load_table_and_split_keys(data: Path | Any, options: Options) -> tuple[Table, Array | None]:
+    """Load the table, and each row's group or time for splitting.
+
+    The group column is dropped from the features, because no test group occurs in training.
+    """
     key = options.group or options.time
     early = [name for name in options.dropped if key is None or name.casefold() != key.casefold()]
     texts, kept = ([] if name is None else [name] for name in (options.group, key))
@@ -169,7 +172,7 @@ def find_keys(columns: Columns, target: str, options: Options) -> Array | None:
     return np.where(codes < 0, np.nan, codes)
 
 
-def _build_parts(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
+def _build_competition_files(table: Table, keys: Array | None, options: Options, *, title: str) -> Parts:
     rows = find_labelled_rows(table)
     has_classes = is_classification(table, forced=options.has_classes)
     labels = table.columns[table.target][rows]
@@ -182,7 +185,7 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
             table, split.public, has_classes=has_classes, is_competition=True, is_raw=not options.is_fixed
         )
         training = Encoded(features.inputs, features.targets)
-        architecture, own = _describe_models(features, options)
+        architecture, own = _build_architecture_and_own_model(features, options)
         metric = _choose_metric(table.target, features, options.metric)
         evaluator = describe_scoring(INPUT, {"labels": {TARGET: 1}}, {"target": TARGET, "metric": metric})
         allowed = count_scorable_rows(architecture, evaluator, rows=len(training.targets), row_bytes=training.row_bytes)
@@ -218,12 +221,12 @@ def _build_parts(table: Table, keys: Array | None, options: Options, *, title: s
     )
 
 
-def _describe_models(features: Features, options: Options) -> tuple[bytes, bytes]:
-    """Return the architecture, and the file of the owner's own model, if there is one."""
+def _build_architecture_and_own_model(features: Features, options: Options) -> tuple[bytes, bytes]:
+    """Return the competition's architecture file, and the owner's converted model (empty if there is none)."""
     shape, classes = features.inputs.shape[1:], len(features.classes)
     if options.model is None and not isinstance(features.preprocessing, RawPreprocessing):
         return upgrade_engine(describe_network(shape, classes, is_competition=True), options.engines), b""
-    output = Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (1,), _measure_scale(features.targets))
+    output = Output(OUTPUT, (classes,)) if classes else Output(OUTPUT, (1,), _measure_target_scale(features.targets))
     architecture = describe_open_architecture([Input(INPUT, shape, is_integer=False)], [output])
     if options.model is None:
         return architecture, b""
@@ -231,7 +234,7 @@ def _describe_models(features: Features, options: Options) -> tuple[bytes, bytes
     return import_own_model(options.model, architecture, rows=features.inputs, preprocessing=features.preprocessing)
 
 
-def _measure_scale(targets: Array) -> float:
+def _measure_target_scale(targets: Array) -> float:
     """Return the unit for regression errors: the target's standard deviation, or more if clipping would cut it off."""
     scale = float(f"{max(targets.std(dtype=np.float64), np.abs(targets).max() / 1e5):.3g}")
     if not MIN_SCALE <= scale <= MAX_SCALE:
@@ -242,7 +245,10 @@ def _measure_scale(targets: Array) -> float:
 def split_rows(
     rows: Rows, keys: Array | None, options: Options, *, classes: Array | None, most: int, is_first: bool = True
 ) -> Split:
-    """Split the rows as the options say, and hide at most `most`. Rows without a group or time are left out."""
+    """Split rows into training and test sets at random, by group or by time. The test set has at most `most` rows.
+
+    In a split by group or time, rows without that value are left out.
+    """
     known = rows if keys is None else rows[is_present(keys[rows])]
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)
     if keys is None:
@@ -288,7 +294,7 @@ def _choose_metric(name: str, features: Features, wanted: str | None) -> str:
 
 
 def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[str, str]) -> Encoded:
-    """Encode rows that the preprocessing was not fitted on. Rows of a class that it does not know are left out."""
+    """Apply the fitted preprocessing to new rows. Rows whose class did not occur in training are left out."""
     if fitted.target.classes:
         known = np.flatnonzero(match_categories(fitted.target.classes, columns[target]) >= 0)
         if unknown := len(columns[target]) - len(known):
@@ -302,7 +308,10 @@ def encode_rows(fitted: Supervised, columns: Columns, target: str, notes: dict[s
 
 
 def check_test_set(problem: Problem, hidden: Encoded, notes: dict[str, str]) -> list[str]:
-    """Raise Invalid(BAD_DATA) if the test set cannot be scored. Add notes on it, and return warnings."""
+    """Validate a competition's test set, add remarks about it to `notes`, and return warnings.
+
+    Raises Invalid(BAD_DATA) if it cannot be scored.
+    """
     training, target, rows = Encoded(problem.inputs, problem.targets), problem.preprocessing.target, len(hidden.targets)
     center, scale = 0 if target.classes else training.targets.mean(dtype=np.float64), find_scale(problem.architecture)
     if rows < MIN_ROWS:

@@ -1,4 +1,4 @@
-"""A competition before it is published: the owner's options, the files, and what the prize is likely to buy."""
+"""An unpublished competition: the owner's options, its files, and estimates of what entries would earn."""
 
 from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass, field
@@ -116,7 +116,7 @@ class Estimate:
 
 @dataclass(frozen=True)
 class Draft:
-    """A competition that is not published yet, and what its prize is likely to buy. `print(draft)` summarizes it.
+    """An unpublished competition, with estimates of what entries would earn. `print(draft)` summarizes it.
 
     Attributes:
         estimates: The validation score of each reference model, and what an equally good entry would earn.
@@ -169,7 +169,7 @@ class DataFile:
 
 @dataclass(frozen=True, kw_only=True)
 class Parts:
-    """The files of a competition that depend on the kind of data. `evaluator` comes from `describe_scoring`."""
+    """The files of a competition that are built differently for tables, images and text, such as model and test set."""
 
     architecture: bytes
     baseline: bytes
@@ -185,7 +185,7 @@ class Parts:
 
 
 def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]) -> dict[str, Any]:
-    """Return a draft `evaluator/2` document. `build_draft` fills in the CID and the row counts later."""
+    """Return a competition's evaluator document (`evaluator/2`), with placeholders for the CID and the row counts."""
     return {
         "format": FORMAT,
         "data": {"cid": compute_cid(b""), "rows": MIN_ROWS, **data},
@@ -214,7 +214,7 @@ def score_outputs(metric: str, outputs: Array, targets: Array, where: str, *, sc
 
 
 def build_draft(parts: Parts, options: Options) -> Draft:
-    """Complete the evaluator and the metadata, and derive the terms from the baseline's validation score."""
+    """Assemble a competition: complete its evaluator and metadata, and set its prize from the baseline's score."""
     training, hidden, validation = parts.training, parts.test_set, parts.validation
     if tuple(validation.runs[validation.baseline]) == OUT_OF_RANGE:
         raise Invalid(Reason.BAD_DATA, "the baseline's validation score is out of range: check the data for outliers")
@@ -236,7 +236,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     )
     fee = choose_fee(parts.architecture, samples=samples, rounds=BLOCKS)
     terms = write_terms(prize, measure, baseline=baseline, deadline=options.deadline, attempt_blocks=blocks, fee=fee)
-    estimates, provable = _estimate(validation, prize, hidden.rows)
+    estimates, provable = _estimate_rewards(validation, prize, hidden.rows)
     warnings = list(parts.warnings)
     if prize.full_gain == MIN_FULL_GAIN:
         warnings.append("The baseline is almost perfect, so there is little to win. Does an input leak the target?")
@@ -250,7 +250,7 @@ def build_draft(parts: Parts, options: Options) -> Draft:
     )
 
 
-def _estimate(validation: Validation, prize: Prize, hidden_rows: int) -> tuple[list[Estimate], Micro]:
+def _estimate_rewards(validation: Validation, prize: Prize, hidden_rows: int) -> tuple[list[Estimate], Micro]:
     """Estimate each reference model's reward, and the smallest gain that the test set can prove.
 
     The margin between a gain and its lower confidence bound shrinks with the square root of the number of rows. The

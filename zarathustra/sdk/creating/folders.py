@@ -81,21 +81,21 @@ def create_project(
     if has_code:
         del files[EVALUATOR]
         files[PYTHON_EVALUATOR] = (SCAFFOLD / "python" / PYTHON_EVALUATOR).read_bytes()
-    files = _choose_format(_choose_engine(files, engines if model is None else (FLOAT32,)), formats)
+    files = _upgrade_evaluator_format(_choose_engine(files, engines if model is None else (FLOAT32,)), formats)
     own = b"" if architecture is None else read_document(architecture, max_bytes=MAX_ARCHITECTURE_BYTES)
     if model is not None:
-        files = _open_example(files, own, model, block_seconds)
+        files = _use_open_architecture(files, own, model, block_seconds)
     elif is_open_architecture(own):
         raise Invalid(Reason.BAD_SETTING, "an open architecture has no weights to initialize: add --model")
     elif own:
         files[ARCHITECTURE], files[INITIAL] = own, build_random_parameters(own, seed=secrets.randbits(64))
-    return write_folder(folder, _add_drop_box(files, drop_box))
+    return write_folder(folder, _add_upload_url(files, drop_box))
 
 
-def _open_example(
+def _use_open_architecture(
     files: Mapping[str, bytes], architecture: bytes, model: Any, block_seconds: float
 ) -> dict[str, bytes]:
-    """Convert the example project to an open architecture with the owner's model, and replace its training script."""
+    """Adapt the example project to accept any architecture, with the owner's model and a new training script."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
     architecture, initial = import_for_generated_data(model, architecture)
     # Without CALLS, the cost estimate assumes the maximum number of model calls, each at the compute limit.
@@ -116,9 +116,10 @@ def create_from_data(
     headroom: Micro = Micro(ONE),
     block_seconds: float = ETHEREUM_BLOCK_SECONDS,
 ) -> list[Path]:
-    """Write the files of a project with public test rows, and return them. Raises like `create_project`.
+    """Write the files of a project with public test rows, and return their paths.
 
-    A gain of `headroom` earns the largest reward. `block_seconds` is the chain's block time.
+    A gain of `headroom` earns the largest reward. `block_seconds` is the chain's block time. Raises Invalid if the
+    folder is not empty or cannot be written.
     """
     require_empty(folder)
     samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
@@ -126,18 +127,19 @@ def create_from_data(
     rate = format_ether(Prize(Micro(max(headroom, MIN_FULL_GAIN))).rate)
     terms = set_terms((SCAFFOLD / TERMS).read_bytes(), rounds=rounds, attempt_blocks=blocks, reward_rate=rate)
     files = _choose_engine(_list_files(artefacts, terms), engines)
-    return write_folder(folder, _add_drop_box(_choose_format(files, formats), drop_box))
+    return write_folder(folder, _add_upload_url(_upgrade_evaluator_format(files, formats), drop_box))
 
 
 def write_competition(
     folder: Path, artefacts: Artefacts, *, terms: bytes, test_set: bytes, drop_box: str = ""
 ) -> list[Path]:
-    """Write the files of a competition, and return those in the folder. The test set goes to `locate_test_set`.
+    """Write a competition's files into a folder and its test set next to the folder. Return the paths in the folder.
 
-    Raises like `create_project`, and Invalid(FILE_EXISTS) if a different test set is already there.
+    Raises Invalid if the folder is not empty or cannot be written, and Invalid(FILE_EXISTS) if a different test set is
+    already there.
     """
     require_empty(folder)
-    files = _add_drop_box(_list_files(artefacts, terms), drop_box)
+    files = _add_upload_url(_list_files(artefacts, terms), drop_box)
     _write_test_set(locate_test_set(folder), test_set)
     return write_folder(folder, files)
 
@@ -176,7 +178,10 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
 
 
 def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
-    """Set a project's scoring engine to the best one that the network supports. A causal model keeps its engine."""
+    """Set a project's scoring engine to the best one that the network supports.
+
+    A model with causal attention keeps its engine.
+    """
     if find_leak(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), b""):
         return dict(files)
     engine = next((one for one in (FLOAT32, EXACT) if one in engines), None)
@@ -185,14 +190,14 @@ def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[s
     return {**files, ARCHITECTURE: _set_engine(files[ARCHITECTURE], engine), TERMS: terms}
 
 
-def _choose_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
-    """Give the project's evaluator a constant significance level, if the network supports that format."""
+def _upgrade_evaluator_format(files: Mapping[str, bytes], formats: Sequence[str]) -> dict[str, bytes]:
+    """Upgrade the evaluator to `evaluator/3`, which has a fixed significance level, if the network supports that."""
     name = EVALUATOR if EVALUATOR in files else PYTHON_EVALUATOR
     return {**files, name: add_level(files[name]) if EVALUATOR_3 in formats else files[name]}
 
 
 def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
-    """Replace the architecture's legacy engine with its successor, if the network supports the successor."""
+    """Replace the architecture's legacy scoring engine with its successor, if the network supports the successor."""
     successor = SUCCESSORS.get(parse_any_architecture(architecture).engine, "")
     return _set_engine(architecture, successor) if successor in engines else architecture
 
@@ -200,18 +205,18 @@ def upgrade_engine(architecture: bytes, engines: Sequence[str]) -> bytes:
 def _set_engine(architecture: bytes, engine: str) -> bytes:
     """Change the engine that an architecture names, and keep the layout of the file."""
     changed = re.sub(rb'("engine"\s*:\s*")[^"]*', rb"\g<1>" + engine.encode(), architecture)
-    return changed if json.loads(changed).get("engine") == engine else _change(architecture, engine=engine)
+    return changed if json.loads(changed).get("engine") == engine else _set_json_keys(architecture, engine=engine)
 
 
-def _add_drop_box(files: Mapping[str, bytes], drop_box: str) -> Mapping[str, bytes]:
+def _add_upload_url(files: Mapping[str, bytes], drop_box: str) -> Mapping[str, bytes]:
     if not drop_box:
         return files
-    metadata = _change(files[METADATA], dropBox=drop_box)
+    metadata = _set_json_keys(files[METADATA], dropBox=drop_box)
     parse_metadata(metadata)
     return {**files, METADATA: metadata}
 
 
-def _change(document: bytes, **values: str) -> bytes:
+def _set_json_keys(document: bytes, **values: str) -> bytes:
     """Return a JSON document with the given keys set, normalized by `tidy_document`."""
     changed = {**json.loads(document), **values}
     return tidy_document((json.dumps(changed, ensure_ascii=False, indent=1) + "\n").encode(), changed)

@@ -1,4 +1,4 @@
-"""Adapts a new project to the network that it is meant for. `project init` and the Python API share this."""
+"""Adapts a new project's defaults to its network: block time, scoring engines and supported formats."""
 
 from contextlib import suppress
 from dataclasses import replace
@@ -18,7 +18,10 @@ from zarathustra.sdk.project.folder import ARCHITECTURE
 
 
 async def adapt_options(options: Options, network: Network | None, connect: OpenReader = open_reader) -> Options:
-    """Return the options with the network's engines and block time, and a fixed architecture if it needs one."""
+    """Fill in a competition's options from the network: its scoring engines and block time.
+
+    If the network does not support open architectures and the owner gave no model, a fixed architecture is chosen.
+    """
     needs_fixed = network is not None and not has_open_architectures(network) and options.model is None
     return replace(
         options,
@@ -29,7 +32,10 @@ async def adapt_options(options: Options, network: Network | None, connect: Open
 
 
 async def measure_block_seconds(network: Network | None, connect: OpenReader = open_reader) -> float:
-    """Return the chain's block time, or Ethereum's if no node responds: `project check` compares it again."""
+    """Return the chain's block time in seconds, or Ethereum's if there is no network or no RPC node responds.
+
+    `project check` measures the block time again later.
+    """
     if network is not None:
         with suppress(Retry):
             async with connect(network) as reader:
@@ -38,7 +44,7 @@ async def measure_block_seconds(network: Network | None, connect: OpenReader = o
 
 
 def list_engines(network: Network | None) -> tuple[str, ...]:
-    """Return the network's engines, or all CPU engines if there is no network."""
+    """Return the scoring engines that the network's operators run, or all CPU engines if there is no network."""
     return tuple(network.engines if network else PROCESSOR_ENGINES)
 
 
@@ -62,7 +68,7 @@ def check_competition_support(network: Network | None) -> list[str]:
 
 
 def check_architecture_support(folder: Path, network: Network | None) -> list[str]:
-    """Return a warning if the network lacks the project's engine or format. A causal model cannot use `exact`."""
+    """Return a warning if the network does not support the project's scoring engine or architecture format."""
     architecture = parse_any_architecture((folder / ARCHITECTURE).read_bytes())
     if architecture.engine not in list_engines(network):
         return [f"You cannot publish this until your network lists the engine {architecture.engine}."]

@@ -108,13 +108,13 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
 
 
 def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
-    """Write the next round into a new folder, and its test set beside it. This is `project init --after`.
+    """Write a follow-up competition into a new folder, and its test set beside it. This is `project init --after`.
 
     The architecture, preprocessing and metric stay the same, but `float32` replaces `exact` if `options.engines` has
     it. `options.holdout` is the share of the new data to hide, and the rest is added to the training data. In a raw
     table, the new categories of those rows get the next free codes.
 
-    Raises like `init_competition`.
+    Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """
     files.require_empty(folder)
     if not last.artefacts.preprocessing:
@@ -124,17 +124,17 @@ def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Opti
     fitted = parse_preprocessing(last.artefacts.preprocessing)
     options.progress(f"reading {data.name}")
     if isinstance(fitted, TextPreprocessing):
-        parts = _continue_text(last, fitted, data, options)
+        parts = _build_next_round_from_text(last, fitted, data, options)
     else:
-        parts = _continue_rows(last, fitted, data, options)
+        parts = _build_next_round_from_rows(last, fitted, data, options)
     draft = build_draft(parts, options)
     write_competition(folder, draft.artefacts, terms=draft.terms, test_set=draft.test_set, drop_box=options.drop_box)
     return draft
 
 
-def _continue_rows(last: FinishedRound, fitted: Supervised, data: Path, options: Options) -> Parts:
-    old, released = (_decode(content) for content in (last.artefacts.data, last.test_set))
-    known, target, metric = _join(old, released), fitted.target.name, last.evaluator["metric"]
+def _build_next_round_from_rows(last: FinishedRound, fitted: Supervised, data: Path, options: Options) -> Parts:
+    old, released = (_decode_data_set(content) for content in (last.artefacts.data, last.test_set))
+    known, target, metric = _concatenate_rows(old, released), fitted.target.name, last.evaluator["metric"]
     columns = _load_columns(fitted, data, options)
     rows = np.flatnonzero(is_present(columns[target]))
     capacity = (MAX_DATA_BYTES - HEADER_BYTES) // old.row_bytes
@@ -146,7 +146,7 @@ def _continue_rows(last: FinishedRound, fitted: Supervised, data: Path, options:
     if isinstance(fitted, RawPreprocessing):
         fitted = replace(fitted, columns=tuple(_add_categories(one, public[one.name]) for one in fitted.columns))
     hidden = encode_rows(fitted, take_rows(columns, split.hidden), target, notes)
-    training = _join(known, encode_rows(fitted, public, target, {}))
+    training = _concatenate_rows(known, encode_rows(fitted, public, target, {}))
     if len(training.targets) > capacity:
         notes["too large"] = f"using the last {capacity:,} training rows, the most that a data set can hold"
         training = Encoded(training.inputs[-capacity:], training.targets[-capacity:])
@@ -158,7 +158,7 @@ def _continue_rows(last: FinishedRound, fitted: Supervised, data: Path, options:
         raise Invalid(Reason.BAD_DATA, f"{repeated:.0%} of the rows to hide are public already: give only new rows")
 
     return Parts(
-        **_inherit(last, validate_references(problem, options.progress), options),
+        **_inherit_from_last_round(last, validate_references(problem, options.progress), options),
         preprocessing=fitted,
         training=training.to_file(),
         test_set=hidden.to_file(),
@@ -168,19 +168,19 @@ def _continue_rows(last: FinishedRound, fitted: Supervised, data: Path, options:
 
 
 def _add_categories(column: RawColumn, values: Array) -> RawColumn:
-    """Append a column's new categories. The old ones keep their codes, which the last winner relies on."""
+    """Append a column's new categories. Existing ones keep their integer codes, which the previous winner relies on."""
     if not column.categories:
         return column
     new = values[is_present(values) & (match_categories(column.categories, values) < 0)]
     return replace(column, categories=column.categories + list_categories(new))
 
 
-def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:
+def _build_next_round_from_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, options: Options) -> Parts:
     if options.group or options.time:
         raise Invalid(Reason.BAD_SETTING, "a text takes no --group or --time: its end is hidden")
     old, released = load(last.artefacts.data), load(last.test_set)
     if TEXT not in old:
-        raise _refuse_foreign()
+        raise _unknown_data_set_error()
     tokenizer = old[TOKENIZER].tobytes() if TOKENIZER in old else b""
     with TemporaryDirectory() as scratch:
         (path := Path(scratch, "tokenizer.json")).write_bytes(tokenizer)
@@ -192,7 +192,7 @@ def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, o
     unit = parse_evaluator(last.artefacts.evaluator, EXACT).goals[0].unit
     references = validate_counts(old[TEXT], released[TEXT], fitted, unit=unit)
     return Parts(
-        **_inherit(last, references, options),
+        **_inherit_from_last_round(last, references, options),
         preprocessing=fitted,
         training=training,
         test_set=test_set,
@@ -201,8 +201,10 @@ def _continue_text(last: FinishedRound, fitted: TextPreprocessing, data: Path, o
     )
 
 
-def _inherit(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> dict[str, Any]:
-    validation = _validate(last, references, options)
+def _inherit_from_last_round(
+    last: FinishedRound, references: Mapping[str, PseudoValues], options: Options
+) -> dict[str, Any]:
+    validation = _score_last_best_model(last, references, options)
     old, metadata = last.artefacts, parse_object(last.artefacts.metadata, max_bytes=MAX_METADATA_BYTES)
     if description := metadata.get("description"):  # this round may be split in another way
         test_set = describe_test_set(options, old.architecture, last.evaluator, validation)
@@ -218,8 +220,8 @@ def _inherit(last: FinishedRound, references: Mapping[str, PseudoValues], option
     }
 
 
-def _validate(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> Validation:
-    """Score the last round's best model on its test set, beside the reference models."""
+def _score_last_best_model(last: FinishedRound, references: Mapping[str, PseudoValues], options: Options) -> Validation:
+    """Score the previous competition's best model on its test set, and add that to the reference models' scores."""
     name, old = "last winner" if last.has_winner else "last baseline", last.artefacts
     options.progress(f"validating: {name}")
     architecture = parse_any_architecture(old.architecture)
@@ -230,18 +232,18 @@ def _validate(last: FinishedRound, references: Mapping[str, PseudoValues], optio
     return Validation(last.evaluator["holdout"]["rows"], {**references, name: run.scores}, name, REMARK)
 
 
-def _decode(content: bytes) -> Encoded:
+def _decode_data_set(content: bytes) -> Encoded:
     tensors = load(content)
     if tensors.keys() != {INPUT, TARGET}:
-        raise _refuse_foreign()
+        raise _unknown_data_set_error()
     return Encoded(tensors[INPUT], tensors[TARGET])
 
 
-def _join(first: Encoded, second: Encoded) -> Encoded:
+def _concatenate_rows(first: Encoded, second: Encoded) -> Encoded:
     return Encoded(np.concatenate([first.inputs, second.inputs]), np.concatenate([first.targets, second.targets]))
 
 
-def _refuse_foreign() -> Invalid:
+def _unknown_data_set_error() -> Invalid:
     return Invalid(Reason.BAD_DATA, "the last round's data set was not written by `project init`")
 
 

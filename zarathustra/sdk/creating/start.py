@@ -1,4 +1,4 @@
-"""Default neural network and metadata for a table or images, and the project whose test rows are public."""
+"""Builds projects with public test rows, and the default neural network and metadata for a table or images."""
 
 import json
 from collections.abc import Mapping, Sequence
@@ -73,24 +73,27 @@ def build_start(features: Features, title: str) -> Start:
     preprocessing = encode_preprocessing(features.preprocessing) if features.preprocessing else b""
     cid = compute_cid(preprocessing) if preprocessing else None
     metadata = link_preprocessing(describe_project(features, title), cid)
-    parameters = _predict_mean(build_random_parameters(architecture, seed=0), features)
+    parameters = _build_constant_weights(build_random_parameters(architecture, seed=0), features)
     for noise in NOISE:
-        evaluator = encode_document(_describe_score(features, compute_cid(data), noise))
+        evaluator = encode_document(_build_evaluator(features, compute_cid(data), noise))
         artefacts = Artefacts(architecture, parameters, evaluator, metadata, data, preprocessing=preprocessing)
         recall = measure_recall(artefacts, rounds=rounds)
         if recall is None or recall.gain <= MAX_GAIN:
-            return Start(artefacts, rounds, _describe_start(features, noise), _compute_headroom(features))
+            return Start(artefacts, rounds, _build_project_notes(features, noise), _compute_max_gain(features))
     why = "each row stays recognizable despite noise, so models could memorize them all: hide a test set with --holdout"
     raise Invalid(Reason.BAD_DATA, why, rows=rows, inputs=features.inputs[0].size)
 
 
-def _compute_headroom(features: Features) -> Micro:
-    """Return the error rate of the most frequent class, or the MSE of the mean, which is 1 after standardizing."""
+def _compute_max_gain(features: Features) -> Micro:
+    """Return how much a perfect model improves on a constant prediction.
+
+    That is the error rate of predicting the most frequent class, or 1 for the MSE of a standardized target.
+    """
     majority = np.bincount(features.targets).max() / len(features.targets) if features.classes else 0
     return Micro(round(ONE * (1 - majority)))
 
 
-def _describe_start(features: Features, noise: float) -> Mapping[str, str]:
+def _build_project_notes(features: Features, noise: float) -> Mapping[str, str]:
     score = (
         "accuracy" if features.classes else "negative MSE of the standardized target: the mean scores −1, the best 0"
     )
@@ -140,7 +143,11 @@ def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool
     # scikit-learn can train ReLU networks, and two ReLU units per output can represent a linear model.
     if is_competition:
         hidden, activation = max(COMPETITION_HIDDEN if len(shape) == 1 else HIDDEN, 2 * outputs), "ReLU"
-    layers = _list_dense(shape[0], hidden, activation) if len(shape) == 1 else _list_convolutions(*shape, hidden=hidden)
+    layers = (
+        _list_dense_layers(shape[0], hidden, activation)
+        if len(shape) == 1
+        else _list_convolutions(*shape, hidden=hidden)
+    )
     layers = [*layers, ("Linear", {"in_features": hidden, "out_features": outputs})]
     names = [INPUT, *(f"{op.lower()}{place}" for place, (op, _) in enumerate(layers[:-1], start=1)), OUTPUT]
     nodes = [
@@ -151,7 +158,7 @@ def describe_network(shape: Sequence[int], classes: int, *, is_competition: bool
     return encode_document({"format": FORMAT, "engine": EXACT, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]})
 
 
-def _list_dense(columns: int, hidden: int, activation: str) -> list[Layer]:
+def _list_dense_layers(columns: int, hidden: int, activation: str) -> list[Layer]:
     return [
         layer
         for before, after in pairwise((columns, hidden, hidden))
@@ -172,8 +179,8 @@ def _list_convolutions(channels: int, height: int, width: int, *, hidden: int) -
     return [*layers, ("Flatten", {}), ("Linear", {"in_features": size, "out_features": hidden}), ("ReLU", {})]
 
 
-def _describe_score(features: Features, data: Cid, noise: float) -> Mapping[str, Any]:
-    """Describe the score: accuracy, or the mean squared error of the standardized target."""
+def _build_evaluator(features: Features, data: Cid, noise: float) -> Mapping[str, Any]:
+    """Return the evaluator document, which scores accuracy or standardized MSE on augmented rows."""
     changes: list[Mapping[str, Any]] = [{"change": "noise", "std": noise}]
     if features.inputs.ndim > 2:
         changes = [{"change": "shift", "by": ceil(max(features.inputs.shape[2:]) / 16)}, MIX, *changes]
@@ -187,7 +194,7 @@ def _describe_score(features: Features, data: Cid, noise: float) -> Mapping[str,
     }
 
 
-def _predict_mean(parameters: bytes, features: Features) -> bytes:
+def _build_constant_weights(parameters: bytes, features: Features) -> bytes:
     """Return weights that always predict the mean, or the most frequent class."""
     tensors = load(parameters)
     tensors[f"{OUTPUT}.weight"][:] = 0
@@ -198,5 +205,5 @@ def _predict_mean(parameters: bytes, features: Features) -> bytes:
 
 
 def encode_document(document: Mapping[str, Any]) -> bytes:
-    """Return a JSON file that is easy to read and edit."""
+    """Serialize a document as JSON that is easy to read and edit by hand."""
     return (json.dumps(document, ensure_ascii=False, indent=1) + "\n").encode()

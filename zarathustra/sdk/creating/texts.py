@@ -51,15 +51,15 @@ MAX_HIDDEN_SEQUENCES: Final = 1_000  # enough for a tight bound; owner, entrants
 def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
     """Build a project whose test text is public. `tokenizer` is a Hugging Face `tokenizer.json`.
 
-    Raises Invalid(BAD_DATA) if the text is too short or too long, and like `load_tokens`.
+    Raises Invalid(BAD_DATA) if the text is too short or too long, or cannot be tokenized.
     """
     text = load_tokens(corpus, tokenizer)
-    fitted = _choose_length(text, 1, sequences=MIN_ROUNDS * SAMPLES[0])
+    fitted = _choose_sequence_length(text, 1, sequences=MIN_ROUNDS * SAMPLES[0])
     data = encode_text(fitted, text.tokens, text.tokenizer)
     if data.rows < (text.tokens.size - 1) // fitted.length:
         raise Invalid(Reason.BAD_DATA, "the text is too long", tokens=text.tokens.size, limit=data.rows * fitted.length)
     architecture = encode_document(_describe_model(fitted.vocabulary, fitted.length))
-    evaluator = encode_document(_describe_score(data, _describe_goal(text)))
+    evaluator = encode_document(_build_evaluator(data, _build_metric_fields(text)))
     preprocessing = encode_preprocessing(fitted)
     metadata = link_preprocessing(_describe_project(corpus), compute_cid(preprocessing))
     parameters = save(
@@ -76,16 +76,19 @@ def build_text_start(corpus: Path, tokenizer: Path | None) -> Start:
 
 
 def build_text_parts(corpus: Path, options: Options) -> Parts:
-    """Build a competition whose test set is the end of the text. Raises like `build_text_start`."""
+    """Build the files of a language-modelling competition whose test set is the end of the text.
+
+    Raises Invalid if the text is too short or cannot be tokenized, or if an option does not apply to text.
+    """
     if options.model is not None:
         raise Invalid(Reason.BAD_SETTING, "--model is for tables and images; a text has a fixed architecture")
     if options.group or options.time or options.metric or options.target or options.dropped or options.has_classes:
         why = "a text takes no column options and no --metric: its end is hidden, and it is scored in bits per byte"
         raise Invalid(Reason.BAD_SETTING, why)
     text = load_tokens(corpus, options.tokenizer)
-    fitted = _choose_length(text, min(options.holdout, 1 - options.holdout), sequences=MIN_ROWS + 1)
+    fitted = _choose_sequence_length(text, min(options.holdout, 1 - options.holdout), sequences=MIN_ROWS + 1)
     architecture = encode_document(_describe_model(fitted.vocabulary, fitted.length))
-    evaluator = describe_scoring(INPUT, {"stream": True}, _describe_goal(text))
+    evaluator = describe_scoring(INPUT, {"stream": True}, _build_metric_fields(text))
     rows = (text.tokens.size - 2) // fitted.length
     allowed = count_scorable_rows(architecture, evaluator, rows=MIN_ROWS, row_bytes=4 * fitted.length)
     public, hidden = split_text(fitted, text.tokens, options.holdout, most=allowed)
@@ -117,14 +120,17 @@ def build_text_parts(corpus: Path, options: Options) -> Parts:
 
 
 def split_text(fitted: TextPreprocessing, tokens: Array, share: float, *, most: int) -> tuple[Array, Array]:
-    """Return the public tokens and the hidden end, which has at most `most` sequences. Raises Invalid(BAD_DATA)."""
+    """Split tokens into a public training part and a hidden final part of at most `most` sequences.
+
+    Raises Invalid(BAD_DATA) if the text cannot be split that way.
+    """
     rows = count_hidden_rows((tokens.size - 1) // fitted.length, share, most=min(most, MAX_HIDDEN_SEQUENCES), spare=0)
     cut = tokens.size - rows * fitted.length - 1
     return tokens[:cut], tokens[cut:]
 
 
 def warn_of_repeats(public: Array, hidden: Array, length: int) -> list[str]:
-    """Return a warning if many of a sample of hidden passages also occur in the public text."""
+    """Return a warning if many passages sampled from the hidden test text also occur in the training text."""
     text, size = public.astype(np.int32).tobytes(), max(length, PASSAGE)
     starts = np.linspace(0, len(hidden) - size, SAMPLED_PASSAGES, dtype=int)
     share = np.mean([hidden[start : start + size].astype(np.int32).tobytes() in text for start in starts])
@@ -142,7 +148,7 @@ def encode_text(fitted: TextPreprocessing, tokens: Array, tokenizer: bytes = b""
     return DataFile(save({INPUT: stream, **beside}), (stream.size - 1) // fitted.length)
 
 
-def _choose_length(text: Corpus, share: float, *, sequences: int) -> TextPreprocessing:
+def _choose_sequence_length(text: Corpus, share: float, *, sequences: int) -> TextPreprocessing:
     """Choose the longest sequence length at which a fraction `share` of the text still has `sequences` sequences."""
     longest = min(LENGTH, BATCH_ELEMENTS // 2 // text.vocabulary)
     if longest < SHORTEST:
@@ -194,12 +200,12 @@ def _describe_model(vocabulary: int, length: int) -> Mapping[str, Any]:
     return {"format": FORMAT, "engine": FLOAT32, "inputs": inputs, "nodes": nodes, "outputs": [OUTPUT]}
 
 
-def _describe_goal(text: Corpus) -> Mapping[str, Any]:
+def _build_metric_fields(text: Corpus) -> Mapping[str, Any]:
     """Return the evaluator's fields for next-token prediction, scored in bits per byte."""
     return {"target": NEXT, "metric": NEXT_TOKEN, "bytes_per_token": round(text.text_bytes / text.tokens.size, 4)}
 
 
-def _describe_score(data: DataFile, goal: Mapping[str, Any]) -> Mapping[str, Any]:
+def _build_evaluator(data: DataFile, goal: Mapping[str, Any]) -> Mapping[str, Any]:
     return {
         "format": EVALUATOR_FORMAT,
         "data": {"cid": compute_cid(data.content), "rows": data.rows, "stream": True},

@@ -80,10 +80,10 @@ class Zarathustra(Connection):
     def address(self) -> str:
         """Your account's Ethereum address. Send ETH to it to pay for prizes, bonds and gas."""
 
-        async def get(client: Client, _tickets: TicketFolder) -> str:
+        async def read_address(client: Client, _tickets: TicketFolder) -> str:
             return format_address(client.address)
 
-        return self.act(get)
+        return self.act(read_address)
 
     def project(self, project_id: int) -> ProjectHandle:
         """Return a handle to a published project. This does not contact the network yet.
@@ -124,8 +124,8 @@ class Zarathustra(Connection):
         """
         currency = ZERO_ADDRESS if token is None else parse_address(token)
 
-        async def work(client: Client, _tickets: TicketFolder) -> Wei:
+        async def withdraw_if_owed(client: Client, _tickets: TicketFolder) -> Wei:
             credit = await fetch_credit(client.reader, client.address, currency)
             return await withdraw_credit(client, currency, client.address) if credit else credit
 
-        return self.act(work)
+        return self.act(withdraw_if_owed)

@@ -32,7 +32,11 @@ class Connection:
         ask: Callable[[str], str],
         door: "Web3Door | None" = None,
     ) -> None:
-        """`ask` prompts for the keystore's password. `door` replaces the RPC nodes and the key with a user's web3."""
+        """Store the settings without connecting.
+
+        `ask` prompts for the keystore's password. `door` is a user's own web3.py connection, which replaces the RPC
+        nodes and the key.
+        """
         self.settings = network
         self._profile = profile
         self._tickets = tickets
@@ -47,21 +51,21 @@ class Connection:
     def read(self, work: Callable[[Reader], Coroutine[Any, Any, T]]) -> T:
         """Run a coroutine of the asynchronous SDK that only reads, and return its result."""
 
-        async def run() -> T:
+        async def run_with_reader() -> T:
             async with self.open_reader(self.settings) as reader:
                 return await work(reader)
 
-        return run_sync(run())
+        return run_sync(run_with_reader())
 
     def act(self, work: Callable[[Client, TicketFolder], Coroutine[Any, Any, T]]) -> T:
         """Run a coroutine of the asynchronous SDK with the account, and return its result."""
 
-        async def run() -> T:
+        async def run_with_client() -> T:
             async with opened as client:
                 return await work(client, self._tickets)
 
         opened = self._door.open_client(self.settings) if self._door else open_client(self.settings, self._unlock())
-        return run_sync(run())
+        return run_sync(run_with_client())
 
     def _unlock(self) -> EcdsaSecretKey:
         """Return the account's key. The password is requested only once."""

@@ -108,7 +108,7 @@ class ProjectHandle:
         Until a competition's test set is released, this can only use the training rows.
 
         Raises:
-            Invalid: As `convert`.
+            Invalid: The model is unsupported or does not fit the project.
             Retry: The project needs the sandbox, and this machine has none.
         """
         content = self.convert(model)
@@ -117,7 +117,7 @@ class ProjectHandle:
     def submit(
         self, model: Any, *, wait: bool = False, max_extensions: int | None = None
     ) -> SubmissionHandle | Position:
-        """Enter a model.
+        """Submit a model to the project.
 
         In a competition, this registers the model's hash for gas only, and continues as `resume` does. In a continuous
         project, it pays the bond, blocks until it is the submission's turn, and reveals the model. If the model cannot
@@ -129,17 +129,17 @@ class ProjectHandle:
         Args:
             model: The model to enter.
             wait: Also wait for the final outcome.
-            max_extensions: As in `SubmissionHandle.wait`.
+            max_extensions: How many extra evaluations to pay for if operators give no verdict in time.
 
         Returns:
             Your `Position` in a competition, and otherwise a `SubmissionHandle`.
 
         Raises:
-            Invalid: As `convert`; or the project accepts no submissions, or your balance is too low.
+            Invalid: The model is unsupported or does not fit, submissions are closed, or your balance is too low.
         """
         content = self.convert(model)
 
-        async def work(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
+        async def submit_model(client: Client, tickets: TicketFolder) -> SubmissionHandle | Position:
             if await is_in_competition(client.reader, self.project_id):
                 await register(client, tickets, self.project_id, content)
                 return await Entrant(client, tickets, self.project_id).resume(until_final=wait)
@@ -149,7 +149,7 @@ class ProjectHandle:
             entered.end(tickets, is_final=wait)
             return self.submission(entered.index)
 
-        return self.network.act(work)
+        return self.network.act(submit_model)
 
     def commit(self, model: Any) -> SubmissionHandle:
         """Pay the bond and queue a model in a continuous project, and return at once without revealing it.
@@ -158,16 +158,17 @@ class ProjectHandle:
         or run `zarathustra submission resume`. Committing the same model again before that pays nothing.
 
         Raises:
-            Invalid: As `submit`; or the project is a competition, where `submit` does not block before the release.
+            Invalid: The model is rejected, submissions are closed, or your balance is too low; or the project is a
+                competition, where `submit` does not block before the test set is released.
         """
         content = self.convert(model)
 
-        async def work(client: Client, tickets: TicketFolder) -> SubmissionIndex:
+        async def send_commit(client: Client, tickets: TicketFolder) -> SubmissionIndex:
             if await is_in_competition(client.reader, self.project_id):
                 raise Invalid(Reason.WRONG_PHASE, "this project is a competition: register the model with `submit`")
             return await commit_model(client, tickets, self.project_id, content)
 
-        return self.submission(self.network.act(work))
+        return self.submission(self.network.act(send_commit))
 
     def submission(self, index: int) -> SubmissionHandle:
         """Return a handle to a submission by its number, for example after you have restarted a notebook."""

@@ -63,11 +63,11 @@ class SubmissionHandle:
             Invalid: The model is not revealed yet, and this machine does not have the ticket that `commit` saved.
         """
 
-        async def work(client: Client, tickets: TicketFolder) -> None:
+        async def reveal_if_needed(client: Client, tickets: TicketFolder) -> None:
             if entered := await self._reveal(client, tickets):
                 entered.end(tickets, is_final=False)
 
-        self.network.act(work)
+        self.network.act(reveal_if_needed)
 
     def wait(self, *, timeout: float | None = None, max_extensions: int | None = None) -> Outcome:
         """Reveal the model if that is still due, and wait for the final outcome.
@@ -78,11 +78,11 @@ class SubmissionHandle:
                 evaluations, to stay first in the queue. By default, as many as the bond would cover.
 
         Raises:
-            Invalid: As `reveal`.
+            Invalid: The model is not revealed yet, and this machine does not have the ticket that `commit` saved.
             TimeoutError: `timeout` seconds have passed.
         """
 
-        async def work(client: Client, tickets: TicketFolder) -> Outcome:
+        async def reveal_and_wait(client: Client, tickets: TicketFolder) -> Outcome:
             entered = await self._reveal(client, tickets)
             if entered is None:
                 return (await wait_for_outcome(client.reader, self.project_id, self.index)).outcome
@@ -90,10 +90,10 @@ class SubmissionHandle:
             entered.end(tickets, is_final=True)
             return final.outcome
 
-        return self.network.act(lambda client, tickets: asyncio.wait_for(work(client, tickets), timeout))
+        return self.network.act(lambda client, tickets: asyncio.wait_for(reveal_and_wait(client, tickets), timeout))
 
     async def _reveal(self, client: Client, tickets: TicketFolder) -> Entered | None:
-        """Continue from the account's ticket. Return None if the submission needs nothing from this machine."""
+        """Reveal the model from this machine's saved copy. Return None if this machine has nothing to do for it."""
         submission = await client.reader.market.fetch_submission(self.project_id, self.index)
         is_claim = await is_in_competition(client.reader, self.project_id)
         if not is_claim and (found := await find_ticket(client, tickets, self.project_id, self.index)):

@@ -1,4 +1,4 @@
-"""Numpy-like arithmetic on `Value`s. Operands broadcast, and one of two may be a constant.
+"""NumPy-like arithmetic on symbolic graph tensors (`Value`). Operands broadcast, and one may be a constant.
 
 NaN and infinity behave as in numpy. A condition is a value that holds only 0 and 1.
 """
@@ -42,7 +42,10 @@ def combine(op: str, *operands: Operand) -> Value:
 
 
 def to_value(operand: Operand, like: Value) -> Value:
-    """Turn a constant into a graph value. Every node needs an input, so it is derived from `like`, which it ignores."""
+    """Turn a constant into a symbolic graph tensor.
+
+    Every graph node needs an input, so the result is connected to `like`, but does not depend on its value.
+    """
     if isinstance(operand, Value):
         return operand
     constant = np.asarray(operand, np.float64)
@@ -183,6 +186,6 @@ def total(x: Value, axes: Sequence[int] = (-1,)) -> Value:
 
 
 def sum_trees(x: Value, groups: Sequence[Sequence[Tree]]) -> Value:
-    """Add a `Trees` node that evaluates a forest on one row of features. See `encode_forest` for `groups`."""
+    """Add a `Trees` node that evaluates decision trees on one row of features, and sums each group of trees."""
     arguments, tensors = encode_forest(groups, x.size)
     return apply("Trees", x.reshape((x.size,)), tensors=tensors, **arguments)

@@ -42,7 +42,7 @@ class Node:
 
 @dataclass(frozen=True, eq=False)
 class Value:
-    """A tensor that depends on the model's input: the elements of `node`, in any shape of the same size.
+    """A symbolic tensor that depends on the model's input: the output of `node`, in any shape of the same size.
 
     The engine holds everything in float32. `dtype` is for converters whose source format has types.
     """
@@ -128,9 +128,12 @@ def _complete_arguments(op: str, given: Mapping[str, Any]) -> Arguments:
 
 
 def write_model(outputs: Mapping[str, Value]) -> bytes:
-    """Serialize the graph behind these outputs as a model file. The keys are the project's output ids."""
+    """Serialize the graph that computes `outputs` as a model file.
+
+    The keys of `outputs` are the project's output ids.
+    """
     ends = [_materialize(output) for output in outputs.values()]
-    nodes, ids, tensors = _list_nodes(ends)
+    nodes, ids, tensors = _serialize_nodes(ends)
     if len(ends) == 1 and ends[0].op != INPUT:
         return encode_model(nodes, ids, tensors)
     for name, end, source in zip(outputs, ends, ids, strict=True):  # each needs a node of its own, with its id
@@ -138,8 +141,11 @@ def write_model(outputs: Mapping[str, Value]) -> bytes:
     return encode_model(nodes, list(outputs), tensors)
 
 
-def _list_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str], dict[str, Array]]:
-    """Return the nodes as JSON, the ids of `ends`, and the tensors. Equal nodes merge, and equal tensors are shared."""
+def _serialize_nodes(ends: Sequence[Node]) -> tuple[list[dict[str, object]], list[str], dict[str, Array]]:
+    """Serialize a graph: return its nodes as JSON, the ids of the output nodes `ends`, and its tensors.
+
+    Equal nodes are merged, and equal tensors are stored once.
+    """
     ids: dict[Node, str] = {}
     merged: dict[object, str] = {}
     owners: dict[bytes, str] = {}

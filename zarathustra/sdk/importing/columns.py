@@ -47,9 +47,9 @@ class Columns:
         self.is_exact = True  # see `Original`
         self._spelled: dict[int, Feature] = {}
         self._categories: dict[int, Sequence[Any]] = {}
-        self.frame = Frame(tuple(map(self._declare, self.indices)))
+        self.frame = Frame(tuple(map(self._build_input_feature, self.indices)))
 
-    def _declare(self, index: int) -> Feature:
+    def _build_input_feature(self, index: int) -> Feature:
         labels = self.get_labels(Feature(self.x, index))
         if not labels:
             return Feature(self.x, index)
@@ -63,7 +63,7 @@ class Columns:
         return feature.source is self.x
 
     def get_labels(self, feature: Feature) -> tuple[str, ...]:
-        """Return the project's categories, if the feature is a categorical column that no encoder has changed."""
+        """Return the category names of a categorical input column; empty for other features, or after an encoder."""
         is_raw = self.described and self.is_input(feature) and not feature.is_encoded and feature.index != IGNORED
         return self.described[feature.index].categories if is_raw else ()
 
@@ -71,7 +71,7 @@ class Columns:
         return f"column {self.described[feature.index].label!r}" if self.described else f"column {feature.index}"
 
     def discretize(self, feature: Feature, known: Iterable[Any], *, is_dtype: bool = False) -> Feature:
-        """Treat a feature as categorical, with its values in the same form as the model's `known` categories.
+        """Mark a feature as categorical, and spell its values like the `known` categories that the model was fitted on.
 
         `is_dtype` means that the model needs a pandas Categorical with these categories.
         """
@@ -83,9 +83,9 @@ class Columns:
         if not feature.is_discrete:
             is_plain = self.is_input(feature) and all(function in (FILL, WIDEN) for function, _ in feature.steps)
             require(is_plain, "a scaled or computed number cannot be used as a category")
-            feature = self._spell_numbers(feature, present, fills)
+            feature = self._map_numbers_to_categories(feature, present, fills)
         elif any(isinstance(one, str | bool | np.bool_) for one in present):
-            feature = self._spell_labels(feature, present, fills)
+            feature = self._map_labels_to_categories(feature, present, fills)
         elif -1 in present and not fills:  # pandas gives this code to a missing value
             feature = replace(feature, values=np.append(feature.values[:-2], np.full(2, -1, np.float32)))
         if any(one is None for one in known):
@@ -95,7 +95,7 @@ class Columns:
             self._categories[feature.index] = known
         return feature
 
-    def _spell_numbers(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
+    def _map_numbers_to_categories(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
         numbers, other = _to_numbers(known), "other" if any(isinstance(one, str) for one in known) else -1e30
         missing = np.nan if fills else _find_missing_label(known, ())
         is_text = np.isnan(numbers) & np.array([one != missing and one not in fills for one in known], bool)
@@ -111,7 +111,7 @@ class Columns:
         self.probes[feature.index].append(keys)
         return replace(feature, keys=keys if len(keys) else np.zeros(1, np.float32), values=table)
 
-    def _spell_labels(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
+    def _map_labels_to_categories(self, feature: Feature, known: list[Any], fills: list[Any]) -> Feature:
         labels = self.get_labels(feature)
         missing = np.nan if fills else _find_missing_label(known, labels)
         codes = match_categories(labels, np.array([str(one) for one in known], object))
@@ -129,11 +129,11 @@ class Columns:
         return replace(feature, values=values)
 
     def build_table(self, rows: Array, read: Reading) -> Any:
-        """Return rows of the project as the model takes them: an array, or a DataFrame with its names and dtypes."""
+        """Convert the project's encoded rows to the original model's input: an array, or a typed DataFrame."""
         features = [self._spelled.get(one.index, one) for one in self.frame.features]
         names = self.names or range(len(features))
         cells = {
-            name: _decode(one, rows[:, one.index], read)
+            name: _decode_column(one, rows[:, one.index], read)
             for name, one in zip(names, features, strict=True)
             if name != ""
         }
@@ -155,18 +155,18 @@ def find_codes(values: Array, known: Sequence[Any]) -> Array:
 
 
 def encode_codes(feature: Feature, known: Sequence[Any]) -> Feature:
-    """Return a discrete feature's positions among a model's categories. Unknown categories become NaN."""
+    """Re-encode a categorical feature as indices into a model's category list. Unknown categories become NaN."""
     codes = find_codes(feature.tabulate(), known)
     return feature.encode(np.where(codes < 0, np.nan, codes))
 
 
 def format_some(values: Iterable[Any]) -> str:
-    """Return the first few values, for a message."""
+    """Format the first few values of a list for an error message."""
     items = [repr(one.item() if isinstance(one, np.generic) else one) for one in values]
     return ", ".join(items[:6]) + (f" and {len(items) - 6} more" if len(items) > 6 else "")
 
 
-def _decode(feature: Feature, x: Array, read: Reading) -> Array:
+def _decode_column(feature: Feature, x: Array, read: Reading) -> Array:
     if not feature.is_discrete:
         return read(x)
     found, values = find_codes(x, feature.keys.tolist()), feature.values
@@ -182,19 +182,19 @@ def _decode(feature: Feature, x: Array, read: Reading) -> Array:
 def _match_names(names: Sequence[str], described: Sequence[RawColumn]) -> list[int]:
     """Match the model's column names to the project's. Case and punctuation may differ, as LightGBM changes some."""
     labels = [column.label for column in described]
-    exact, folded = {label: index for index, label in enumerate(labels)}, [_fold_name(label) for label in labels]
+    exact, folded = {label: index for index, label in enumerate(labels)}, [_normalize_name(label) for label in labels]
     counts, taken = Counter(folded), set(names)
     loose = {name: index for index, name in enumerate(folded) if counts[name] == 1 and labels[index] not in taken}
-    if unknown := [name for name in names if name and name not in exact and _fold_name(name) not in loose]:
+    if unknown := [name for name in names if name and name not in exact and _normalize_name(name) not in loose]:
         raise Invalid(
             Reason.BAD_SHAPE,
             f"the model needs columns that the project does not have: {format_some(unknown)}. Fit it on the "
             "project's columns, and put encoders and other preprocessing into a scikit-learn Pipeline",
         )
-    return [IGNORED if not name else exact[name] if name in exact else loose[_fold_name(name)] for name in names]
+    return [IGNORED if not name else exact[name] if name in exact else loose[_normalize_name(name)] for name in names]
 
 
-def _fold_name(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return re.sub(r'[\s_\[\]{}",:<]', "", name).casefold()
 
 

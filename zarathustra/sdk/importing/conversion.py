@@ -60,21 +60,21 @@ def import_model(
     """
     loaded = load_model(model)
     if isinstance(loaded, bytes):
-        _read_within_ceilings(architecture, loaded)
+        _read_model_within_limits(architecture, loaded)
         return loaded
     real, target = _select_rows(rows, architecture), getattr(preprocessing, "target", None)
     wanted = outputs or (target and ("logits" if target.classes else "values"))
-    with _quietly():
+    with _silence_warnings():
         if isinstance(loaded, OnnxFile) or _is_module(loaded):
-            predictions, original = _convert_network(loaded, architecture, preprocessing, real, wanted)
+            predictions, original = _convert_onnx_or_torch(loaded, architecture, preprocessing, real, wanted)
         else:
-            with _reading(loaded):
+            with _translate_attribute_errors(loaded):
                 predictions, original = _convert_tabular(loaded, architecture, preprocessing, real)
         labels, has_names = getattr(target, "classes", ()), bool(original.columns and original.columns.names)
         pairs = zip(predictions, architecture.output_shapes, strict=True)
         adapted = [adapt(one, shape, wanted, labels, has_names=has_names) for one, shape in pairs]
         content = write_model({name: one.value for name, one in zip(architecture.outputs, adapted, strict=True)})
-        verify(*_read_within_ceilings(architecture, content), original, adapted, real)
+        verify(*_read_model_within_limits(architecture, content), original, adapted, real)
     return content
 
 
@@ -91,7 +91,7 @@ def describe_model(model: Any, *, example: Any = None) -> Signature:
         if example is None:
             raise Invalid(Reason.BAD_SETTING, "a torch module needs an example input")
         return Signature(*_import_torch_converter().describe_module(loaded, example))
-    with _quietly(), _reading(loaded):
+    with _silence_warnings(), _translate_attribute_errors(loaded):
         count, names = _list_inputs(loaded, ())
         item = Input("x", (count,), False)
         columns = Columns(declare_input(item), (), names)
@@ -101,14 +101,14 @@ def describe_model(model: Any, *, example: Any = None) -> Signature:
 
 
 @contextmanager
-def _quietly() -> Iterator[None]:
+def _silence_warnings() -> Iterator[None]:
     """Silence the libraries, which warn about the unusual test rows used for verification."""
     with warnings.catch_warnings(action="ignore"), np.errstate(all="ignore"):
         yield
 
 
 @contextmanager
-def _reading(model: Any) -> Iterator[None]:
+def _translate_attribute_errors(model: Any) -> Iterator[None]:
     """Turn an unexpected or missing attribute of a library's model into an Invalid error."""
     try:
         yield
@@ -118,7 +118,7 @@ def _reading(model: Any) -> Iterator[None]:
 
 
 def _select_rows(rows: Array | Mapping[str, Array] | None, architecture: OpenArchitecture) -> list[Array]:
-    """Return the real rows of each input, or an empty list."""
+    """Return the caller's verification rows as one array for each model input, or an empty list if there are none."""
     if rows is None:
         return []
     selected = []
@@ -142,7 +142,7 @@ def _import_torch_converter() -> Any:
     return torch_modules
 
 
-def _convert_network(
+def _convert_onnx_or_torch(
     model: Any, architecture: OpenArchitecture, preprocessing: Preprocessing | None, real: list[Array], wanted: Wanted
 ) -> tuple[list[Prediction], Original]:
     if isinstance(model, OnnxFile):
@@ -176,11 +176,11 @@ def _convert_tabular(
         columns = _declare_columns(architecture, described, names, real, read)
         prediction = converter.convert(model, columns.frame, columns)
 
-    def run(read: Reading, batches: Sequence[Array]) -> list[Array]:
+    def predict_original(read: Reading, batches: Sequence[Array]) -> list[Array]:
         return [converter.predict(model, columns.build_table(batches[0].reshape(-1, columns.x.size), read))]
 
     # Splits on computed features do not reveal the training precision, so try each precision.
-    runs = [partial(run, one) for one in ([read] if columns.is_exact else READINGS)]
+    runs = [partial(predict_original, one) for one in ([read] if columns.is_exact else READINGS)]
     return [prediction], Original(runs, columns, columns.is_exact)
 
 
@@ -208,7 +208,7 @@ def _declare_columns(
     return Columns(x.reshape((x.size,)), described, names, rows=rows, read=read)
 
 
-def _read_within_ceilings(architecture: OpenArchitecture, content: bytes) -> tuple[Architecture, Tensors]:
+def _read_model_within_limits(architecture: OpenArchitecture, content: bytes) -> tuple[Architecture, Tensors]:
     try:
         return read_model(architecture, content)
     except Invalid as error:

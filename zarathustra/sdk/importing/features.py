@@ -70,7 +70,7 @@ class Feature:
         return replace(self, steps=(*self.steps, (function, parameter)))
 
     def encode(self, values: Array) -> "Feature":
-        """Return a discrete feature with the same keys and these values."""
+        """Return a copy of this categorical feature in which each category is encoded as its entry in `values`."""
         return replace(self, steps=(), values=values, is_encoded=True)
 
     def transform(self, x: Array) -> Array:
@@ -82,7 +82,7 @@ class Feature:
         return x
 
     def tabulate(self, read: Callable[[Array], Array] = np.asarray) -> Array:
-        """Return a discrete feature's values after its steps. `read` sets the precision of an input column."""
+        """Return the preprocessed value of each category of this feature. `read` sets the floating-point precision."""
         return self.transform(read(self.values) if self.values.dtype == np.float32 else self.values)
 
     @property
@@ -102,25 +102,25 @@ class Frame:
         return replace(self, features=tuple(self.features[index] for index in np.asarray(indices).tolist()))
 
     def then(self, function: Function, parameters: Sequence[Any] | Array | None = None) -> "Frame":
-        """Return the frame after one more step, which has a parameter for each feature."""
+        """Return a copy with one more preprocessing step applied to every column, each with its own parameter."""
         pairs = zip(self.features, [None] * len(self.features) if parameters is None else parameters, strict=True)
         return replace(self, features=tuple(feature.then(function, parameter) for feature, parameter in pairs))
 
 
 def to_frame(value: Value) -> Frame:
-    """Return the elements of a computed vector as features."""
+    """Wrap a symbolic vector as a `Frame`, with one feature for each element."""
     return Frame(tuple(Feature(value, index) for index in range(value.size)))
 
 
 def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
-    """Put frames side by side. As with `numpy.hstack`, one float64 column makes all of them float64."""
+    """Concatenate the columns of several frames. As with `numpy.hstack`, one float64 column makes all float64."""
     frame = Frame(tuple(feature for one in frames for feature in one.features), is_sparse)
     is_double = any(one.values.dtype == np.float64 for one in frame.features)
     return frame.then(WIDEN) if is_double else frame
 
 
 def map_values(feature: Feature, rows: Array) -> Value:
-    """Look up a row for each value of a discrete feature. `rows` is ordered like `Feature.values`."""
+    """Add a table lookup that maps each category of a feature to a vector in `rows`, ordered like `Feature.values`."""
     if np.array_equal(rows[-2], rows[-1]):
         return lookup(feature.value, feature.keys, rows[:-2], default=rows[-2]).reshape((rows[0].size,))
     keys, x = [*feature.keys, MISSING_KEY], fill_nan(feature.value, MISSING_KEY)
@@ -130,10 +130,10 @@ def map_values(feature: Feature, rows: Array) -> Value:
 def project(frame: Frame, weight: ArrayLike, bias: ArrayLike = 0.0) -> Value:
     """Return features · weightᵀ + bias. All features of a categorical column together cost one table lookup."""
     matrix, features = np.atleast_2d(np.asarray(weight, np.float64)), frame.features
-    numeric, discrete = _group(features)
+    numeric, discrete = _group_by_shared_nodes(features)
     terms = []
     if numeric:
-        x = concatenate([_compute([features[index] for index in group]) for group in numeric])
+        x = concatenate([_convert_numeric_steps([features[index] for index in group]) for group in numeric])
         terms.append(arithmetic.linear(x, matrix[:, np.concatenate(numeric)]))
     for group in discrete:
         table = np.column_stack([features[index].tabulate() for index in group]).astype(np.float64)
@@ -142,12 +142,12 @@ def project(frame: Frame, weight: ArrayLike, bias: ArrayLike = 0.0) -> Value:
 
 
 def to_vector(frame: Frame) -> Value:
-    """Return the features as one vector."""
+    """Concatenate the preprocessed features into one symbolic vector."""
     return project(frame, np.eye(len(frame.features)))
 
 
-def _group(features: Sequence[Feature]) -> tuple[list[list[int]], list[list[int]]]:
-    """Return the positions of the numeric features that can share nodes, then those of the discrete ones."""
+def _group_by_shared_nodes(features: Sequence[Feature]) -> tuple[list[list[int]], list[list[int]]]:
+    """Group the features that can be computed by the same graph nodes. Return numeric and categorical index groups."""
     numeric: Mapping[object, list[int]] = defaultdict(list)
     discrete: Mapping[object, list[int]] = defaultdict(list)
     for position, one in enumerate(features):
@@ -159,7 +159,7 @@ def _group(features: Sequence[Feature]) -> tuple[list[list[int]], list[list[int]
     return list(numeric.values()), list(discrete.values())
 
 
-def _compute(features: Sequence[Feature]) -> Value:
+def _convert_numeric_steps(features: Sequence[Feature]) -> Value:
     x = take(features[0].source, [feature.index for feature in features])
     for steps in zip(*(feature.steps for feature in features), strict=True):
         function = steps[0][0]

@@ -37,7 +37,7 @@ class Tree:
 
 
 def below(threshold: ArrayLike) -> NDArray[np.float64]:
-    """Return the threshold t for which x > t means x ≥ `threshold`."""
+    """Return the next float64 below `threshold`, which turns a split x ≥ threshold into the form x > t."""
     return np.nextafter(np.asarray(threshold, np.float64), -np.inf)
 
 
@@ -69,7 +69,7 @@ def encode_forest(groups: Sequence[Sequence[Tree]], features: int) -> tuple[dict
 
 
 def _encode_tree(tree: Tree, width: int) -> tuple[int, Tensors]:
-    """Return a tree's depth and its part of each tensor."""
+    """Encode one decision tree in breadth-first order. Return its depth and its slice of each `Trees` tensor."""
     levels = _list_levels(np.asarray(tree.left), np.asarray(tree.right))
     order = np.concatenate(levels)
     is_split = np.asarray(tree.left)[order] >= 0
@@ -88,7 +88,7 @@ def _encode_tree(tree: Tree, width: int) -> tuple[int, Tensors]:
 
 
 def _list_levels(left: NDArray[Any], right: NDArray[Any]) -> list[NDArray[Any]]:
-    """Return the nodes of each level. A subtree that has several parents is listed once for each."""
+    """Return a tree's node indices grouped by depth. A subtree that has several parents is listed once for each."""
     levels, count = [np.zeros(1, np.int64)], 0
     while len(splits := levels[-1][left[levels[-1]] >= 0]):
         count += len(splits)

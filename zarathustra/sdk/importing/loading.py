@@ -48,7 +48,7 @@ def load_model(model: Any) -> Any:
         return content
     package = next((name for name, start in SIGNATURES if re.match(start, content, re.DOTALL)), None)
     if package is None or is_safetensors(content):
-        raise Invalid(Reason.BAD_HEADER, _explain_refusal(content))
+        raise Invalid(Reason.BAD_HEADER, _explain_unsupported_file(content))
     require_library(package)
     if package == "onnx":
         return OnnxFile(source)
@@ -79,7 +79,7 @@ def summarize(error: BaseException) -> str:
     return (str(error).strip().partition("\n")[0] or type(error).__name__)[:300].rstrip(".")
 
 
-def _explain_refusal(content: bytes) -> str:
+def _explain_unsupported_file(content: bytes) -> str:
     if is_safetensors(content) or (content.startswith(b"PK") and b"data.pkl" in content[:1024]):
         return f"the file holds weights without a graph, and this project fixes no architecture. {TORCH_ADVICE}"
     if re.match(PICKLES, content):

@@ -33,7 +33,7 @@ class Kind(Enum):
 
 @dataclass(frozen=True)
 class Prediction:
-    """A model's output. A classifier has a column for each class, or one for the second of two.
+    """A converted model's symbolic output. A classifier has one column per class, or a single column if it is binary.
 
     `classes` are the labels that it was fitted on. Without them, its columns are the project's class codes.
     """
@@ -91,11 +91,15 @@ def adapt(prediction: Prediction, shape: Shape, wanted: Wanted, labels: Sequence
         raise Invalid(Reason.BAD_SHAPE, "the project needs a regressor, but the model is a classifier")
     if len(shape) == 1 and (prediction.is_classifier or (wanted == "logits" and x.size != size)):
         codes = _match_classes(prediction, max(size, 2), labels, has_names=has_names)
-        return Adapted(_to_logits(prediction, codes, size), partial(_place, codes, max(size, 2), kind), True)
+        return Adapted(
+            _to_logits(prediction, codes, size), partial(_reorder_class_probabilities, codes, max(size, 2), kind), True
+        )
     if x.size != size:
         raise Invalid(Reason.BAD_SHAPE, f"the model's output has shape {x.shape}, but the project needs {shape}")
     if kind is Kind.PROBABILITIES:
-        return Adapted(_log(x).reshape(shape), lambda original: np.log(np.maximum(original, MIN_PROBABILITY)))
+        return Adapted(
+            _log_probabilities(x).reshape(shape), lambda original: np.log(np.maximum(original, MIN_PROBABILITY))
+        )
     return Adapted(x.reshape(shape), np.asarray)
 
 
@@ -128,7 +132,7 @@ def _to_logits(prediction: Prediction, codes: Array, size: int) -> Value:
     """Return the project's logits. A class that the model has never seen gets MIN_PROBABILITY."""
     count, x = max(size, 2), prediction.value.reshape((prediction.value.size,))
     if prediction.kind is Kind.PROBABILITIES or len(codes) < count:
-        x = _log(replace(prediction, value=x).to_probabilities())
+        x = _log_probabilities(replace(prediction, value=x).to_probabilities())
     if x.size == size and np.array_equal(codes, np.arange(count)):
         return x
     placement = np.equal.outer(np.arange(count), codes).astype(np.float64)
@@ -136,18 +140,18 @@ def _to_logits(prediction: Prediction, codes: Array, size: int) -> Value:
     return linear(x, weight, bias) if size > 1 else linear(x, np.diff(weight, axis=0), np.diff(bias))
 
 
-def _log(probabilities: Value) -> Value:
+def _log_probabilities(probabilities: Value) -> Value:
     return elementwise("Log", clip(probabilities, MIN_PROBABILITY))
 
 
-def _place(codes: Array, count: int, kind: Kind, original: Array) -> Array:
+def _reorder_class_probabilities(codes: Array, count: int, kind: Kind, original: Array) -> Array:
     placed = np.zeros((len(original), count))
     placed[:, codes] = compute_probabilities(original, are_logits=kind is Kind.SCORES)
     return placed
 
 
 def compute_probabilities(outputs: Array, *, are_logits: bool) -> Array:
-    """Return rows × classes from the outputs of a classifier, which may have one column for two classes."""
+    """Convert a classifier's outputs to probabilities, rows × classes. A binary one may have a single output column."""
     x = np.asarray(outputs, np.float64).reshape(len(outputs), -1)
     if x.shape[1] == 1:
         x = np.hstack([np.zeros_like(x) if are_logits else 1 - x, x])

@@ -27,10 +27,10 @@ def read_as_float64(x: Array) -> Array:
 
 
 def read_as_decimal(x: Array) -> Array:
-    """Return the float64 that a CSV file most likely held: 0.23, not 0.2300000042.
+    """Recover the float64 that a CSV file most likely held for a float32 value: 0.23, not 0.2300000042.
 
-    A number with more digits has lost them. It is read as the largest that rounds to it, because XGBoost sends a row
-    that is on a threshold to the right.
+    If the original had too many digits to recover, this returns the largest float64 that rounds to the value, because
+    XGBoost sends a row that is exactly on a threshold to the right.
     """
     wide, short = x.astype(np.float64), round_to_digits(x)
     with np.errstate(all="ignore"):
@@ -39,7 +39,7 @@ def read_as_decimal(x: Array) -> Array:
 
 
 def round_to_digits(x: Array) -> Array:
-    """Return the nearest numbers of DIGITS significant decimal digits."""
+    """Round each number to DIGITS significant decimal digits."""
     wide = x.astype(np.float64)
     with np.errstate(all="ignore"):
         scale = 10.0 ** np.clip(DIGITS - 1 - np.floor(np.log10(np.abs(wide))), 0, 22)  # larger powers are inexact
@@ -51,10 +51,10 @@ READINGS: Final[tuple[Reading, ...]] = (read_as_float32, read_as_float64, read_a
 
 @dataclass
 class Evidence:
-    """Counts of split thresholds that are consistent with each precision in READINGS.
+    """Statistics on a tree model's thresholds, used to infer the floating-point precision of its training data.
 
-    `short` counts the thresholds that a short decimal number maps to. Of the `at_values` thresholds that must be data
-    values, `attained` counts those that some float32 maps to.
+    Both arrays have one entry for each precision in READINGS. `short` counts the thresholds that a short decimal number
+    maps to. Of the `at_values` thresholds that must be data values, `attained` counts those that some float32 maps to.
     """
 
     total: int = 0

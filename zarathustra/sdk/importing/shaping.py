@@ -24,7 +24,7 @@ def squeeze_shape(shape: Shape, keep: int | None = None) -> Shape:
 
 
 def align_shape(shape: Shape, target: Shape) -> Shape:
-    """Return the shape that broadcasts to `squeeze_shape(target)` as `shape` does to `target`."""
+    """Adapt `shape` so that it still broadcasts to `target` after the axes of size 1 are removed from `target`."""
     padded = (1,) * (len(target) - len(shape)) + shape
     return tuple(size for size, full in zip(padded, target, strict=True) if full != 1) or (1,)
 
@@ -86,9 +86,9 @@ def concatenate(parts: Sequence[Value], axis: int = -1) -> Value:
 
 
 def lookup(x: Value, keys: ArrayLike, rows: ArrayLike, *, default: ArrayLike = 0) -> Value:
-    """Replace each element by the row of the key that it equals, or by `default`. NaN equals no key.
+    """Add a table lookup: an element of `x` that equals `keys[i]` becomes `rows[i]`, and any other becomes `default`.
 
-    Keys may have any order. The result's shape is that of `x` followed by that of a row.
+    Keys may have any order, and NaN equals no key. The result's shape is that of `x` followed by that of a row.
     """
     table = np.asarray(rows, np.float64)
     unique, first = np.unique(np.asarray(keys, np.float32) + 0, return_index=True)

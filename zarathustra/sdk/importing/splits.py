@@ -79,56 +79,59 @@ class _Splits:
         self.offsets: dict[Value, int] = {}  # the parts of the node's input
         self._positions: dict[object, Value] = {}
 
-    def _collect_evidence(self, feature: Feature, thresholds: Array) -> None:
+    def _collect_precision_evidence(self, feature: Feature, thresholds: Array) -> None:
         evidence, sample = self._columns.evidence, thresholds[:: 1 + len(thresholds) // MAX_SAMPLE]
         evidence.total += len(sample)
         evidence.at_values += len(sample) * self._forest.splits_at_values
         for position, read in enumerate(READINGS):
-            last = self._invert(feature, sample, read)
+            last = self._to_raw_thresholds(feature, sample, read)
             short, attained = (
-                np.isclose(self._compute(feature, x, read), sample, rtol=1e-12, atol=0).sum()
+                np.isclose(self._preprocess(feature, x, read), sample, rtol=1e-12, atol=0).sum()
                 for x in (round_to_digits(last).astype(np.float32), np.nextafter(last, np.float32(np.inf)))
             )
             evidence.short[position] += short
             evidence.attained[position] += attained * self._forest.splits_at_values
 
-    def _compute(self, feature: Feature, x: Array, read: Reading) -> Array:
+    def _preprocess(self, feature: Feature, x: Array, read: Reading) -> Array:
         return feature.transform(read(x)).astype(self._forest.dtype).astype(np.float64)
 
-    def _invert(self, feature: Feature, thresholds: Array, read: Reading) -> Array:
-        return find_last(lambda x: self._compute(feature, x, read) > thresholds, len(thresholds))
+    def _to_raw_thresholds(self, feature: Feature, thresholds: Array, read: Reading) -> Array:
+        return find_last(lambda x: self._preprocess(feature, x, read) > thresholds, len(thresholds))
 
     def fold_numeric(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
         thresholds, defaults, read = self.threshold[at], self.missing_right[at], self._columns.read
         distinct, inverse = np.unique(thresholds, return_inverse=True)
-        last = self._invert(feature, distinct, read)
+        last = self._to_raw_thresholds(feature, distinct, read)
         if self._columns.is_input(feature):
-            self._collect_evidence(feature, distinct)
+            self._collect_precision_evidence(feature, distinct)
             self._columns.probes[feature.index] += [last, np.nextafter(np.minimum(last, FAR), np.float32(np.inf))]
         elif not feature.is_encoded:
             self._columns.is_exact = False
             last -= self._forest.splits_at_values * TIE_MARGIN * np.abs(last[np.abs(last) < FAR]).max(initial=0)
-        self.threshold[at], self.feature[at] = last[inverse], self._locate(feature.source) + feature.index
-        (filled,) = self._compute(feature, np.full(1, np.nan, np.float32), read)
+        self.threshold[at], self.feature[at] = last[inverse], self._get_input_offset(feature.source) + feature.index
+        (filled,) = self._preprocess(feature, np.full(1, np.nan, np.float32), read)
         if not np.isnan(filled) and filled not in missing:
             self.missing_right[at] = filled > thresholds
         if missing:
-            self._redirect(feature, at, defaults, self._flag(feature, missing, read))
+            self._treat_flagged_as_missing(feature, at, defaults, self._flag_equal_values(feature, missing, read))
 
-    def _flag(self, feature: Feature, numbers: Collection[float], read: Reading) -> Value:
-        """Return FAR where the feature equals one of the numbers, else 0."""
-        edges = self._invert(feature, np.ravel([[np.nextafter(one, -np.inf), one] for one in numbers]), read)
+    def _flag_equal_values(self, feature: Feature, numbers: Collection[float], read: Reading) -> Value:
+        """Return a symbolic flag: the huge constant FAR where the feature equals one of `numbers`, and else 0."""
+        edges = self._to_raw_thresholds(feature, np.ravel([[np.nextafter(one, -np.inf), one] for one in numbers]), read)
         if self._columns.is_input(feature):
             self._columns.probes[feature.index].append(edges[1::2])
         stumps = [make_stump(0, edge) for edge in edges]
         signed = [replace(one, value=np.multiply(one.value, (-1) ** k)) for k, one in enumerate(stumps)]
         return affine(sum_trees(feature.value, [signed]), FAR)
 
-    def _redirect(self, feature: Feature, at: Array, goes_right: Array, flag: Value) -> None:
-        """Make splits treat flagged values as missing, using a copy of the feature that pushes them to that side."""
+    def _treat_flagged_as_missing(self, feature: Feature, at: Array, goes_right: Array, flag: Value) -> None:
+        """Make the splits `at` treat flagged values as missing.
+
+        They read a copy of the feature in which flagged values are shifted far to the side that missing values take.
+        """
         for nodes, sign in ((at[goes_right], 1), (at[~goes_right], -1)):
             if len(nodes):
-                self.feature[nodes] = self._locate(add(feature.value, affine(flag, sign)))
+                self.feature[nodes] = self._get_input_offset(add(feature.value, affine(flag, sign)))
                 self.threshold[nodes] = np.clip(self.threshold[nodes], -FAR / 2, FAR / 2)
 
     def fold_discrete(self, feature: Feature, at: Array, missing: Collection[float]) -> None:
@@ -137,7 +140,7 @@ class _Splits:
         is_missing = np.isnan(values) | np.isin(values, list(missing))
         is_ranked = len(values) > MAX_SET_KEYS and len(np.unique(values)) > 3 and int(at[0]) not in self.categories
         order = np.argsort(values[:-1], kind="stable") if is_ranked else np.arange(len(values) - 1)
-        self.feature[at], order = self._locate_positions(feature, order)
+        self.feature[at], order = self._locate_rank_column(feature, order)
         for node in at.tolist():
             codes = self.categories.pop(node, None)
             goes_right = values > self.threshold[node] if codes is None else np.isin(values, list(codes))
@@ -148,27 +151,29 @@ class _Splits:
             else:
                 self.categories[node] = right.tolist()
 
-    def _locate_positions(self, feature: Feature, order: Array) -> tuple[int, Array]:
-        """Return the input column that holds a discrete feature's rank in `order`, and the ranks that can occur."""
+    def _locate_rank_column(self, feature: Feature, order: Array) -> tuple[int, Array]:
+        """Return the input column that holds a categorical feature's rank in `order`, and the possible ranks."""
         is_sorted = np.array_equal(order, np.arange(len(order)))
         if is_sorted and self._columns.get_labels(replace(feature, is_encoded=False)):
-            return self._locate(feature.source) + feature.index, order[:-1]  # the project's codes are the positions
+            return self._get_input_offset(feature.source) + feature.index, order[
+                :-1
+            ]  # the project's codes are the positions
         key = (feature.source, feature.index, id(feature.keys), order.tobytes())
         if key not in self._positions:
             ranks = np.argsort(order)
             self._positions[key] = add(map_values(feature, np.append(ranks, ranks[-1])), clip(feature.value, 0, 0))
-        return self._locate(self._positions[key]), order
+        return self._get_input_offset(self._positions[key]), order
 
-    def _locate(self, part: Value) -> int:
+    def _get_input_offset(self, part: Value) -> int:
         if part not in self.offsets:
             self.offsets[part] = sum(one.size for one in self.offsets)
         return self.offsets[part]
 
     def list_groups(self, unit: float) -> list[list[Tree]]:
         bounds = zip(self._starts[:-1].tolist(), self._starts[1:].tolist(), strict=True)
-        return [[self._rewrite(tree, unit, *next(bounds)) for tree in group] for group in self._forest.groups]
+        return [[self._rebuild_tree(tree, unit, *next(bounds)) for tree in group] for group in self._forest.groups]
 
-    def _rewrite(self, tree: Tree, unit: float, start: int, stop: int) -> Tree:
+    def _rebuild_tree(self, tree: Tree, unit: float, start: int, stop: int) -> Tree:
         nodes = range(start, stop) if self.categories else ()
         categories = {node - start: self.categories[node] for node in nodes if node in self.categories}
         arrays = (self.feature[start:stop], self.threshold[start:stop], self.missing_right[start:stop])

@@ -65,7 +65,7 @@ def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: S
             why = f"the original model fails on {name}: {summarize(error)}{advice}"
             raise Invalid(Reason.BAD_SHAPE, why) from error
         found = _run_engine(engine, graph, batch, outputs)
-        compare = partial(_compare, precision=original.precision)
+        compare = partial(_compute_row_errors, precision=original.precision)
         differences = np.min([np.max(list(map(compare, found, one, outputs)), axis=0) for one in results], axis=0)
         if (wrong := int((differences > 1).sum())) > (0 if original.is_exact else NEAR_THRESHOLDS * len(differences)):
             why = f"the converted model differs from the original on {wrong} of {len(differences)} {name}"
@@ -89,8 +89,11 @@ def _run_engine(engine: Graph, graph: Architecture, batch: Batch, outputs: Seque
     return [compute_probabilities(x, are_logits=True) if output.has_classes else x for x, output in pairs]
 
 
-def _compare(found: Array, expected: Array, output: Adapted, *, precision: float) -> Array:
-    """Return each row's error in units of the tolerance. Rows where the original is not finite count as 0."""
+def _compute_row_errors(found: Array, expected: Array, output: Adapted, *, precision: float) -> Array:
+    """Return each row's difference between the converted and the original model, as a multiple of the tolerance.
+
+    Rows where the original's output is not finite count as 0.
+    """
     is_finite = np.isfinite(expected).all(axis=1)
     spread = 1 if output.has_classes else expected[is_finite].std(axis=0).max()
     size = np.abs(expected).max(axis=1, keepdims=True)
@@ -110,28 +113,28 @@ def _list_batches(
         base = [
             x[chosen].astype(np.int64 if one.is_integer else np.float32) for one, x in zip(inputs, real, strict=True)
         ]
-        yield "rows of the project", _restrict(base, columns)
+        yield "rows of the project", _replace_rejected_categories(base, columns)
     else:
-        base = [_generate(item, count, random) for item in inputs]
+        base = [_generate_random_inputs(item, count, random) for item in inputs]
     if columns is None:
         yield from [] if real else [("generated rows", base)]
         return
-    varied = _vary(base[0], columns, random, share=0.5 if real else 1)
-    yield "generated rows with all categories and values on thresholds", _restrict([varied], columns)
+    varied = _insert_edge_values(base[0], columns, random, share=0.5 if real else 1)
+    yield "generated rows with all categories and values on thresholds", _replace_rejected_categories([varied], columns)
     if not inputs[0].is_integer:
         gaps = np.where(random.random(varied.shape) < MISSING_SHARE, np.float32(np.nan), varied)
-        yield "generated rows with missing values", _restrict([gaps], columns)
+        yield "generated rows with missing values", _replace_rejected_categories([gaps], columns)
 
 
-def _generate(item: Input, count: int, random: np.random.Generator) -> Array:
+def _generate_random_inputs(item: Input, count: int, random: np.random.Generator) -> Array:
     if item.is_integer:
         return random.integers(item.num_values, size=(count, *item.shape))
     scales = np.linspace(0.3, 3, count).reshape(-1, *[1] * len(item.shape))
     return (scales * random.standard_normal((count, *item.shape))).astype(np.float32)
 
 
-def _vary(base: Array, columns: Columns, random: np.random.Generator, *, share: float) -> Array:
-    """Return rows in which this share of the cells holds a category, or a number next to a threshold."""
+def _insert_edge_values(base: Array, columns: Columns, random: np.random.Generator, *, share: float) -> Array:
+    """Generate test rows by replacing a fraction of the cells with categories or values near split thresholds."""
     rows = np.resize(base, (max(len(base), MIN_ROWS), columns.x.size))
     rows = rows if share < 1 else np.abs(rows)  # within the domain of a logarithm
     for index, parts in columns.probes.items():
@@ -143,8 +146,8 @@ def _vary(base: Array, columns: Columns, random: np.random.Generator, *, share: 
     return rows.reshape(-1, *base.shape[1:])
 
 
-def _restrict(batch: Batch, columns: Columns | None) -> Batch:
-    """Replace the categories that an encoder with handle_unknown="error" has no output for."""
+def _replace_rejected_categories(batch: Batch, columns: Columns | None) -> Batch:
+    """Replace the categories in test rows that an encoder with handle_unknown="error" would reject."""
     if columns is None:
         return batch
     rows = batch[0].reshape(len(batch[0]), -1).copy()

@@ -57,16 +57,16 @@ class Predictions:
 
     def to_csv(self) -> str:
         """Return the predictions as CSV with a header."""
-        values = self.values.tolist() if self.probabilities else _format(self.values, digits=10)
+        values = self.values.tolist() if self.probabilities else _format_numbers(self.values, digits=10)
         columns = [("file", self.files)] if self.files else []
         columns += [(self.target, values)]
-        columns += [(f"probability_{name}", _format(one, digits=6)) for name, one in self.probabilities.items()]
+        columns += [(f"probability_{name}", _format_numbers(one, digits=6)) for name, one in self.probabilities.items()]
         text = io.StringIO()
         csv.writer(text, lineterminator="\n").writerows(zip(*([name, *cells] for name, cells in columns), strict=True))
         return text.getvalue()
 
 
-def _format(numbers: NDArray[Any], *, digits: int) -> list[str]:
+def _format_numbers(numbers: NDArray[Any], *, digits: int) -> list[str]:
     return [f"{number:.{digits}g}" for number in numbers.tolist()]
 
 
@@ -93,7 +93,7 @@ class Predictor:
 
     def __post_init__(self) -> None:
         if isinstance(self.preprocessing, Supervised):
-            _validate_fit(self.architecture, self.preprocessing)
+            _validate_preprocessing_shape(self.architecture, self.preprocessing)
 
     def predict(self, rows: Any) -> Predictions:
         """Predict the target for raw rows, with the engine that operators use. It needs neither torch nor ONNX.
@@ -147,7 +147,7 @@ class Predictor:
         return outputs
 
 
-def _validate_fit(architecture: Architecture, preprocessing: Supervised) -> None:
+def _validate_preprocessing_shape(architecture: Architecture, preprocessing: Supervised) -> None:
     shape = (
         preprocessing.shape if isinstance(preprocessing, ImagePreprocessing) else (len(list_features(preprocessing)),)
     )

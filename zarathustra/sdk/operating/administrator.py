@@ -76,7 +76,10 @@ async def open_checked(file: NetworkFile) -> AsyncIterator[Rpc]:
 async def open_administrator(
     file: NetworkFile, key: EcdsaSecretKey, *, poll_seconds: float = DEFAULT_POLL_S
 ) -> AsyncIterator[Administrator]:
-    """Connect like `open_checked`, with an administrator's key. Use a key in only one connection at a time."""
+    """Verify the contracts against the network file, and connect with an administrator's key.
+
+    Use a key in only one connection at a time.
+    """
     async with open_checked(file) as rpc:
         sender = PersonSender(
             rpc, key.reveal(), chain_id=file.record.chain_id, on_intent=log_intent, poll_s=poll_seconds
@@ -85,9 +88,10 @@ async def open_administrator(
 
 
 async def perform(administrator: Administrator, call: AdminCall) -> Receipt | ScheduledOperation:
-    """Send the call if the account has the role, or else schedule it. A pending call is not scheduled twice.
+    """Send an admin call directly if the account has the required role, or else schedule it in the timelock.
 
-    Raises Invalid(MISSING_ROLE) if the account can do neither, and Invalid(REVERTED) if the contract rejects the call.
+    A pending call is not scheduled twice. Raises Invalid(MISSING_ROLE) if the account can do neither, and
+    Invalid(REVERTED) if the contract rejects the call.
     """
     rpc, record, account = administrator.rpc, administrator.record, administrator.sender.address
     permission = await fetch_permission(rpc, record, account, call.authority)
@@ -114,7 +118,10 @@ async def schedule(administrator: Administrator, calls: tuple[TimelockCall, ...]
 
 
 async def execute_call(administrator: Administrator, call: AdminCall) -> Receipt:
-    """Execute the pending operation that consists of this call. Raises like `execute_operation`."""
+    """Execute the pending timelock operation that consists of this call.
+
+    Raises Invalid with NOT_SCHEDULED, TOO_EARLY, MISSING_ROLE or REVERTED if that is not possible.
+    """
     wanted = (call.to_timelock_call(administrator.record),)
     same = [known for known in await administrator.reader.fetch_operations() if known.operation.calls == wanted]
     pending = find_first_pending(same)
@@ -124,7 +131,7 @@ async def execute_call(administrator: Administrator, call: AdminCall) -> Receipt
 
 
 async def execute_operation(administrator: Administrator, operation_id: bytes) -> Receipt:
-    """Execute an operation by its id.
+    """Execute a scheduled timelock operation by its id.
 
     Raises Invalid: NOT_SCHEDULED when it is unknown, done or cancelled, TOO_EARLY, MISSING_ROLE, or REVERTED with the
     error of the call that reverts.
@@ -133,7 +140,7 @@ async def execute_operation(administrator: Administrator, operation_id: bytes) -
 
 
 async def cancel_operation(administrator: Administrator, operation_id: bytes) -> Receipt:
-    """Cancel an operation by its id. Raises Invalid: NOT_SCHEDULED, MISSING_ROLE."""
+    """Cancel a timelock operation by its id. Raises Invalid if it is not pending or the account lacks the role."""
     found = await administrator.reader.fetch_operation(operation_id)
     _require_pending(found)
     await validate_holder(administrator.rpc, administrator.record, administrator.sender.address, Role.CANCELLER)

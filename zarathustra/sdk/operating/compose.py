@@ -29,12 +29,12 @@ class Compose:
         return self.keys.path / ENV_FILE
 
     def find_upload(self) -> str | None:
-        """Return None: with Compose, `install` does not copy the keys anywhere."""
+        """Return where the keys would be uploaded: always None, because Compose mounts them from their folder."""
         return None
 
     def install(self, settings: ServiceSettings) -> None:
         """Write the deployment file and the secrets next to the keys, where the containers can read them."""
-        contents = {_name_file(name): content for name, content in settings.files.items()}
+        contents = {_get_secret_file_name(name): content for name, content in settings.files.items()}
         for name, content in {**contents, "deployment.json": settings.deployment.encode()}.items():
             replace_file(self.keys.path / name, content, mode=PRIVATE)
         if sys.platform != "win32" and os.getuid() == 0:
@@ -42,7 +42,7 @@ class Compose:
                 os.chown(path, IMAGE_UID, -1, follow_symlinks=False)
 
     def format_file(self, settings: ServiceSettings) -> str:
-        """Return the env file. It has no secrets, only the paths of their files."""
+        """Return the content of the Compose env file. It has no secrets, only the paths of their files."""
         variables = {
             "COMPOSE_PROFILES": "operator",
             "ENV_FILE": str(self.file.absolute()),
@@ -52,7 +52,10 @@ class Compose:
             "EVALUATOR_IMAGE": f"{settings.get_evaluator_repository(self.repository)}:{self.tag}",
             "NETWORK_ENGINES": ",".join(settings.engines),
             **settings.plain,
-            **{f"{name.removesuffix('_FILE')}_FILE": f"{MOUNT}/{_name_file(name)}" for name in settings.files},
+            **{
+                f"{name.removesuffix('_FILE')}_FILE": f"{MOUNT}/{_get_secret_file_name(name)}"
+                for name in settings.files
+            },
         }
         if self.keys.keeper_file.exists():
             variables["KEEPER_KEY_FILE"] = f"{MOUNT}/{self.keys.keeper_file.name}"
@@ -71,7 +74,7 @@ def _find_uid() -> int:
     return (0 if sys.platform == "win32" else os.getuid()) or IMAGE_UID
 
 
-def _name_file(setting: str) -> str:
+def _get_secret_file_name(setting: str) -> str:
     return setting.lower().replace("_", "-")
 
 

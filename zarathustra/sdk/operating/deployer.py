@@ -36,11 +36,11 @@ async def deploy_contracts(
     poll_seconds: float = DEFAULT_POLL_S,
     eigenlayer: AdapterParameters | None = None,
 ) -> DeploymentRecord:
-    """Deploy all contracts and verify them on chain. Raises like `chain.deployments.deploy.deploy`.
+    """Deploy all contracts and verify them on chain. Raises Invalid if a deployment or its verification fails.
 
     Before sending anything, it raises Invalid(BAD_SETTING) if the node is not on `chain_id`, and Invalid(UNFIT_CHAIN)
-    if the chain cannot supply seeds. A new chain with too few blocks is tested again at the end. `eigenlayer` is only
-    validated here, also up front; `provide_adapter` deploys the adapter.
+    if the chain cannot supply randomness for evaluation seeds. A new chain with too few blocks is tested again at the
+    end. `eigenlayer` is only validated here, also up front; `provide_adapter` deploys the adapter.
     """
     async with HttpRpc(rpc_urls, chain_id=chain_id) as rpc:
         await validate_chain_id(rpc, chain_id)

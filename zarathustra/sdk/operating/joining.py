@@ -67,15 +67,18 @@ async def fetch_costs(reader: Reader, record: DeploymentRecord, keys: KeyFolder,
 
 
 async def add_restaking(reader: Reader, costs: Costs, keys: KeyFolder, *, owner: Address, percent: int) -> Costs:
-    """Return `costs` with a restaking plan and its transaction fees added. Raises like `plan_restaking`."""
+    """Add the steps and transaction fees for restaking through EigenLayer to an operator's setup costs.
+
+    Raises Invalid(BAD_SETTING) if the network does not use EigenLayer, or if `owner` cannot back this operator.
+    """
     plan = await plan_restaking(reader, keys.operator_id, owner, percent=percent)
     fees = await AccountView(reader.rpc, owner).fetch_fees()
     return replace(costs, max_fees=Wei(costs.max_fees + fees.max_fee * RESTAKE_GAS * plan.is_due), restaking=plan)
 
 
 async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Address, costs: Costs) -> dict[str, str]:
-    """Return advice for each obstacle that stops `owner` from joining, keyed by a name such as `funds`."""
-    obstacles = await _fetch_closures(reader, record, owner) if costs.stake else {}
+    """Return advice for each problem that stops `owner` from registering an operator, by a name such as `funds`."""
+    obstacles = await _fetch_registration_blockers(reader, record, owner) if costs.stake else {}
     obstacles |= costs.restaking.obstacles if costs.restaking else {}
     token, address = record.parameters.stake_token, format_address(owner)
     if token != COIN and (short := costs.stake - await fetch_token_balance(reader.rpc, token, owner)) > 0:
@@ -87,7 +90,7 @@ async def fetch_obstacles(reader: Reader, record: DeploymentRecord, owner: Addre
     return obstacles
 
 
-async def _fetch_closures(reader: Reader, record: DeploymentRecord, owner: Address) -> dict[str, str]:
+async def _fetch_registration_blockers(reader: Reader, record: DeploymentRecord, owner: Address) -> dict[str, str]:
     settings = await fetch_settings(reader.rpc, record)
     closures = {"pause": "wait until the network is no longer paused"} if settings.is_paused else {}
     admitted = ViewCall(reader.deployment.get_contract(abi.GOVERNANCE), "isAdmitted", (owner,))

@@ -121,13 +121,13 @@ def create_keys(path: Path) -> KeyFolder:
         path.mkdir(mode=0o700, parents=True, exist_ok=True)
         if any(path.iterdir()):
             raise Invalid(Reason.FILE_EXISTS, "the folder is not empty", path=path)
-        _fill(folder)
+        _write_key_files(folder)
     except OSError as error:
         raise Invalid(Reason.BAD_SETTING, "write keys", path=path, error=error.strerror) from error
     return folder
 
 
-def _fill(folder: KeyFolder) -> None:
+def _write_key_files(folder: KeyFolder) -> None:
     """Write all key files or none. A file that another process created meanwhile is left alone."""
     password = secrets.token_urlsafe(PASSWORD_BYTES)
     written: list[Path] = []

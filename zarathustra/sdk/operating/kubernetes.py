@@ -42,7 +42,7 @@ class Kubernetes:
         return _run_kubectl("config", "current-context").strip()
 
     def find_upload(self) -> str | None:
-        """Return where `install` would copy the keys, or None if they are already there.
+        """Return the Kubernetes Secret to which `install` would copy the keys, or None if they are already there.
 
         Raises Invalid if that Secret holds another operator's keys.
         """
@@ -58,12 +58,14 @@ class Kubernetes:
         """Create the namespace and the keys' Secret if they are missing, and update the settings and the deployment."""
         if self.find_upload():
             self._create_namespace()
-            self._send("create", _build_object("Secret", KEYS, self._encode_keys()))  # `create` never overwrites
-        self._send("apply", _build_object("Secret", SETTINGS, _encode(settings.files)))
-        self._send("apply", _build_object("ConfigMap", DEPLOYMENT, {"deployment.json": settings.deployment}))
+            self._send_manifest(
+                "create", _build_manifest("Secret", KEYS, self._encode_keys())
+            )  # `create` never overwrites
+        self._send_manifest("apply", _build_manifest("Secret", SETTINGS, _encode_base64(settings.files)))
+        self._send_manifest("apply", _build_manifest("ConfigMap", DEPLOYMENT, {"deployment.json": settings.deployment}))
 
     def format_file(self, settings: ServiceSettings) -> str:
-        """Return the chart's values. They have no secrets, only the names of Secrets."""
+        """Return the Helm values as YAML. They contain no secrets, only the names of Kubernetes Secrets."""
         import yaml  # installed by the `services` extra
 
         evaluator = settings.get_evaluator_repository(self.repository)
@@ -96,17 +98,17 @@ class Kubernetes:
     def _encode_keys(self) -> dict[str, str]:
         keys = self.keys
         files = (keys.signing_file, keys.voting_file, keys.keeper_file, keys.password_file)
-        return _encode({file.name: file.read_bytes() for file in files if file.exists()})
+        return _encode_base64({file.name: file.read_bytes() for file in files if file.exists()})
 
     def _create_namespace(self) -> None:
         metadata = {"name": self.namespace, "labels": {"pod-security.kubernetes.io/enforce": "restricted"}}
         try:
-            self._send("create", {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
+            self._send_manifest("create", {"apiVersion": "v1", "kind": "Namespace", "metadata": metadata})
         except Invalid as error:  # on a shared cluster, the administrators have already created it
             if "AlreadyExists" not in error.message and "Forbidden" not in error.message:
                 raise
 
-    def _send(self, verb: str, manifest: Mapping[str, Any]) -> None:
+    def _send_manifest(self, verb: str, manifest: Mapping[str, Any]) -> None:
         """Pass a manifest to kubectl on stdin. `apply` is server-side, or secrets would leak into an annotation."""
         flags = ("--server-side", "--force-conflicts", "--field-manager=zarathustra") if verb == "apply" else ()
         self._kubectl(verb, *flags, "--filename=-", text=json.dumps(manifest))
@@ -128,9 +130,9 @@ def _run_kubectl(*arguments: str, text: str = "") -> str:
     return done.stdout
 
 
-def _build_object(kind: str, name: str, data: Mapping[str, str]) -> dict[str, Any]:
+def _build_manifest(kind: str, name: str, data: Mapping[str, str]) -> dict[str, Any]:
     return {"apiVersion": "v1", "kind": kind, "metadata": {"name": name}, "data": data}
 
 
-def _encode(files: Mapping[str, bytes]) -> dict[str, str]:
+def _encode_base64(files: Mapping[str, bytes]) -> dict[str, str]:
     return {name: base64.b64encode(content).decode() for name, content in files.items()}

@@ -1,4 +1,4 @@
-"""Operators' transactions: register with a BLS proof of possession, add stake, rotate keys, seal and claim fees."""
+"""Operators' transactions: register, add stake, rotate keys, seal an operator set and claim fees."""
 
 from dataclasses import dataclass
 
@@ -44,7 +44,10 @@ async def register_operator(
     stake: Wei,
     stake_token: Address = COIN,
 ) -> Slot:
-    """Register an operator. The client's account pays the stake and owns it. Raises like `prepare_payment`."""
+    """Register an operator with a BLS proof of possession. The client's account pays the stake and owns it.
+
+    Raises Invalid if the balance is too low or the token approval fails.
+    """
     deployment = client.reader.deployment
     encoded_key = backend.g1_to_eip2537(backend.public_key(bls_key))
     domain = Domain(deployment.chain_id, deployment.governance)
@@ -88,7 +91,7 @@ async def rotate_signing_key(
 
 
 async def fetch_seat(reader: Reader, standing: Standing) -> Operator | None:
-    """Return the operator's entry in the newest sealed set, or None if it is not in that set.
+    """Return the operator's entry in the newest snapshot of the operator set, or None if it is not in it.
 
     The entry is found by slot, which survives a key rotation. A slot is not reused until its stake is withdrawn.
     """
@@ -99,7 +102,7 @@ async def fetch_seat(reader: Reader, standing: Standing) -> Operator | None:
 
 
 async def seal_operator_set(client: Client) -> SetVersion:
-    """Seal the active operators as the next version of the operator set. Any account can do this."""
+    """Snapshot (seal) the active operators as the next version of the operator set. Any account can do this."""
     return await client.governance.seal_operator_set()
 
 

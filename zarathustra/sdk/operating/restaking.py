@@ -1,4 +1,4 @@
-"""Join with stake that is restaked in EigenLayer, and inspect it. Progress is read from the chain."""
+"""Registers and inspects an operator's stake that is restaked in EigenLayer. Progress is read from the chain."""
 
 from collections.abc import Mapping
 from contextlib import suppress
@@ -21,7 +21,10 @@ RESTAKE_GAS: Final = 900_000  # all transactions of `restake`; they use about 68
 
 @dataclass(frozen=True)
 class RestakePlan:
-    """The remaining steps before an account's restaked stake has votes. `obstacles` maps a name to advice."""
+    """The remaining steps before an account's restaked stake counts as voting weight.
+
+    `obstacles` maps the name of each blocking problem to advice.
+    """
 
     adapter: Adapter
     allocation: Allocation
@@ -99,7 +102,7 @@ def _find_obstacles(allocation: Allocation, increase: int, adapter: Adapter, acc
 
 
 async def restake(client: Client, signing_address: OperatorId, plan: RestakePlan) -> None:
-    """Allocate the stake, join EigenLayer's operator set, link the stake to the operator, and have it read.
+    """Allocate stake in EigenLayer, join its operator set, link the stake to the operator, and record it on chain.
 
     The operator must be registered, and the plan must have no obstacles. Finished steps are skipped.
     """
@@ -127,7 +130,7 @@ class Restaking:
     pending_slashes: tuple[PendingSlash, ...]
 
     def find_votes_block(self, activation_delay: int) -> BlockNumber | None:
-        """Return the earliest block from which new stake has votes; None if no stake is waiting for them."""
+        """Return the first block at which newly restaked stake counts as voting weight, or None if none is pending."""
         if self.backed is None:
             return None
         backing, allocation = self.backed.backing, self.allocation
@@ -142,7 +145,7 @@ class Restaking:
         return BlockNumber(max(block, self.backed.record.active_from))
 
     def list_problems(self) -> list[str]:
-        """Return a message for each problem that costs the operator votes, now or later."""
+        """Return a message for each restaking problem that reduces the operator's voting weight, now or later."""
         problems = [_describe_slash(slash) for slash in self.pending_slashes]
         backed, allocation = self.backed, self.allocation
         if backed is None:
@@ -170,7 +173,7 @@ def _describe_slash(slash: PendingSlash) -> str:
 
 
 async def fetch_restaking(reader: Reader, operator: OperatorId) -> Restaking | None:
-    """Return the operator's restaked stake; None if it has neither a backing nor a pending slash."""
+    """Return the state of an operator's restaked stake; None if it has no linked stake and no pending slash."""
     backings = await BackingTracker(reader.rpc, reader.deployment).fetch()
     backed, slashes, allocation = backings.find(operator), backings.list_slashes(operator), None
     if backed is None and not slashes:
@@ -183,7 +186,10 @@ async def fetch_restaking(reader: Reader, operator: OperatorId) -> Restaking | N
 
 
 async def read_stale_backings(client: Client) -> None:
-    """Read every backing that changed, as keepers do before a seal. A reading that reverts is skipped."""
+    """Update on chain the restaked stake of every operator whose amount has changed. Reverted updates are skipped.
+
+    Keepers do the same before they seal an operator set.
+    """
     backings = await BackingTracker(client.reader.rpc, client.reader.deployment).fetch()
     for operator in backings.list_stale(is_sealing=True):
         with suppress(Invalid):

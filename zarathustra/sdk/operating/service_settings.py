@@ -44,14 +44,18 @@ class ServiceSettings:
 
 
 def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mapping[str, str]) -> ServiceSettings:
-    """Return the services' settings. An override NAME_FILE names a local file to copy. Raises like `read_file`."""
+    """Build the settings of an operator's containers from the network file, the Kafka login and `overrides`.
+
+    A setting whose name ends in `_FILE` is the path of a local file, whose content is passed to the containers as a
+    private file. Raises Invalid if such a file is unreadable or too large.
+    """
     values = {
         "ETH_RPC_URLS": ",".join(network.rpc_urls),
         "IPFS_API_URL": network.ipfs_api_url,
         "IPFS_GATEWAY_URLS": ",".join(network.ipfs_gateway_urls),
         "FORMATS": ",".join(network.network.required_formats),
         "LARGE": "true" if LARGE_ENGINES.intersection(network.engines) else "",
-        **(_list_bus_settings(bus) if bus else {}),
+        **(_list_kafka_settings(bus) if bus else {}),
         **overrides,
     }
     given = {name: str(value) for name, value in values.items() if value}
@@ -62,7 +66,7 @@ def build_settings(network: NetworkFile, bus: BusAccess | None, overrides: Mappi
     return ServiceSettings(given, files, dump_record(network.record), network.engines)
 
 
-def _list_bus_settings(bus: BusAccess) -> dict[str, object]:
+def _list_kafka_settings(bus: BusAccess) -> dict[str, object]:
     return {
         "KAFKA_BOOTSTRAP_SERVERS": bus.bootstrap_servers,
         "KAFKA_SECURITY_PROTOCOL": bus.protocol,

@@ -100,7 +100,7 @@ def _describe(report: CheckReport) -> dict[str, str]:
     if project.test_set:
         rows |= {"rewards": describe_rewards(terms, project.measure), "deadline": format_date(terms.deadline)}
     else:
-        rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_splitting(project, tried)
+        rows["rewards"] = describe_rewards(terms, project.measure) + _warn_of_split_improvements(project, tried)
         rows["level"] = _describe_level(project)
         rows["uploads"] = (
             parse_metadata(project.artefacts.metadata).drop_box or "the network's upload service, if it has one"
@@ -163,7 +163,7 @@ def _describe_level(project: LocalProject) -> str:
     return f"stricter after each entry, so even junk raises the bar for later ones. {EVALUATOR_3} keeps it constant"
 
 
-def _warn_of_splitting(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
+def _warn_of_split_improvements(project: LocalProject, tried: Preflight | CompetitionPreflight | Reason) -> str:
     """Return a warning if contributors could earn more by splitting one improvement into several submissions."""
     terms, best = project.terms, project.measure.best
     if terms.gate != ZERO_ADDRESS:  # a gated project allows only one reward rule

@@ -59,7 +59,7 @@ async def run_checks(
 
 
 async def _check_network(project: LocalProject, network: Network | None, connect: OpenReader) -> tuple[str, float]:
-    """Check the project against the network. Return what could not be checked and why, and the block time."""
+    """Validate a project against the network's limits. Return the skipped checks with reasons, and the block time."""
     if network is None:
         support = "the engine and hidden test sets" if project.test_set else "the engine"
         not_checked = f"the operators' support for {support}, {ON_CHAIN}: no network is configured"
@@ -80,7 +80,7 @@ async def _check_network(project: LocalProject, network: Network | None, connect
 async def _try_evaluator(
     project: LocalProject, open_scorer: OpenScorer, seed: Seed | None, block_seconds: float
 ) -> Preflight | Reason:
-    """Run the evaluator, or return the reason why this machine cannot. The other checks do not depend on it."""
+    """Test the project's evaluator locally, or return the reason why this machine cannot run it."""
     try:
         return await try_evaluator(
             project.artefacts, project.terms, open_scorer, seed=seed, block_seconds=block_seconds

@@ -24,12 +24,12 @@ from zarathustra.sdk.upload_service import find_upload_service
 
 
 def is_competition(artefacts: Artefacts, terms: Terms) -> bool:
-    """Return whether either the evaluator or the terms describe a competition on a hidden test set."""
+    """Return whether a project's evaluator or terms declare a competition on a hidden test set."""
     return terms.deadline != 0 or find_holdout(artefacts.evaluator) is not None
 
 
 def validate_competition_terms(artefacts: Artefacts, terms: Terms) -> None:
-    """Raise Invalid(BAD_TERMS) unless evaluator and terms agree on a competition. Needs no network."""
+    """Raise Invalid(BAD_TERMS) if the evaluator and `terms.toml` disagree about the competition. Needs no network."""
     has_test_set = find_holdout(artefacts.evaluator) is not None
     rules = (
         (has_test_set, "deadline: only a project with a hidden test set has one; see `project init --holdout`"),
@@ -103,7 +103,7 @@ async def open_competition(client: Client, project_id: ProjectId, test_set: byte
 
 def keep_test_set(test_set: bytes) -> Path:
     """Save a private copy of the test set in the user's configuration folder, where `release_test_set` finds it."""
-    return _open_copies().keep(test_set)
+    return _open_test_set_folder().keep(test_set)
 
 
 async def release_test_set(
@@ -116,7 +116,7 @@ async def release_test_set(
     Retry(DROP_BOX_FAILED).
     """
     competition = await client.reader.holdout.fetch_competition(project_id)
-    test_set = _require_sealed(competition, test_set)
+    test_set = _require_committed_test_set(competition, test_set)
     uploads = find_upload_service(client.reader, project_id)
     if wait and not competition.phase.is_over:
         await wait_for_time(client.reader, competition.release_from)
@@ -131,11 +131,11 @@ async def release_test_set(
     return await client.reader.holdout.fetch_competition(project_id)
 
 
-def _require_sealed(competition: Competition, test_set: bytes | None) -> bytes:
+def _require_committed_test_set(competition: Competition, test_set: bytes | None) -> bytes:
     if not competition.deadline:
         raise Invalid(Reason.WRONG_PHASE, "this project has no hidden test set")
     if test_set is None:
-        test_set = _open_copies().find(competition.seal)
+        test_set = _open_test_set_folder().find(competition.seal)
     if test_set is None:
         raise Invalid(
             Reason.WRONG_TEST_SET,
@@ -158,5 +158,5 @@ async def _validate_release(client: Client, project_id: ProjectId, competition: 
         raise Invalid(Reason.WRONG_PHASE, message) from error
 
 
-def _open_copies() -> KeptTestSets:
+def _open_test_set_folder() -> KeptTestSets:
     return KeptTestSets(find_folder() / "test-sets")

@@ -12,7 +12,7 @@ from zarathustra.store.unixfs import compute_cid
 
 
 async def validate_gate(reader: Reader, gate: Address) -> None:
-    """Raise Invalid(BAD_TERMS) unless a contract exists at the gate's address.
+    """Raise Invalid(BAD_TERMS) unless a contract exists at the address of the gate, which supplies the test data.
 
     A gate cannot be changed later, and submissions would wait in vain for an address without code.
     """
@@ -26,10 +26,11 @@ def name_data(content: bytes) -> bytes:
 
 
 async def name_gate(client: Client, project_id: ProjectId, gate: Address, *, blocks: int) -> Receipt:
-    """Set a project's gate contract. Only the owner can do this, once, while the baseline is being evaluated.
+    """Set a project's gate, the contract that supplies its test data.
 
-    If the gate supplies no test data for a submission within `blocks` blocks, the submission is cancelled and its bond
-    is refunded. Raises like `validate_gate`.
+    Only the owner can do this, once, while the baseline is being evaluated. If the gate supplies no test data for a
+    submission within `blocks` blocks, the submission is cancelled and its bond is refunded. Raises Invalid(BAD_TERMS)
+    if no contract has the address.
     """
     await validate_gate(client.reader, gate)
     head = await fetch_head(client.reader.rpc)

@@ -67,8 +67,8 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
     architecture = parse_any_architecture(artefacts.architecture)
     if isinstance(architecture, Architecture):
         refuse_leak(architecture, artefacts.evaluator)
-    _validate_named_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
-    _validate_named_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
+    _validate_referenced_cid(artefacts.architecture, artefacts.base, "the architecture must name the CID of the base")
+    _validate_referenced_cid(artefacts.evaluator, artefacts.data, "the evaluator must name the CID of the data set")
     if is_python(artefacts.evaluator):
         prepare_python(architecture, artefacts.evaluator, artefacts.data, rounds)
     else:
@@ -84,7 +84,7 @@ def check_artefacts(artefacts: Artefacts, *, rounds: int) -> None:
         raise Invalid(Reason.BAD_DATA, "the metadata must link to the CID of the preprocessing file", linked=linked)
 
 
-def _validate_named_cid(artefact: bytes, file: bytes, message: str) -> None:
+def _validate_referenced_cid(artefact: bytes, file: bytes, message: str) -> None:
     """Raise Invalid(BAD_DATA) with `message` unless the CID that `artefact` refers to is the CID of `file`."""
     named = find_named_cid(artefact)
     found = compute_cid(file) if file else None
@@ -115,7 +115,10 @@ def warn_of_engine(artefacts: Artefacts) -> str:
 
 
 def validate_engine(artefacts: Artefacts, terms: Terms, network: Network) -> None:
-    """Raise Invalid unless the network's operators have the project's engine and format, and the tolerance fits."""
+    """Raise Invalid unless the network's operators support the project's scoring engine and file formats.
+
+    A project on the CUDA engine must also allow enough tolerance between operators' scores.
+    """
     engine = parse_any_architecture(artefacts.architecture).engine
     if engine not in network.engines:
         why = f"no operator of this network runs the architecture's engine; available: {', '.join(network.engines)}"
@@ -139,8 +142,9 @@ async def publish_project(
     on it locally, and only its hash is published. With a `payment` journal, a repeated call finds the project that an
     interrupted call paid for, and finishes setting it up.
 
-    Raises like `prepare_payment`, `validate_gate` and `validate_competition`. Also raises Invalid(REVERTED) if the
-    market does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry like `MarketContract`.
+    Raises Invalid if a check fails or the account cannot pay. In particular, it raises Invalid(REVERTED) if the market
+    does not accept the token, Invalid(BAD_SETTING) without an IPFS node, and Retry if a temporary failure interrupts a
+    transaction.
     """
     check_artefacts(artefacts, rounds=terms.rounds)
     validate_level(artefacts.evaluator, terms)
@@ -151,7 +155,7 @@ async def publish_project(
         return await _publish_competition(client, artefacts, terms, payment, test_set)
     if terms.gate != ZERO_ADDRESS:
         await validate_gate(client.reader, terms.gate)
-    project_id = await _create(client, artefacts, terms, payment)
+    project_id = await _upload_and_create_project(client, artefacts, terms, payment)
     if terms.gate != ZERO_ADDRESS and await client.reader.market.find_gate(project_id) is None:
         await name_gate(client, project_id, terms.gate, blocks=terms.gate_blocks)
     return project_id
@@ -164,15 +168,17 @@ async def _publish_competition(
         await validate_competition(client.reader, artefacts, terms)
         terms = replace(terms, open_blocks=await count_open_blocks(client.reader, terms.deadline))
     await try_test_set(artefacts, test_set)
-    project_id = await _create(client, artefacts, terms, payment, gate=get_newest_holdout(client.reader))
+    project_id = await _upload_and_create_project(
+        client, artefacts, terms, payment, gate=get_newest_holdout(client.reader)
+    )
     await open_competition(client, project_id, test_set, terms.deadline)
     return project_id
 
 
-async def _create(
+async def _upload_and_create_project(
     client: Client, artefacts: Artefacts, terms: Terms, payment: Payment | None, *, gate: Address | None = None
 ) -> ProjectId:
-    add = _require_writer(client).add
+    add = _require_ipfs_writer(client).add
     for file in filter(None, (artefacts.base, artefacts.data, artefacts.preprocessing)):
         await add(file)
     params = build_params(
@@ -215,10 +221,10 @@ async def change_metadata(client: Client, project_id: ProjectId, metadata: bytes
     """
     parse_metadata(metadata)
     metadata = await keep_preprocessing_link(client.reader, project_id, metadata)
-    return await client.market.set_metadata(project_id, await _require_writer(client).add(metadata))
+    return await client.market.set_metadata(project_id, await _require_ipfs_writer(client).add(metadata))
 
 
-def _require_writer(client: Client) -> ArtefactWriter:
+def _require_ipfs_writer(client: Client) -> ArtefactWriter:
     if client.writer is None:
         raise Invalid(Reason.BAD_SETTING, "the network file has no ipfs_api_url, which is needed to upload a project")
     return client.writer
@@ -227,7 +233,11 @@ def _require_writer(client: Client) -> ArtefactWriter:
 async def top_up(
     client: Client, project_id: ProjectId, *, pool: Wei = Wei(0), budget: Wei = Wei(0), payment: Payment | None = None
 ) -> Receipt:
-    """Add funds to a project's reward pool and evaluation budget. See `publish_project` for `payment` and errors."""
+    """Add funds to a project's reward pool and evaluation budget.
+
+    With a `payment` journal, repeating an interrupted call does not pay twice. Raises Invalid if the account cannot
+    pay.
+    """
     if payment is not None and (mined := await client.sender.find_mined(payment)):
         return mined.receipt
     project = await client.reader.market.fetch_stored_project(project_id)

@@ -72,7 +72,8 @@ class LocalProject:
 async def publish_folder(client: Client, folder: Path, *, test_set: Path | None = None) -> ProjectId:
     """Check and publish the project in a folder. If an earlier call or command was interrupted, this finishes it.
 
-    `test_set` is the hidden test set, if it is not next to the folder. Raises like its steps and `publish_project`.
+    `test_set` is the hidden test set, if it is not next to the folder. Raises Invalid if a check fails or the account
+    cannot pay.
     """
     project = await fit_to_network(client.reader, load_project(folder, test_set))
     payment = open_project_payment(client.reader.deployment, client.address, project)
@@ -123,7 +124,7 @@ async def fit_to_network(reader: Reader, project: LocalProject) -> LocalProject:
     return replace(project, terms=terms)
 
 
-class _Verbatim(str):
+class _UnquotedString(str):
     """A string whose `repr` has no quotes."""
 
     __slots__ = ()
@@ -143,7 +144,7 @@ def open_project_payment(deployment: Deployment, account: Address, project: Loca
     files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)
     values = {field.name: getattr(terms, field.name) for field in fields(terms)}
     shown = ", ".join(f"{name}={value!r}" for name, value in values.items() if value or name not in LATER_TERMS)
-    identity = (*map(compute_cid, (*files, artefacts.data, artefacts.base)), _Verbatim(f"Terms({shown})"))
+    identity = (*map(compute_cid, (*files, artefacts.data, artefacts.base)), _UnquotedString(f"Terms({shown})"))
     journals = PaymentFolder(find_folder() / "payments")
     return journals.open(deployment, account, f"publish {project.folder.absolute()}", *identity)
 

@@ -38,7 +38,7 @@ _ADDRESS: Final = re.compile(r"(https?|ipfs)(?=://)", re.IGNORECASE)
 def read_document(path: Path, *, max_bytes: int) -> bytes:
     """Read and normalize a JSON file.
 
-    Raises like `files.read_text`, and Invalid(BAD_JSON) with the position of a syntax error.
+    Raises Invalid if the file is unreadable or too large, and Invalid(BAD_JSON) with the position of a syntax error.
     """
     raw = tidy_json(read_text(path, max_bytes=max_bytes)).encode()
     try:
@@ -50,19 +50,19 @@ def read_document(path: Path, *, max_bytes: int) -> bytes:
 
 def tidy_document(raw: bytes, document: Mapping[str, Any]) -> bytes:
     """Normalize the keywords, numbers and URLs of a JSON document. Return `raw` itself if nothing changes."""
-    tidy = _tidy(document, "")
+    tidy = _normalize_value(document, "")
     if list(_iter_values(tidy)) == list(_iter_values(document)):
         return raw
     return (json.dumps(tidy, ensure_ascii=False, indent=1) + "\n").encode()
 
 
-def _tidy(value: Any, name: str) -> Any:
+def _normalize_value(value: Any, name: str) -> Any:
     """Normalize one JSON value recursively. `name` is its key."""
     match value:
         case dict():
-            return {key: _tidy(one, name if name in TEXTS else key) for key, one in value.items()}
+            return {key: _normalize_value(one, name if name in TEXTS else key) for key, one in value.items()}
         case list():
-            return [_tidy(one, name) for one in value]
+            return [_normalize_value(one, name) for one in value]
         case float() if value.is_integer() and abs(value) < 1e15:
             return int(value)
         case str():
@@ -70,7 +70,7 @@ def _tidy(value: Any, name: str) -> Any:
             if name in WORDS:
                 return next((word for word in WORDS[name] if word.lower() == text.lower()), text)
             if name not in TEXTS and _NUMBER.fullmatch(text):
-                return _tidy(json.loads(text), name)
+                return _normalize_value(json.loads(text), name)
             return _ADDRESS.sub(lambda found: found[0].lower(), text, count=1) if _ADDRESS.match(text) else text
     return value
 

@@ -42,12 +42,12 @@ UNFINISHED: Final = ".unfinished"  # only while `project init` or `pull` writes 
 def load_artefacts(folder: Path) -> Artefacts:
     """Load the artefacts in an owner's folder, converted to the formats that operators accept.
 
-    The files on disk are not changed. Raises like `files.read_parameters` and `files.read_data_set`, Invalid(BAD_JSON)
-    with the position in the file, and Invalid(BAD_EVALUATOR) if there are two evaluators.
+    The files on disk are not changed. Raises Invalid if a model or data file is unreadable or malformed,
+    Invalid(BAD_JSON) with the position in the file, and Invalid(BAD_EVALUATOR) if there are two evaluators.
     """
     architecture = read_document(folder / ARCHITECTURE, max_bytes=MAX_ARCHITECTURE_BYTES)
-    base, architecture = _read_named(folder / BASE, read_parameters, architecture)
-    data, evaluator = _read_named(folder / DATA, read_data_set, _read_evaluator(folder))
+    base, architecture = _read_referenced_file(folder / BASE, read_parameters, architecture)
+    data, evaluator = _read_referenced_file(folder / DATA, read_data_set, _read_evaluator(folder))
     metadata = read_document(folder / METADATA, max_bytes=MAX_METADATA_BYTES)
     preprocessing = _read_preprocessing(folder / PREPROCESSING)
     return Artefacts(
@@ -62,7 +62,7 @@ def load_artefacts(folder: Path) -> Artefacts:
 
 
 def load_terms(folder: Path, limits: MarketLimits) -> Terms:
-    """Return the terms in an owner's folder. Raises like `files.read_text` and `terms.parse_terms`."""
+    """Load `terms.toml` from an owner's folder. Raises Invalid if it is unreadable, or a key is missing or invalid."""
     return parse_terms(read_text(folder / TERMS, max_bytes=MAX_TERMS_BYTES), limits)
 
 
@@ -99,10 +99,11 @@ def _read_preprocessing(path: Path) -> bytes:
     return content
 
 
-def _read_named(path: Path, read: Callable[[Path], bytes], artefact: bytes) -> tuple[bytes, bytes]:
-    """Read the file that an artefact refers to by CID. Return its content, empty if it is missing, and the artefact.
+def _read_referenced_file(path: Path, read: Callable[[Path], bytes], artefact: bytes) -> tuple[bytes, bytes]:
+    """Read a base model or data set that an architecture or evaluator (`artefact`) refers to by CID.
 
-    If the file has to be converted, its CID changes, and the returned artefact refers to the new CID.
+    Returns the file's content, which is empty if it is missing, and the artefact. If the file has to be converted, its
+    CID changes, and the returned artefact refers to the new CID.
     """
     if not path.exists():
         return b"", artefact

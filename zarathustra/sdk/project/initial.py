@@ -28,17 +28,17 @@ WORK_PER_FEE: Final = 1_000_000_000_000  # 25 seconds on one core
 def build_random_parameters(architecture: bytes, *, seed: int, scale: float = 1.0) -> bytes:
     """Build untrained weights: normal with standard deviation `scale`/√fan-in, zero biases and identity norms.
 
-    Raises Invalid like `parse_architecture`.
+    Raises Invalid if the architecture is malformed.
     """
     random = np.random.Generator(np.random.Philox(seed))
     tensors = parse_architecture(architecture).tensors
-    return bytes(save({name: _draw(random, spec, scale) for name, spec in tensors.items()}))
+    return bytes(save({name: _initialize_tensor(random, spec, scale) for name, spec in tensors.items()}))
 
 
 def count_attempt_blocks(
     architecture: bytes, *, samples: int, rounds: int, block_seconds: float = ETHEREUM_BLOCK_SECONDS
 ) -> int:
-    """Return an `attempt_blocks` that leaves slow operators enough time for `rounds` of `samples` each."""
+    """Return how many blocks to allow for one evaluation (`attempt_blocks`), so that even slow operators finish."""
     work = compute_scoring_work(architecture, samples=samples, rounds=rounds)
     return min(MIN_ATTEMPT_BLOCKS + 10 * (ceil(work / WORK_PER_SECOND / block_seconds) // 10), MAX_ATTEMPT_BLOCKS)
 
@@ -56,6 +56,6 @@ def compute_scoring_work(architecture: bytes, *, samples: int, rounds: int) -> i
     return compute_work(parsed, Effort(samples, rounds, is_late=parsed.is_late))
 
 
-def _draw(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:
+def _initialize_tensor(random: np.random.Generator, spec: TensorSpec, scale: float) -> NDArray[np.float32]:
     values = random.standard_normal(spec.shape) * scale / sqrt(prod(spec.shape[1:]))
     return np.full(spec.shape, spec.name in ONES, np.float32) if len(spec.shape) == 1 else values.astype(np.float32)

@@ -1,4 +1,4 @@
-"""Sets the constant significance level (`evaluator/3`) of a new project, and checks it against the reward."""
+"""Sets a new project's significance level, the chance that a model wins by luck, and checks it against the reward."""
 
 import re
 from decimal import Decimal
@@ -13,7 +13,7 @@ from zarathustra.sdk.project.definition import Terms
 
 
 def add_level(evaluator: bytes) -> bytes:
-    """Upgrade an evaluator that `project init` wrote to `evaluator/3`, with the default significance level."""
+    """Upgrade a generated evaluator to the format `evaluator/3`, which adds the default significance level."""
     if not is_python(evaluator):
         return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{EVALUATOR_3}",\n "level": {LEVEL},'.encode(), 1)
     lines = f"{DECLARATION}  # declares the format: keep this line\n\nLEVEL = {LEVEL}\n"

@@ -53,16 +53,16 @@ class Prize:
 
     @property
     def rate(self) -> Wei:
-        """The reward for a gain of one millionth, rounded up to four digits."""
+        """The reward in wei per millionth of score improvement, rounded up to four significant digits."""
         return Wei(int(Context(prec=4, rounding=ROUND_UP).divide(MAX_REWARD, self.full_gain)))
 
     def compute_reward(self, proven_gain: int) -> Wei:
-        """Return the reward for a gain with this lower confidence bound."""
+        """Return the reward in wei for a score improvement whose lower confidence bound is given."""
         return Wei(min(MAX_REWARD, self.rate * proven_gain) if proven_gain >= self.min_gain else 0)
 
 
 def choose_prize(measure: Measure, baseline: Micro) -> Prize:
-    """Return the prize that is earned in full by removing a quarter of the baseline's distance to a perfect score."""
+    """Choose the default prize, paid in full for closing a quarter of the baseline's gap to a perfect score."""
     return Prize(Micro(max(MIN_FULL_GAIN, ((measure.best or 0) - baseline) // 4)))
 
 

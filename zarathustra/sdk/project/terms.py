@@ -134,13 +134,13 @@ def _parse_count(name: str, value: object) -> int:
     if isinstance(value, str) and value.strip().isdecimal():
         value = int(value[:MAX_DIGITS])
     if type(value) is not int or not 0 <= value <= MAX_COUNT:
-        raise _refuse(name, value, "a whole number, 0 or more")
+        raise _bad_value_error(name, value, "a whole number, 0 or more")
     return value
 
 
 def _parse_payment(name: str, value: object) -> Wei:
     if type(value) is not int and not isinstance(value, str):
-        raise _refuse(name, value, 'an amount such as "0.05 ETH"')
+        raise _bad_value_error(name, value, 'an amount such as "0.05 ETH"')
     try:
         return parse_amount(str(value))
     except Invalid as error:
@@ -149,13 +149,13 @@ def _parse_payment(name: str, value: object) -> Wei:
 
 def _parse_score(name: str, value: object) -> Micro:
     if isinstance(value, bool) or not isinstance(value, int | Decimal | str):
-        raise _refuse(name, value, "a number such as 0.001")
+        raise _bad_value_error(name, value, "a number such as 0.001")
     try:
         number = Decimal(value)
     except InvalidOperation:
-        raise _refuse(name, value, "a number such as 0.001") from None
+        raise _bad_value_error(name, value, "a number such as 0.001") from None
     if not number.is_finite() or not 0 <= number <= MAX_SCORE_MICRO // MICRO or number * MICRO % 1:
-        raise _refuse(name, value, "a number from 0 to 1000 with at most six decimals")
+        raise _bad_value_error(name, value, "a number from 0 to 1000 with at most six decimals")
     return Micro(int(number * MICRO))
 
 
@@ -163,12 +163,12 @@ def _parse_rule(name: str, value: object) -> RewardRule:
     try:
         return RewardRule[str(value).strip().upper()]
     except KeyError:
-        raise _refuse(name, value, '"fixed" or "linear"') from None
+        raise _bad_value_error(name, value, '"fixed" or "linear"') from None
 
 
 def _parse_flag(name: str, value: object) -> bool:
     if str(value).strip().lower() not in ("true", "false"):
-        raise _refuse(name, value, "true or false")
+        raise _bad_value_error(name, value, "true or false")
     return str(value).strip().lower() == "true"
 
 
@@ -176,7 +176,7 @@ def _parse_contract(name: str, value: object) -> Address:
     try:
         return parse_address(str(value))
     except ValueError as error:
-        raise _refuse(name, value, "the address of a contract") from error
+        raise _bad_value_error(name, value, "the address of a contract") from error
 
 
 def _parse_deadline(name: str, value: object) -> int:
@@ -186,11 +186,11 @@ def _parse_deadline(name: str, value: object) -> int:
     except ValueError:
         moment = None
     if moment is None or isinstance(value, int) or moment.year <= 1970:
-        raise _refuse(name, value, "a date such as 2027-02-01, or a time such as 2027-02-01T18:00:00Z")
+        raise _bad_value_error(name, value, "a date such as 2027-02-01, or a time such as 2027-02-01T18:00:00Z")
     return int(moment.replace(tzinfo=moment.tzinfo or UTC).timestamp())
 
 
-def _refuse(name: str, value: object, wanted: str) -> Invalid:
+def _bad_value_error(name: str, value: object, wanted: str) -> Invalid:
     return Invalid(Reason.BAD_TERMS, f"{name}: found {str(value)[:40]!r}, expected {wanted}")
 
 

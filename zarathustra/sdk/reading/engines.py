@@ -11,7 +11,10 @@ from zarathustra.sdk.reading.projects import METADATA_SECONDS
 
 
 async def fetch_engine_warning(reader: Reader, project_id: ProjectId) -> str:
-    """Return a warning if the project's engine is unsound. It is empty otherwise, or if the files are unavailable."""
+    """Return a warning if the project's scoring engine can let a worse model win.
+
+    The result is empty otherwise, or if the project's files are unavailable.
+    """
     fetch = reader.artefacts.fetch
     try:
         async with asyncio.timeout(METADATA_SECONDS):

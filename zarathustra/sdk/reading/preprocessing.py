@@ -11,13 +11,13 @@ from zarathustra.store.cid import parse_cid
 
 
 async def fetch_preprocessing(reader: Reader, project_id: ProjectId) -> bytes:
-    """Return a project's preprocessing file; empty if it has none. Raises like `ArtefactReader.fetch`."""
+    """Download a project's preprocessing file; empty if it has none. Raises Retry if no IPFS node serves a file."""
     cid = await fetch_metadata_cid(reader, project_id, await reader.market.fetch_project(project_id))
     return await fetch_linked_preprocessing(reader, await reader.artefacts.fetch(cid, max_bytes=MAX_METADATA_BYTES))
 
 
 async def fetch_linked_preprocessing(reader: Reader, metadata: bytes) -> bytes:
-    """Return the file that the metadata links to; empty if the metadata is malformed or has no valid link."""
+    """Download the preprocessing file that a project's metadata links to; empty if there is no valid link."""
     try:
         cid = parse_cid(parse_metadata(metadata).preprocessing_cid or "").cid
     except Invalid:

@@ -50,7 +50,7 @@ class Listing:
 
 
 async def fetch_listing(reader: Reader, project_id: ProjectId) -> Listing:
-    """Return a project with its latest submissions. Raises Invalid(REVERTED) when there is none."""
+    """Return a project with its latest submissions. Raises Invalid(REVERTED) if the project does not exist."""
     project = await reader.market.fetch_project(project_id)
     indices = range(max(0, project.submission_count - MAX_SHOWN), project.submission_count)
     entries = await asyncio.gather(*(fetch_entry(reader, project_id, SubmissionIndex(index)) for index in indices))
@@ -71,12 +71,12 @@ async def _find_competition(reader: Reader, project_id: ProjectId) -> Competitio
 
 
 async def fetch_entry(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Entry:
-    """Return one submission. Raises Invalid(REVERTED) when there is none."""
+    """Read one submission from the chain. Raises Invalid(REVERTED) if it does not exist."""
     return Entry(project_id, index, await reader.market.fetch_submission(project_id, index))
 
 
 async def fetch_metadata_cid(reader: Reader, project_id: ProjectId, project: Project) -> Cid:
-    """Return the CID of a project's metadata: the owner may have changed it."""
+    """Return the CID of a project's current metadata, which the owner may have replaced since publishing."""
     changed = await EventSearch(reader.rpc, reader.deployment).find_metadata(project_id, project.created_at)
     return changed or project.params.metadata_cid
 
@@ -85,12 +85,12 @@ async def list_projects(reader: Reader, *, limit: int) -> list[Listing]:
     """Return the latest projects, newest first, without their submissions."""
     latest = (await reader.market.fetch_project_ids())[-limit:]
 
-    async def fetch(project_id: ProjectId) -> Listing:
+    async def fetch_summary(project_id: ProjectId) -> Listing:
         project = await reader.market.fetch_project(project_id)
         metadata = await fetch_metadata(reader, project_id, project)
         return Listing(project_id, project, metadata, competition=await _find_competition(reader, project_id))
 
-    return list(await asyncio.gather(*map(fetch, reversed(latest))))
+    return list(await asyncio.gather(*map(fetch_summary, reversed(latest))))
 
 
 async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project) -> Metadata | None:
@@ -104,5 +104,8 @@ async def fetch_metadata(reader: Reader, project_id: ProjectId, project: Project
 
 
 async def load_metadata(reader: Reader, cid: Cid) -> Metadata:
-    """Return the metadata that `cid` names. Raises like `ArtefactReader.fetch` and `parse_metadata`."""
+    """Download and parse a project's metadata.
+
+    Raises Retry if no IPFS node serves it, and Invalid if it is malformed.
+    """
     return parse_metadata(await reader.artefacts.fetch(cid, max_bytes=MAX_BYTES))

@@ -54,17 +54,17 @@ class Progress:
 
 
 async def fetch_progress(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Progress:
-    """Return a submission with its steps. Raises Invalid(REVERTED) when there is none."""
+    """Read a submission's state and timeline from the chain. Raises Invalid(REVERTED) if it does not exist."""
     project = await reader.market.fetch_stored_project(project_id)
     submission = await reader.market.fetch_submission(project_id, index)
     search = EventSearch(reader.rpc, reader.deployment)
     seen = await search.find_of_submission(project_id, index, _find_first_block(project, submission, index))
-    posted = _find_last(seen, TaskSubmitted)
+    posted = _find_last_event(seen, TaskSubmitted)
     report_cid = None if posted is None else Cid(posted.proof_of_task)
     situation = Situation(
         ahead=max(0, index - project.head),
         head=await reader.tasks.fetch_block_number(),
-        stakes=await _fetch_stakes(reader, _find_last(seen, TaskOpened)),
+        stakes=await _fetch_stakes(reader, _find_last_event(seen, TaskOpened)),
     )
     return Progress(
         project_id=project_id,
@@ -96,13 +96,16 @@ async def list_submissions(
 
 
 def _find_first_block(project: StoredProject, submission: Submission, index: SubmissionIndex) -> BlockNumber:
-    """Return a block from which to search for a submission's events. After a reveal, `since` is the reveal's block."""
+    """Return a block number that is early enough to start searching for a submission's events.
+
+    After a reveal, `submission.since` is the reveal's block, so the reveal period is subtracted.
+    """
     if index == BASELINE_INDEX:
         return project.created_at
     return BlockNumber(max(project.created_at, submission.since - project.reveal_blocks))
 
 
-def _find_last(seen: Sequence[Seen], kind: type[F]) -> F | None:
+def _find_last_event(seen: Sequence[Seen], kind: type[F]) -> F | None:
     return next((one.fact for one in reversed(seen) if isinstance(one.fact, kind)), None)
 
 

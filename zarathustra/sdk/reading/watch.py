@@ -1,4 +1,4 @@
-"""Polls the chain until a project opens, or a submission gets its turn or its outcome.
+"""Polls the chain until a project opens, or until a submission can be revealed or is final.
 
 RPC outages are retried indefinitely. Use `asyncio.timeout` to limit a wait.
 """
@@ -21,7 +21,7 @@ T = TypeVar("T")
 
 async def wait_for_project_open(reader: Reader, project_id: ProjectId) -> Project:
     """Wait until the project's baseline is final, and return the project. It may be CANCELLED instead of OPEN."""
-    return await _wait(
+    return await _poll_until(
         lambda: reader.market.fetch_project(project_id),
         lambda project: project.status not in (ProjectStatus.NONE, ProjectStatus.BASELINE),
     )
@@ -38,20 +38,20 @@ async def wait_for_turn(reader: Reader, project_id: ProjectId, index: Submission
         is_hidden = submission.status is SubmissionStatus.COMMITTED
         return not is_hidden or await reader.market.fetch_can_reveal(project_id, index)
 
-    await _wait(is_due, bool)
+    await _poll_until(is_due, bool)
 
 
 async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Submission:
     """Wait until the submission is final, and return it. Every state times out as long as keepers are running."""
-    return await _wait(
+    return await _poll_until(
         lambda: reader.market.fetch_submission(project_id, index),
         lambda submission: submission.status is SubmissionStatus.FINAL,
     )
 
 
 async def wait_for_time(reader: Reader, timestamp_s: int) -> None:
-    """Wait until the chain's latest block is no older than a Unix time."""
-    await _wait(lambda: fetch_head(reader.rpc), lambda head: head.timestamp_s >= timestamp_s)
+    """Wait until the timestamp of the chain's latest block reaches a Unix time."""
+    await _poll_until(lambda: fetch_head(reader.rpc), lambda head: head.timestamp_s >= timestamp_s)
 
 
 async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
@@ -64,7 +64,7 @@ async def poll(fetch: Callable[[], Awaitable[T]]) -> AsyncIterator[T | Retry]:
         await asyncio.sleep(POLL_SECONDS)
 
 
-async def _wait(fetch: Callable[[], Awaitable[T]], is_done: Callable[[T], bool]) -> T:
+async def _poll_until(fetch: Callable[[], Awaitable[T]], is_done: Callable[[T], bool]) -> T:
     log, answers = get_logger(component="watch"), poll(fetch)
     is_answered = True
     while True:

@@ -32,8 +32,8 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
 
     A large table is sampled batch by batch, so it need not fit in memory.
     """
-    parts = _list_parts(source)
-    footers = (_open(part).metadata for part, _ in parts)
+    parts = _list_partitioned_files(source)
+    footers = (_open_parquet(part).metadata for part, _ in parts)
     total = sum(footer.row_group(group).num_rows for footer in footers for group in range(footer.num_row_groups))
     if not total:
         raise refuse("the table has no rows")
@@ -53,7 +53,7 @@ def read_parquet(source: Path | bytes, request: Request) -> RawTable:
     return RawTable(cells, np.concatenate([one.lines for one in batches]), {**batches[0].notes, **notes}, is_typed=True)
 
 
-def _list_parts(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]]]:
+def _list_partitioned_files(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]]]:
     """Return each Parquet file with its Hive partition columns, taken from folders named `column=value`."""
     if isinstance(source, bytes) or not source.is_dir():
         return [(source, {})]
@@ -64,14 +64,14 @@ def _list_parts(source: Path | bytes) -> list[tuple[Path | bytes, dict[str, str]
     ]
 
 
-def _open(part: Path | bytes) -> parquet.ParquetFile:
+def _open_parquet(part: Path | bytes) -> parquet.ParquetFile:
     source = pa.BufferReader(part) if isinstance(part, bytes) else part
     return parquet.ParquetFile(source, coerce_int96_timestamp_unit="ms", pre_buffer=False)  # "ns" ends in the year 2262
 
 
 def _read_batches(parts: Sequence[tuple[Path | bytes, Mapping[str, str]]]) -> Iterator[pa.Table]:
     for part, partition in parts:
-        file = _open(part)
+        file = _open_parquet(part)
         for group in range(file.num_row_groups):
             for batch in file.iter_batches(BATCH_ROWS, row_groups=[group], use_threads=False):
                 table = pa.table(batch).replace_schema_metadata(file.schema_arrow.metadata)
@@ -96,7 +96,7 @@ def read_feather(content: bytes, request: Request) -> RawTable:
 
 
 def read_npz(content: bytes, request: Request) -> RawTable:
-    """Read the arrays of `numpy.savez`. Each is a column, along its first axis."""
+    """Read a NumPy `.npz` archive as a table. Each array is a column, with the rows along its first axis."""
     with np.load(BytesIO(content), allow_pickle=False) as archive:
         names = [archive.files[position] for position in request.select(clean_names(archive.files))]
         try:

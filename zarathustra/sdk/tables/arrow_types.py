@@ -28,7 +28,7 @@ def build_column(name: str, values: Any) -> pa.Array:
         if values.dtype != object:
             return pa.array(values)
         values = values.where(~values.isna(), None)
-    values = [_unify(value) for value in values]
+    values = [_normalize_value(value) for value in values]
     if len({float if type(value) is int else type(value) for value in values} - {type(None)}) <= 1:
         try:
             return pa.array(values)
@@ -47,7 +47,7 @@ def _build_from_numpy(name: str, values: NDArray[Any]) -> pa.Array:
     return column
 
 
-def _unify(value: Any) -> Any:
+def _normalize_value(value: Any) -> Any:
     """Normalize a Python or NumPy value, so that Arrow infers one type for its column without loss."""
     if isinstance(value, np.generic | np.ndarray):
         value = (value.astype("M8[us]") if value.dtype.kind == "M" else value).tolist()
@@ -75,26 +75,30 @@ def format_value(value: Any) -> str:
 
 
 def flatten_columns(names: Sequence[str], columns: Sequence[Any]) -> Iterator[tuple[str, pa.ChunkedArray]]:
-    """Yield columns without Arrow's encodings, and each field of a struct as a column `name.field`."""
+    """Yield Arrow columns as plain arrays: dictionary and extension types are decoded, and structs are flattened.
+
+    Each field of a struct becomes a column `name.field`.
+    """
     for name, encoded in zip(names, columns, strict=True):
-        column = _decode(encoded if isinstance(encoded, pa.ChunkedArray) else pa.chunked_array([encoded]))
+        column = _to_plain_array(encoded if isinstance(encoded, pa.ChunkedArray) else pa.chunked_array([encoded]))
         if types.is_struct(column.type):
             yield from flatten_columns([f"{name}.{field.name}" for field in column.type], column.flatten())
         else:
             yield name, column
 
 
-def _decode(column: pa.ChunkedArray) -> pa.ChunkedArray:
+def _to_plain_array(column: pa.ChunkedArray) -> pa.ChunkedArray:
     kind = column.type
     if isinstance(kind, pa.BaseExtensionType):
-        return _decode(pa.chunked_array([chunk.storage for chunk in column.chunks], kind.storage_type))
+        return _to_plain_array(pa.chunked_array([chunk.storage for chunk in column.chunks], kind.storage_type))
     if types.is_dictionary(kind):
         chunks = [
-            _decode(pa.chunked_array([one.dictionary])).take(one.indices).combine_chunks() for one in column.chunks
+            _to_plain_array(pa.chunked_array([one.dictionary])).take(one.indices).combine_chunks()
+            for one in column.chunks
         ]
         return pa.chunked_array(chunks) if chunks else pa.chunked_array([], pa.null())
     if types.is_run_end_encoded(kind):
-        return _decode(pc.run_end_decode(column))
+        return _to_plain_array(pc.run_end_decode(column))
     if types.is_large_string(kind) or types.is_string_view(kind):
         return column.cast(pa.string())
     return column.cast(pa.large_binary()) if types.is_binary_view(kind) else column

@@ -39,7 +39,7 @@ def is_missing(text: str) -> bool:
 
 def is_number(text: str) -> bool:
     """Return whether a cell is a number with either decimal mark, or a time of day."""
-    return bool(_list_marks(text)) or parse_clock(text) is not None
+    return bool(_list_decimal_marks(text)) or parse_clock(text) is not None
 
 
 def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
@@ -51,7 +51,7 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
     found: dict[str, Cell] = {}
     ambiguous: Cell | None = None
     for line, text in cells:
-        marks = _list_marks(text) if POINT in text or COMMA in text else []
+        marks = _list_decimal_marks(text) if POINT in text or COMMA in text else []
         if len(marks) == 1:
             found.setdefault(marks[0], (line, text))
         elif marks:
@@ -66,13 +66,13 @@ def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
 
 
 def parse_numbers(name: str, cells: Sequence[Cell], mark: str) -> NDArray[np.float64] | None:
-    """Parse a column like `require_numbers`, or return None unless most of its values are numbers."""
+    """Parse a text column as numbers, with NaN for missing values. Return None unless most values are numbers."""
     known = [is_number(text) for _, text in cells if not is_missing(text)]
     return None if known and np.mean(known) <= MOST else require_numbers(name, cells, mark)
 
 
 def parse_dates(name: str, cells: Sequence[Cell]) -> NDArray[np.float64] | None:
-    """Parse a column like `dates.require_dates`, or return None unless all of its values are dates."""
+    """Parse a text column as days since `EPOCH`. Return None unless all of its non-missing values are dates."""
     cells = [(line, "" if is_missing(text) else text) for line, text in cells]
     known = [text for _, text in cells if text]
     return require_dates(name, cells)[0] if known and all(map(is_date, known)) else None
@@ -109,7 +109,7 @@ def _parse_number(text: str, mark: str) -> tuple[float, str] | None:
     return None if seconds is None else (seconds, ":" * text.count(":"))  # "59:30" beside "1:02:03" may be minutes
 
 
-def _list_marks(text: str) -> list[str]:
+def _list_decimal_marks(text: str) -> list[str]:
     """Return the decimal marks under which a cell parses as a number."""
     plain, _ = _split_unit(text)
     return [mark for mark, pattern in _NUMBERS.items() if pattern.fullmatch(plain)]

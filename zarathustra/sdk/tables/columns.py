@@ -58,7 +58,7 @@ def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Seque
     names = raw.cells.column_names
     target = find_column(target, names)
     has_target = raw.cells[target].is_valid().to_numpy()
-    raw = _sample(raw.keep(has_target, {}))
+    raw = _sample_rows(raw.keep(has_target, {}))
     kinds: dict[str, Kind] = {find_column(name, names): "text" for name in texts}
     table = parse_columns(raw, kinds, decimal=decimal, default=raw.decimal)
     if target not in table.columns:
@@ -78,7 +78,7 @@ def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Seque
     return replace(table, columns=columns, target=target, notes=notes)
 
 
-def _sample(raw: RawTable) -> RawTable:
+def _sample_rows(raw: RawTable) -> RawTable:
     rows, limit = len(raw.lines), MAX_CELLS // raw.cells.num_columns
     return raw.keep(draw_rows(rows, limit), {"sampled": f"{limit} of {rows} rows, at random"})
 
@@ -97,7 +97,7 @@ def parse_columns(
     to assume if the file is ambiguous. The result has no target.
     """
     notes: Notes = {}
-    pending = {name: _prepare(raw, name, kinds.get(name), notes) for name in raw.cells.column_names}
+    pending = {name: _convert_raw_column(raw, name, kinds.get(name), notes) for name in raw.cells.column_names}
     numbers = [one for one in pending.values() if isinstance(one, _TextColumn) and one.kind == "number"]
     mark = decimal or find_decimal_mark((cell for one in numbers for cell in one.list_marked_cells()), default)
     columns: dict[str, NDArray[Any]] = {}
@@ -122,8 +122,10 @@ def encode_texts(values: NDArray[Any]) -> tuple[NDArray[np.int32], list[str]]:
     return np.array(pc.index_in(column, labels).fill_null(-1)), labels.to_pylist()
 
 
-def _prepare(raw: RawTable, name: str, kind: Kind | None, notes: Notes) -> "NDArray[Any] | _TextColumn | None":
-    """Return a typed column's values, a text column that is yet to be parsed, or None for an unsupported type."""
+def _convert_raw_column(
+    raw: RawTable, name: str, kind: Kind | None, notes: Notes
+) -> "NDArray[Any] | _TextColumn | None":
+    """Convert one raw column: to an array if it is typed, to a `_TextColumn` if it needs parsing, or else to None."""
     column = raw.cells[name]
     if kind != "text" and (values := convert_typed(column)) is not None:
         if kind is not None and (kind == "date") != is_moment(column) and not np.isnan(values).all():
@@ -138,17 +140,20 @@ def _prepare(raw: RawTable, name: str, kind: Kind | None, notes: Notes) -> "NDAr
 
 
 def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Notes) -> Kind:
-    """Infer a column's type from a sample. Strings of a typed format stay text, unless they are unambiguous dates."""
-    drawn = _draw(strings)
+    """Infer from a sample whether a column of strings holds numbers, dates or text.
+
+    If the file format declares types, strings stay text unless they are unambiguous dates.
+    """
+    drawn = _sample_present_values(strings)
     if len(drawn) < SAMPLE // 10 and len(strings) > SAMPLE:  # a sparse column
-        drawn = _draw(_blank_markers(strings).drop_null())
+        drawn = _sample_present_values(_replace_missing_markers(strings).drop_null())
     if len(drawn) and not is_typed and _cast(drawn, pa.float64()) is not None:
         return "number"
     sample = Counter(text for text in map(clean_text, drawn.to_pylist()) if not is_missing(text))
     if not sample:
         return "text" if len(pc.unique(strings.drop_null())) > 1 else "number"
     if sum(count for text, count in sample.items() if is_date(text)) > MOST * sample.total():
-        if not is_typed or _are_clear_dates(list(sample)):
+        if not is_typed or _are_unambiguous_dates(list(sample)):
             return "date"
     else:
         words = sum(count for text, count in sample.items() if not is_number(text))
@@ -162,13 +167,13 @@ def _infer_kind(name: str, strings: pa.ChunkedArray, is_typed: bool, notes: Note
     return "text"
 
 
-def _draw(strings: pa.ChunkedArray) -> pa.ChunkedArray:
-    """Return the values in a seeded sample of a column that are not missing."""
+def _sample_present_values(strings: pa.ChunkedArray) -> pa.ChunkedArray:
+    """Return a seeded random sample of a column, without its missing values."""
     drawn = strings.filter(draw_rows(len(strings), SAMPLE)).combine_chunks()  # `take` would copy the whole column
-    return pa.chunked_array([_blank_markers(drawn).drop_null()])
+    return pa.chunked_array([_replace_missing_markers(drawn).drop_null()])
 
 
-def _are_clear_dates(texts: Sequence[str]) -> bool:
+def _are_unambiguous_dates(texts: Sequence[str]) -> bool:
     try:
         require_dates("", list(enumerate(texts)))
     except Invalid:
@@ -194,9 +199,9 @@ class _TextColumn:
 
     def list_marked_cells(self) -> list[Cell]:
         """Return enough cells to tell which decimal marks the column uses."""
-        if self._plain is None:
-            return self._distinct[0]
-        is_marked = pc.match_substring(self.strings, self._plain[1])
+        if self._plain_numbers is None:
+            return self._distinct_cells[0]
+        is_marked = pc.match_substring(self.strings, self._plain_numbers[1])
         rows = [pc.index(is_marked, True).as_py()]
         if rows[0] >= 0 and pc.match_substring_regex(self.strings[rows[0]], _THOUSANDS + r"|^\.+$").as_py():
             is_open = pc.match_substring_regex(self.strings, _THOUSANDS + r"|^\.+$")
@@ -204,16 +209,16 @@ class _TextColumn:
         return [(int(self.lines[row]), self.strings[row].as_py()) for row in rows if row >= 0]
 
     def parse_numbers(self, mark: str) -> NDArray[np.float64]:
-        if self._plain is not None and (self._plain[1] == mark or not self.list_marked_cells()):
-            return self._plain[0]
-        cells, codes = self._distinct
+        if self._plain_numbers is not None and (self._plain_numbers[1] == mark or not self.list_marked_cells()):
+            return self._plain_numbers[0]
+        cells, codes = self._distinct_cells
         return require_numbers(self.name, [(line, _BOOLEANS.get(one.lower(), one)) for line, one in cells], mark)[codes]
 
     def parse_dates(self, order: str | None, notes: Notes) -> tuple[NDArray[np.float64], str]:
         for kind in (pa.timestamp("us"), pa.timestamp("us", "UTC")):
             if (values := _cast(self.strings, kind)) is not None:
                 return values, YMD
-        cells, codes = self._distinct
+        cells, codes = self._distinct_cells
         values, order = require_dates(self.name, [(line, "" if is_missing(one) else one) for line, one in cells], order)
         if order in _ORDERS:
             notes.setdefault(f"read as {_ORDERS[order]}", []).append(self.name)
@@ -222,7 +227,7 @@ class _TextColumn:
         return values[codes], order
 
     def parse_texts(self, notes: Notes) -> NDArray[Any]:
-        distinct, codes = _encode(self.strings)
+        distinct, codes = _dictionary_encode(self.strings)
         labels = distinct.to_numpy(zero_copy_only=False)
         is_clean = pc.match_substring_regex(distinct, r"^[!-~]+( [!-~]+)*$").fill_null(True)
         for position in np.flatnonzero(~is_clean.to_numpy(zero_copy_only=False)):
@@ -232,8 +237,8 @@ class _TextColumn:
         return np.asarray(labels[codes])
 
     @cached_property
-    def _plain(self) -> tuple[NDArray[np.float64], str] | None:
-        """The values and their decimal mark, if no cell has a unit or a thousands separator."""
+    def _plain_numbers(self) -> tuple[NDArray[np.float64], str] | None:
+        """The column's numbers and decimal mark, or None if a cell has a unit or a thousands separator."""
         if (values := _cast(self.strings, pa.float64())) is not None:
             return values, POINT
         if pc.any(pc.match_substring(self.strings, POINT)).as_py():
@@ -242,14 +247,14 @@ class _TextColumn:
         return None if values is None else (values, COMMA)
 
     @cached_property
-    def _distinct(self) -> tuple[list[Cell], NDArray[np.int32]]:
+    def _distinct_cells(self) -> tuple[list[Cell], NDArray[np.int32]]:
         """The distinct cells with the line where each first occurs, and each row's position among them."""
-        distinct, codes = _encode(self.strings)
+        distinct, codes = _dictionary_encode(self.strings)
         lines = self.lines[np.unique(codes, return_index=True)[1]].tolist()
         return [(line, clean_text(text or "")) for line, text in zip(lines, distinct.to_pylist(), strict=True)], codes
 
 
-def _encode(strings: pa.ChunkedArray) -> tuple[pa.Array, NDArray[np.int32]]:
+def _dictionary_encode(strings: pa.ChunkedArray) -> tuple[pa.Array, NDArray[np.int32]]:
     encoded = strings.dictionary_encode(null_encoding="encode").combine_chunks()
     return encoded.dictionary, encoded.indices.to_numpy()
 
@@ -259,12 +264,12 @@ def _cast(strings: pa.ChunkedArray, kind: pa.DataType) -> NDArray[np.float64] | 
     chunks = []
     for chunk in strings.chunks:  # one by one, because a failing cast is slow and does not stop early
         try:
-            chunks.append(_blank_markers(chunk).cast(kind))
+            chunks.append(_replace_missing_markers(chunk).cast(kind))
         except pa.ArrowInvalid:
             return None
     return convert_typed(pa.chunked_array(chunks, kind))
 
 
-def _blank_markers(strings: Any) -> Any:
+def _replace_missing_markers(strings: Any) -> Any:
     is_marker = pc.is_in(strings, pa.array(_MARKERS))
     return pc.if_else(is_marker, None, strings) if pc.any(is_marker).as_py() else strings

@@ -34,7 +34,8 @@ DAMAGE: Final = (OSError, EOFError, RuntimeError, zlib.error, lzma.LZMAError, zi
 def read_unpacked(path: Path, *, max_bytes: int) -> bytes:
     """Return a file's content, unpacked if it is compressed. Workbooks and numpy's archives are returned as they are.
 
-    Raises like `files.read_file`, and Invalid(BAD_DATA) for an archive that is damaged or has several tables.
+    Raises Invalid if the file is unreadable or too large, and Invalid(BAD_DATA) for an archive that is damaged or has
+    several tables.
     """
     content = read_file(path, max_bytes=max_bytes)
     try:

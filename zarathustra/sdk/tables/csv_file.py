@@ -37,7 +37,7 @@ _LINE_END: Final = re.compile(rb"\r\n|\r|\n")
 
 @dataclass(frozen=True)
 class Sheet:
-    """The beginning of a CSV file: its column names, and the header's row followed by the first rows of data."""
+    """The start of a CSV file: its column names, its delimiter, and its first rows, including the header."""
 
     names: Sequence[str]
     rows: Sequence[Row]
@@ -51,7 +51,7 @@ class Sheet:
 
 
 def parse_csv(raw: bytes, target: str, *, decimal: str | None) -> tuple[dict[str, NDArray[Any]], Mapping[str, str]]:
-    """Return the columns and notes of a CSV file, as `sources.load_table` does for a path."""
+    """Parse the bytes of a CSV file into typed columns, and notes on what was changed or left out."""
     table = build_table(split_csv(raw, Request([target])), target, decimal=decimal)
     return dict(table.columns), table.notes
 
@@ -90,7 +90,7 @@ def _find_sheet(content: bytes, needed: Sequence[str]) -> Sheet:
     declared = re.match(rb'(?i)"?sep=([ -~\t])"?[,;\t]*[\r\n]', content)  # Excel's way to name the delimiter
     skipped = 1 if declared else 0
     heads = {one: _read_head(content, one, skipped) for one in ([declared[1].decode()] if declared else DELIMITERS)}
-    delimiter = max(heads, key=lambda one: _rate(heads[one], needed, is_last_resort=one == " "))
+    delimiter = max(heads, key=lambda one: _score_delimiter(heads[one], needed, is_last_resort=one == " "))
     rows = heads[delimiter]
     if not rows:
         raise refuse("the file is empty")
@@ -104,8 +104,10 @@ def _read_head(content: bytes, delimiter: str, skipped: int) -> list[Row]:
     return [(line, [clean_text(cell) for cell in cells]) for line, cells in islice(rows, HEAD_ROWS)]
 
 
-def _rate(rows: Sequence[Row], needed: Sequence[str], *, is_last_resort: bool) -> tuple[int, bool, float, int]:
-    """Score a delimiter by the needed names in the header, then by how many rows match the header's length."""
+def _score_delimiter(
+    rows: Sequence[Row], needed: Sequence[str], *, is_last_resort: bool
+) -> tuple[int, bool, float, int]:
+    """Score a candidate CSV delimiter: by the required column names that it finds, then by how uniform the rows are."""
     if not rows:
         return 0, False, 0, 0
     start = find_header(rows, needed)
@@ -137,11 +139,11 @@ def _check_quotes(content: bytes, sheet: Sheet) -> bytes:
     first_words = rb'"[^"\r\n]*+(?:""[^"\r\n]*+)*+"'  # as in: "Jaws" review
     valid = re.match(rb'(?:[^"]*+(?:%b|%b|%b))*+[^"]*+' % (inside_cell, whole_cell, first_words), content)
     if valid is not None and valid.end() < len(content):
-        raise _refuse_quote(len(_LINE_END.findall(content, 0, valid.end())) + 1)
+        raise _unclosed_quote_error(len(_LINE_END.findall(content, 0, valid.end())) + 1)
     return content
 
 
-def _refuse_quote(line: int) -> Exception:
+def _unclosed_quote_error(line: int) -> Exception:
     return refuse(f'line {line}: a quote is not closed. Remove it, or write the cell as "a ""quoted"" word"')
 
 
@@ -167,7 +169,7 @@ def _split_with_arrow(content: bytes, sheet: Sheet, request: Request) -> RawTabl
         ).rename_columns(list(sheet.names))
         lines = header_line + np.arange(1, len(cells) + 1)
         if is_quoted and content.count(b"\n", header_end.end(), end) >= len(cells):
-            lines += np.cumsum(_count_inner_lines(cells, lines, sheet.delimiter))
+            lines += np.cumsum(_count_line_breaks_in_cells(cells, lines, sheet.delimiter))
         is_blank = _find_blank_rows(cells)
         if request.is_training or not is_blank.any():  # Arrow cannot tell a blank line from a row of missing values
             return RawTable(cells, lines).keep(~is_blank, {})
@@ -183,19 +185,19 @@ def _split_with_python(content: bytes, sheet: Sheet, request: Request) -> RawTab
     while batch := list(islice(rows, BATCH_ROWS)):
         lines += [line for line, _ in batch]
         short += [line for line, cells in batch if len(cells) < width]
-        columns = zip(*(_fit(row, width) for row in batch), strict=True)
+        columns = zip(*(_fit_row_to_header(row, width) for row in batch), strict=True)
         chunks.append([pa.array([cell or None for cell in column], pa.string()) for column in columns])
     arrays = [pa.chunked_array([chunk[position] for chunk in chunks], pa.string()) for position in range(width)]
     notes = {"short rows": f"{len(short)} filled with missing values, first on line {short[0]}"} if short else {}
     raw = RawTable(pa.table(arrays, names=list(sheet.names)), np.array(lines, np.int64), notes)
-    _count_inner_lines(raw.cells, sheet.rows[0][0] + np.arange(1, len(lines) + 1), sheet.delimiter)
+    _count_line_breaks_in_cells(raw.cells, sheet.rows[0][0] + np.arange(1, len(lines) + 1), sheet.delimiter)
     return raw.keep(~_find_blank_rows(raw.cells), {}) if request.is_training else raw
 
 
-def _fit(row: Row, width: int) -> list[str]:
+def _fit_row_to_header(row: Row, width: int) -> list[str]:
     line, cells = row
     if len(cells) != width and (breaks := sum(cell.count("\n") for cell in cells)):
-        raise _refuse_quote(line - breaks)
+        raise _unclosed_quote_error(line - breaks)
     if any(map(clean_text, cells[width:])):
         raise refuse(f"line {line} has {len(cells)} cells, but the header has {width}: is a delimiter not quoted?")
     return [*cells[:width], *[""] * (width - len(cells))]
@@ -209,11 +211,11 @@ def _find_blank_rows(cells: pa.Table) -> NDArray[np.bool_]:
     return is_blank
 
 
-def _count_inner_lines(cells: pa.Table, lines: NDArray[np.int64], delimiter: str) -> NDArray[np.int64]:
-    """Return the line breaks inside each row's cells.
+def _count_line_breaks_in_cells(cells: pa.Table, lines: NDArray[np.int64], delimiter: str) -> NDArray[np.int64]:
+    """Count the line breaks inside the quoted cells of each CSV row.
 
-    Two stray quotes make one valid cell of the rows between them. Raises Invalid(BAD_DATA) if every multi-line cell of
-    a column has its delimiters exactly where such rows would.
+    Two stray quotes would silently merge the rows between them into one cell. Raises Invalid(BAD_DATA) if every
+    multi-line cell of a column looks like such merged rows.
     """
     total = np.zeros(len(cells), np.int64)
     for position, column in enumerate(cells.columns):
@@ -223,6 +225,6 @@ def _count_inner_lines(cells: pa.Table, lines: NDArray[np.int64], delimiter: str
         shapes = ([line.count(delimiter) for line in cell.as_py().split("\n")] for cell in column.filter(breaks > 0))
         gaps = cells.num_columns - 1
         if gaps and all(one == [gaps - position, *[gaps] * (len(one) - 2), position] for one in shapes):
-            raise _refuse_quote(int(lines[np.argmax(breaks > 0)]))
+            raise _unclosed_quote_error(int(lines[np.argmax(breaks > 0)]))
         total += breaks
     return total

@@ -39,8 +39,8 @@ _SPELLED_OUT: Final = tuple(
 )
 
 
-class _Day(NamedTuple):
-    """The three fields of a date as written, and the orders that their notation allows."""
+class _DateFields(NamedTuple):
+    """A date's three numbers as written, and the field orders, such as day-month-year, that its notation allows."""
 
     fields: tuple[int, int, int]
     orders: tuple[str, ...]
@@ -48,7 +48,7 @@ class _Day(NamedTuple):
 
 def is_date(text: str) -> bool:
     """Return whether a cell is an existing date, with or without a time, in any order of its fields."""
-    found = _parse_moment(text)
+    found = _parse_date_and_time(text)
     return found is not None and any(_count_days(found[0], order) is not None for order in found[0].orders)
 
 
@@ -64,24 +64,24 @@ def require_dates(name: str, cells: Sequence[Cell], default: str | None = None) 
     The order, such as day-month-year, is the one that fits all cells. If several fit, `default` decides. Raises
     Invalid(BAD_DATA) with the line of a cell that is not a date or is ambiguous.
     """
-    moments = [_parse_moment(text) for _, text in cells]
-    days: dict[_Day, Cell] = {}
+    moments = [_parse_date_and_time(text) for _, text in cells]
+    days: dict[_DateFields, Cell] = {}
     for cell, moment in zip(cells, moments, strict=True):
         if moment is not None:
             days.setdefault(moment[0], cell)
         elif cell[1]:
-            raise _refuse_cell(name, cell, "is not a date")
-    order = _find_order(name, days, default)
+            raise _bad_date_error(name, cell, "is not a date")
+    order = _find_field_order(name, days, default)
     counts = {day: _count_days(day, order) or 0 for day in days}
     return np.array([np.nan if one is None else counts[one[0]] + one[1] / DAY for one in moments], np.float64), order
 
 
-def _find_order(name: str, days: dict[_Day, Cell], default: str | None) -> str:
+def _find_field_order(name: str, days: dict[_DateFields, Cell], default: str | None) -> str:
     orders = [YMD, DMY, MDY]
     for day, cell in days.items():
         orders = [order for order in orders if _count_days(day, order) is not None]
         if not orders:
-            raise _refuse_cell(name, cell, "is not a date in the order of the other cells")
+            raise _bad_date_error(name, cell, "is not a date in the order of the other cells")
     if default in orders:
         return default
     # Most dates like 15/03/24 also fit year/month/day. A first field that takes nearly all values up to 31 is the day.
@@ -90,15 +90,15 @@ def _find_order(name: str, days: dict[_Day, Cell], default: str | None) -> str:
         return DMY
     for day, cell in days.items():
         if len({_count_days(day, order) for order in orders}) > 1:
-            raise _refuse_cell(name, cell, "has two meanings")
+            raise _bad_date_error(name, cell, "has two meanings")
     return orders[0]
 
 
-def _refuse_cell(name: str, cell: Cell, why: str) -> Exception:
+def _bad_date_error(name: str, cell: Cell, why: str) -> Exception:
     return refuse(f"line {cell[0]}: {cell[1][:40]!r} {why}: write dates as 2024-02-01, or add --drop {name!r}")
 
 
-def _parse_moment(text: str) -> tuple[_Day, float] | None:
+def _parse_date_and_time(text: str) -> tuple[_DateFields, float] | None:
     """Return a cell's date, and the seconds since that date began in UTC."""
     found = _MOMENT.fullmatch(text.lower())
     if found is None or (day := _parse_day(found[1])) is None:
@@ -111,18 +111,18 @@ def _parse_moment(text: str) -> tuple[_Day, float] | None:
 
 
 @lru_cache(maxsize=1 << 16)  # a million timestamps have only a few thousand dates
-def _parse_day(text: str) -> _Day | None:
+def _parse_day(text: str) -> _DateFields | None:
     text = _WEEKDAY.sub("", text)
     if found := _NUMERIC.fullmatch(text):
-        orders = _list_orders(found[1], found[3], found[4], is_dotted="." in found[2])
-        return _Day((int(found[1]), int(found[3]), int(found[4])), orders) if orders else None
+        orders = _list_field_orders(found[1], found[3], found[4], is_dotted="." in found[2])
+        return _DateFields((int(found[1]), int(found[3]), int(found[4])), orders) if orders else None
     for pattern in _SPELLED_OUT:
         if (found := pattern.fullmatch(text)) and (month := _MONTHS.get(found["m"], found["m"])).isdigit():
-            return _Day((int(found["y"]), int(month), int(found.groupdict().get("d") or 1)), (YMD,))
+            return _DateFields((int(found["y"]), int(month), int(found.groupdict().get("d") or 1)), (YMD,))
     return None
 
 
-def _list_orders(first: str, middle: str, last: str, *, is_dotted: bool) -> tuple[str, ...]:
+def _list_field_orders(first: str, middle: str, last: str, *, is_dotted: bool) -> tuple[str, ...]:
     """Return the field orders that the fields' lengths allow. A version number such as "1.2.30" allows none."""
     if len(first) > 2:
         return (YMD,) if len(first) == 4 and len(last) <= 2 else ()
@@ -133,8 +133,8 @@ def _list_orders(first: str, middle: str, last: str, *, is_dotted: bool) -> tupl
     return ((YMD,) if len(first) == 2 else ()) + (DMY, MDY) if len(last) == 2 else ()
 
 
-def _count_days(day: _Day, order: str) -> int | None:
-    """Return the days since `EPOCH`, or None if there is no such date. A notation with one order ignores `order`."""
+def _count_days(day: _DateFields, order: str) -> int | None:
+    """Convert a date to days since `EPOCH`, or None if it does not exist. `order` applies only if it is ambiguous."""
     order = day.orders[0] if len(day.orders) == 1 else order
     if order not in day.orders:
         return None

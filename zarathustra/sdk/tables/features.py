@@ -75,7 +75,7 @@ class Features:
 
 
 @dataclass(frozen=True)
-class _Rules:
+class _EncodingOptions:
     counters: set[str]  # the columns that number the rows
     is_competition: bool
     is_raw: bool
@@ -94,10 +94,10 @@ def find_labelled_rows(table: Table) -> Rows:
     """Return the rows that have a target. Raises Invalid(BAD_DATA) unless the target is one column that varies."""
     values = table.columns[table.target]
     if values.ndim > 1:
-        raise _refuse(f"the target {table.target!r} has several columns; it must have one", shape=values.shape)
+        raise _bad_data_error(f"the target {table.target!r} has several columns; it must have one", shape=values.shape)
     rows = np.flatnonzero(is_present(values))
     if not len(rows):
-        raise _refuse(f"the target {table.target!r} is missing in every row: there is nothing to learn")
+        raise _bad_data_error(f"the target {table.target!r} is missing in every row: there is nothing to learn")
     return rows
 
 
@@ -113,14 +113,14 @@ def drop_columns(table: Table, names: Sequence[str]) -> Table:
     """Return the table without these columns. Raises Invalid(BAD_DATA) for the target or an unknown name."""
     dropped = {find_column(name, list(table.columns)) for name in names}
     if table.target in dropped:
-        raise _refuse(f"{table.target!r} is the target, so it cannot be dropped")
+        raise _bad_data_error(f"{table.target!r} is the target, so it cannot be dropped")
     return replace(table, columns={name: values for name, values in table.columns.items() if name not in dropped})
 
 
 def fit_features(
     table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False, is_raw: bool = False
 ) -> Features:
-    """Fit the preprocessing on these rows alone, and encode them. Of too many rows, the last ones are used.
+    """Fit the preprocessing on the given rows only, and encode them. If there are too many, the last ones are used.
 
     For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
     in a hidden row could otherwise decide the score. With `is_raw`, a table's preprocessing is left to the models.
@@ -129,15 +129,15 @@ def fit_features(
     notes = dict(table.notes)
     if unlabelled := int((~is_present(table.columns[table.target])).sum()):
         notes["without target"] = f"{format_count(unlabelled)} left out"
-    counters = {name for name, values in table.columns.items() if name != table.target and _is_counter(name, values)}
-    rules = _Rules(counters, is_competition, is_raw)
+    counters = {name for name, values in table.columns.items() if name != table.target and _is_row_number(name, values)}
+    rules = _EncodingOptions(counters, is_competition, is_raw)
     kept = rows
     if len(rows) > 2 * PROBE_ROWS:  # sample first: fitting and encoding a million wide rows would take gigabytes
         kept = rows[-_count_max_rows(table, rows[-PROBE_ROWS:], rules) :]
     columns = take_rows(table.columns, kept)
     target = _fit_target(table.target, columns[table.target], has_classes=has_classes)
     fitted = _fit_inputs(table, columns, target, rules=rules, notes=notes)
-    most = _count_fitting_rows(fitted)
+    most = _count_rows_within_size_limit(fitted)
     if min(most, len(kept)) < len(rows):
         notes["too large"] = f"using {min(most, len(kept)):,} of {len(rows):,} rows, the most that a data set can hold"
     columns = {name: values[-most:] for name, values in columns.items()}
@@ -150,21 +150,21 @@ def take_rows(columns: Columns, rows: Rows) -> Columns:
     return {name: values[rows] for name, values in columns.items()}
 
 
-def _count_max_rows(table: Table, probe: Rows, rules: _Rules) -> int:
+def _count_max_rows(table: Table, probe: Rows, rules: _EncodingOptions) -> int:
     """Estimate from a sample how many rows fit into a data set."""
     try:
         fitted = _fit_inputs(table, take_rows(table.columns, probe), Target(""), rules=rules, notes={})
     except Invalid:  # the columns may vary in other rows only
         return len(table.columns[table.target])
-    return _count_fitting_rows(fitted)
+    return _count_rows_within_size_limit(fitted)
 
 
-def _count_fitting_rows(fitted: Supervised) -> int:
+def _count_rows_within_size_limit(fitted: Supervised) -> int:
     inputs = 2 * prod(fitted.shape) if isinstance(fitted, ImagePreprocessing) else 4 * len(list_features(fitted))
     return max(1, (MAX_DATA_BYTES - HEADER_BYTES) // (inputs + (8 if fitted.target.classes else 4)))
 
 
-def _is_counter(name: str, values: Array) -> bool:
+def _is_row_number(name: str, values: Array) -> bool:
     """Return whether a column numbers the rows: it holds distinct integers, and is dense or named like an id."""
     if values.ndim > 1 or values.dtype == object or len(values) < 2 or not (values == np.rint(values)).all():
         return False
@@ -172,7 +172,9 @@ def _is_counter(name: str, values: Array) -> bool:
     return bool(is_suspect) and len(np.unique(values)) == len(values)
 
 
-def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules, notes: dict[str, str]) -> Supervised:
+def _fit_inputs(
+    table: Table, columns: Columns, target: Target, *, rules: _EncodingOptions, notes: dict[str, str]
+) -> Supervised:
     _validate_names(list(columns))
     inputs = {name: values for name, values in columns.items() if name != table.target}
     if any(values.ndim > 2 for values in inputs.values()):
@@ -196,7 +198,7 @@ def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules
     if left_out:
         notes["left out"] = ", ".join(left_out)
     if not fitted:
-        raise _refuse("no column is left to learn from", **notes)
+        raise _bad_data_error("no column is left to learn from", **notes)
     if rules.is_raw:
         raw = cast(tuple[RawColumn, ...], tuple(fitted))
         return RawPreprocessing(raw, Target(target.name, target.classes), table.decimal)
@@ -206,11 +208,16 @@ def _fit_inputs(table: Table, columns: Columns, target: Target, *, rules: _Rules
 def _validate_names(names: Sequence[str]) -> None:
     name, count = Counter(map(clean_text, names)).most_common(1)[0]
     if count > 1:
-        raise _refuse(f"two columns are named {name!r} once white space and control characters are removed: rename one")
+        raise _bad_data_error(
+            f"two columns are named {name!r} once white space and control characters are removed: rename one"
+        )
 
 
 def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
-    """Return a raw table's column, or the reason for leaving it out. A single value plus missing ones is kept."""
+    """Describe a column for a table that is not standardized, or return the reason for leaving the column out.
+
+    A column with one distinct value is kept if it also has missing values.
+    """
     if values.ndim > 1:
         return [RawColumn(name, index=index) for index in range(values.shape[1])]
     known = values[is_present(values)]
@@ -222,7 +229,7 @@ def _fit_raw_column(name: str, values: Array) -> Sequence[RawColumn] | str:
     return [RawColumn(name, categories)]
 
 
-def _fit_column(name: str, values: Array, rules: _Rules) -> Sequence[NumberColumn | CategoryColumn] | str:
+def _fit_column(name: str, values: Array, rules: _EncodingOptions) -> Sequence[NumberColumn | CategoryColumn] | str:
     """Return the encoding of a column, or the reason for leaving it out."""
     if values.ndim > 1:
         return [replace(_fit_number(name, values[:, index], rules), index=index) for index in range(values.shape[1])]
@@ -252,32 +259,36 @@ def list_categories(values: Array) -> tuple[str, ...]:
     return tuple(sorted(clean_text(min(found)[1]) for found in spellings.values()))
 
 
-def _fit_number(name: str, values: Array, rules: _Rules) -> NumberColumn:
+def _fit_number(name: str, values: Array, rules: _EncodingOptions) -> NumberColumn:
     values = values.astype(np.float64, copy=False)
     is_known = np.isfinite(values)
     median = float(np.median(values[is_known])) if is_known.any() else 0.0
     filled = np.where(is_known, values, median)
-    mean, scale = _measure(name, filled)
+    mean, scale = _compute_mean_and_std(name, filled)
     reach = np.quantile(np.abs(filled - mean), UNCLIPPED if rules.is_competition else 1)
     return NumberColumn(name, median, mean, scale, float(max(MIN_LIMIT, ceil(reach / scale))))
 
 
-def _measure(name: str, values: Array) -> tuple[float, float]:
+def _compute_mean_and_std(name: str, values: Array) -> tuple[float, float]:
     """Return the mean and the standard deviation, or 1 in place of a deviation of 0."""
     with np.errstate(over="ignore", invalid="ignore"):
         mean, deviation = float(values.mean()), float(values.std())
     if not np.isfinite(deviation):
-        raise _refuse(f"{name!r} has values too large to standardize, such as {np.abs(values).max():g}")
+        raise _bad_data_error(f"{name!r} has values too large to standardize, such as {np.abs(values).max():g}")
     return mean, deviation or 1.0
 
 
 def _fit_images(inputs: Columns, target: Target) -> ImagePreprocessing:
     name = next(name for name, values in inputs.items() if values.ndim > 2)
     if others := [other for other in inputs if other != name]:
-        raise _refuse(f"{name!r} holds images, which cannot be combined with other inputs: --drop those", others=others)
+        raise _bad_data_error(
+            f"{name!r} holds images, which cannot be combined with other inputs: --drop those", others=others
+        )
     values = inputs[name]
     if values.ndim > 4 or values.dtype.kind not in "fiub" or not np.isfinite(values).all():
-        raise _refuse("images must be finite numbers, rows × height × width with optional channels", shape=values.shape)
+        raise _bad_data_error(
+            "images must be finite numbers, rows × height × width with optional channels", shape=values.shape
+        )
     first, second, third = values.shape[1:] if values.ndim == 4 else (1, *values.shape[1:])
     channels_last = first not in CHANNELS and third in CHANNELS
     shape = (third, first, second) if channels_last else (first, second, third)
@@ -291,10 +302,12 @@ def _fit_target(name: str, values: Array, *, has_classes: bool) -> Target:
     name = clean_text(name)
     classes = list_categories(values) if has_classes else ()
     if len(classes) == 1 or (not has_classes and values.min() == values.max()):
-        raise _refuse(f"the target {name!r} is the same in all training rows: there is nothing to learn")
+        raise _bad_data_error(f"the target {name!r} is the same in all training rows: there is nothing to learn")
     if len(classes) > MAX_CLASSES:
-        raise _refuse(f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES)
-    return Target(name, classes) if has_classes else Target(name, (), *_measure(name, values))
+        raise _bad_data_error(
+            f"the target {name!r} has {len(classes):,} distinct values: too many classes", limit=MAX_CLASSES
+        )
+    return Target(name, classes) if has_classes else Target(name, (), *_compute_mean_and_std(name, values))
 
 
 def format_count(count: int, noun: str = "row") -> str:
@@ -338,5 +351,5 @@ def _describe_target(target: Target) -> str:
     return shown + (f", … {len(target.classes)} classes" if len(target.classes) > MAX_SHOWN else "")
 
 
-def _refuse(why: str, /, **details: object) -> Invalid:
+def _bad_data_error(why: str, /, **details: object) -> Invalid:
     return Invalid(Reason.BAD_DATA, why, **details)

@@ -45,7 +45,7 @@ def load_image_table(folder: Path) -> Table:
         paths = list(compress(paths, draw_rows(len(paths), MAX_IMAGES)))
     images = _read_all(folder, paths, notes)
     names = [classes[path] for path in images]
-    if empty := {*classes.values(), *_list_imageless(others, classes)} - set(names):
+    if empty := {*classes.values(), *_list_classes_without_images(others, classes)} - set(names):
         notes["classes without images"] = ", ".join(sorted(empty))
     pixels = np.stack(list(images.values()))
     if np.ptp(pixels) <= 1:
@@ -101,7 +101,7 @@ def _find_classes(folder: Path, paths: Sequence[Path]) -> tuple[dict[Path, str],
         if len(top) > 1:
             notes["merged"] = f"the folders {', '.join(sorted(top))} are read as one data set"
         folders = {path: parts[1:] for path, parts in folders.items()}
-    classes = {path: _name_class(parts[0]) for path, parts in folders.items() if parts}
+    classes = {path: _clean_class_name(parts[0]) for path, parts in folders.items() if parts}
     if not classes:
         why = "the folder needs a subfolder of images for each class, such as train/cat/1.png; or name a table's file"
         raise refuse(why, path=folder)
@@ -121,19 +121,21 @@ def _require_common_classes(folder: Path, folders: Sequence[tuple[str, ...]]) ->
         raise refuse(f"the folders {', '.join(sorted(splits))} have no class in common: name one of them", path=folder)
 
 
-def _name_class(name: str) -> str:
+def _clean_class_name(name: str) -> str:
     return clean_text(os.fsencode(name).decode(errors="replace"))
 
 
-def _list_imageless(others: Sequence[Path], classes: Mapping[Path, str]) -> set[str]:
+def _list_classes_without_images(others: Sequence[Path], classes: Mapping[Path, str]) -> set[str]:
     """Return the names of class folders that contain files, but no images."""
     used = {path.parent for path in classes}
     parents = {folder.parent for folder in used}
-    return {_name_class(path.parent.name) for path in others if path.parent.parent in parents} - set(classes.values())
+    return {_clean_class_name(path.parent.name) for path in others if path.parent.parent in parents} - set(
+        classes.values()
+    )
 
 
 def _describe_skipped(folder: Path, paths: Sequence[Path]) -> str:
-    shown = ", ".join(_name_class(path.relative_to(folder).as_posix()) for path in paths[:3])
+    shown = ", ".join(_clean_class_name(path.relative_to(folder).as_posix()) for path in paths[:3])
     return f"{len(paths)} files left out: {shown}{', …' if len(paths) > 3 else ''}"
 
 
@@ -143,7 +145,7 @@ def _read_all(folder: Path, paths: Sequence[Path], notes: dict[str, str]) -> dic
     for path in paths:
         try:
             with _open(path) as image:
-                sizes[path] = image.size[::-1] if _is_turned(image) else image.size
+                sizes[path] = image.size[::-1] if _has_swapped_dimensions(image) else image.size
         except _UnreadableError as error:
             errors.append(error)
     median = np.median(list(sizes.values()) or [(1, 1)], axis=0)
@@ -181,8 +183,8 @@ def _open(path: Path) -> Iterator[Any]:
         raise _UnreadableError(Reason.BAD_DATA, "cannot read the image", path=path, cause=error) from error
 
 
-def _is_turned(image: Any) -> bool:
-    """Return whether EXIF swaps the width and height that Pillow reports. It has swapped those of a TIFF already."""
+def _has_swapped_dimensions(image: Any) -> bool:
+    """Return whether an image's EXIF orientation swaps its width and height. Pillow has already done so for a TIFF."""
     return image.format != "TIFF" and image.getexif().get(ORIENTATION) in (5, 6, 7, 8)
 
 

@@ -27,10 +27,13 @@ SMALL_TREES: Final = {
 
 
 def fit_boosted_trees(table: RawPreprocessing, inputs: Array, targets: Array, *, metric: str, **tuning: float) -> Any:
-    """Fit gradient-boosted trees, which handle categories and missing values themselves. `tuning` is scikit-learn's."""
+    """Fit gradient-boosted trees, which handle categories and missing values themselves.
+
+    `tuning` holds extra hyperparameters for scikit-learn.
+    """
     inputs, is_categorical = inputs.copy(), [bool(column.categories) for column in table.columns]
     for codes in (inputs[:, position] for position in np.flatnonzero(is_categorical)):
-        codes[~np.isin(codes, _find_frequent(codes, MAX_TREE_CATEGORIES))] = np.nan
+        codes[~np.isin(codes, _find_frequent_codes(codes, MAX_TREE_CATEGORIES))] = np.nan
     is_empty = np.isnan(inputs).all(axis=0)
     inputs[:, is_empty] = 0  # scikit-learn cannot bin a column without values
     options = {**BOOSTING, **tuning, "categorical_features": is_categorical}
@@ -53,11 +56,14 @@ def find_best_round(model: Any, inputs: Array, targets: Array, *, metric: str) -
 
 
 def fit_linear_pipeline(table: RawPreprocessing, inputs: Array, targets: Array) -> Any:
-    """Fit ridge or logistic regression. Inputs are clipped to their training range, so no typo decides the score."""
+    """Fit ridge or logistic regression.
+
+    Inputs are clipped to their training range, so that one extreme typo cannot dominate the score.
+    """
     numbers = [position for position, column in enumerate(table.columns) if not column.categories]
     texts = [position for position, column in enumerate(table.columns) if column.categories]
     imputer = SimpleImputer(strategy="median", keep_empty_features=True)
-    categories = [_find_frequent(inputs[:, position], MAX_FREQUENT) for position in texts]
+    categories = [_find_frequent_codes(inputs[:, position], MAX_FREQUENT) for position in texts]
     encoder = ColumnTransformer(
         [
             ("numbers", make_pipeline(imputer, MinMaxScaler(clip=True), StandardScaler()), numbers),
@@ -78,7 +84,7 @@ def predict_outputs(model: Any, inputs: Array, outputs: int) -> Array:
     return logits
 
 
-def _find_frequent(codes: Array, most: int) -> Array:
-    """Return the most frequent codes in ascending order, and at least one."""
+def _find_frequent_codes(codes: Array, most: int) -> Array:
+    """Return the most frequent category codes of a column, sorted: at least one, and at most `most`."""
     counts = np.bincount(codes[~np.isnan(codes)].astype(np.int64), minlength=1)
     return np.sort(np.argsort(-counts, kind="stable")[: np.clip(np.count_nonzero(counts), 1, most)]).astype(np.float64)

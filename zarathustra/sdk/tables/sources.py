@@ -46,7 +46,8 @@ def load_table(
     In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
 
     `dropped` columns are left out before they are parsed. `texts` are read as text whatever they hold. `kept` columns
-    are read even if they are the index of pandas. Raises Invalid(BAD_DATA) with the cause, and like `files.read_file`.
+    are read even if they are the index of pandas. Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE |
+    OVERSIZE) if the file cannot be read.
     """
     if isinstance(path, Path) and is_image_folder(path):
         if dropped:
@@ -54,7 +55,7 @@ def load_table(
         return load_image_table(path)
     if target is None:
         raise refuse("name the column to predict with --target")
-    with _explain_damage(path):
+    with _translate_read_errors(path):
         raw = _read(path, Request([target, *texts, *kept], dropped))
         return build_table(raw, target, decimal=decimal, texts=texts)
 
@@ -65,9 +66,10 @@ def load_rows(
     """Read the columns named in `kinds` for prediction, in the form of `Table.columns`. Every row is kept, in order.
 
     `source` is a path, a mapping of columns, a pandas DataFrame or an Arrow table. `decimal` and `dates` are those of
-    the training `Table`; they apply where the source is ambiguous. Raises like `load_table`.
+    the training `Table`; they apply where the source is ambiguous. Raises Invalid if the source is unreadable, or a
+    column is missing or malformed.
     """
-    with _explain_damage(source):
+    with _translate_read_errors(source):
         raw = _read(source, Request(list(kinds), is_training=False))
         names = {name: find_column(name, raw.cells.column_names) for name in kinds}
         table = parse_columns(
@@ -82,7 +84,10 @@ def load_rows(
 def load_fitted_rows(
     source: Any, fitted: Tabular, others: Mapping[str, Kind] | None = None, *, decimal: str | None = None
 ) -> dict[str, NDArray[Any]]:
-    """Read a model's input columns with the types that they had in training, and `others` too. See `load_rows`."""
+    """Read rows for prediction, parsing each input column with the type that it had in training.
+
+    `others` names additional columns to read, with their types.
+    """
     numbers = [one for one in fitted.columns if not isinstance(one, CategoryColumn) and not list_labels(one)]
     kinds: dict[str, Kind] = dict(others or {})
     kinds |= {column.name: "text" for column in fitted.columns}
@@ -139,7 +144,7 @@ def _parse(content: bytes, request: Request, path: Path) -> RawTable:
 
 
 @contextmanager
-def _explain_damage(source: Any) -> Iterator[None]:
+def _translate_read_errors(source: Any) -> Iterator[None]:
     try:
         yield
     except (*DAMAGE, UnicodeError) as error:

@@ -29,20 +29,26 @@ class Split:
 
 
 def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS) -> int:
-    """Return how many rows to hide. A share that is too small is raised, up to half of the rows.
+    """Return the number of test rows for a holdout fraction. Too small a fraction is increased, to at most one half.
 
     Raises Invalid(BAD_DATA) if too few rows would be hidden, or fewer than `spare` would stay public.
     """
     if most < MIN_ROWS:
-        raise _refuse(f"the rows are too large: only {most:,} fit into a test set, which needs {MIN_ROWS}")
+        raise _bad_data_error(f"the rows are too large: only {most:,} fit into a test set, which needs {MIN_ROWS}")
     if rows < MIN_ROWS + spare:
-        raise _refuse(f"the data has {rows:,} usable rows, but a hidden test set needs at least {MIN_ROWS + spare}")
+        raise _bad_data_error(
+            f"the data has {rows:,} usable rows, but a hidden test set needs at least {MIN_ROWS + spare}"
+        )
     hidden = min(most, max(round(share * rows), min(MIN_ROWS, rows // 2)))
     if hidden < MIN_ROWS:
         needed = -(-100 * MIN_ROWS // rows) / 100
-        raise _refuse(f"a test set needs {MIN_ROWS} of the {rows:,} rows: add rows, or use --holdout {needed:g}")
+        raise _bad_data_error(
+            f"a test set needs {MIN_ROWS} of the {rows:,} rows: add rows, or use --holdout {needed:g}"
+        )
     if rows - hidden < spare:
-        raise _refuse(f"--holdout {share:g} leaves {rows - hidden:,} rows for training, which needs at least {spare}")
+        raise _bad_data_error(
+            f"--holdout {share:g} leaves {rows - hidden:,} rows for training, which needs at least {spare}"
+        )
     return hidden
 
 
@@ -74,7 +80,7 @@ def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
     totals = np.cumsum(sizes[eligible])
     chosen = eligible[: max(np.searchsorted(totals, count, side="right"), np.searchsorted(totals, MIN_ROWS) + 1)]
     if len(chosen) < BLOCKS or sizes[chosen].sum() < MIN_ROWS:
-        raise _refuse(
+        raise _bad_data_error(
             f"--group: the test set needs at least {BLOCKS} groups of at most {largest:,} rows, and {MIN_ROWS} rows in "
             f"all. The data has {len(sizes):,} groups of up to {sizes.max():,} rows, and only {len(chosen):,} can be "
             "hidden. Raise --holdout, or group by a finer column"
@@ -96,7 +102,7 @@ def split_by_time(rows: Rows, times: Array, count: int, *, most: int) -> Split:
     counts = len(rows) - np.append(0, _find_boundaries(times[order]))
     allowed = counts[(counts >= MIN_ROWS) & (counts <= most) & ((counts < len(rows)) | (counts == count))]
     if not len(allowed):
-        raise _refuse(
+        raise _bad_data_error(
             f"--time: rows with the same time must stay together, and no cut hides {MIN_ROWS} to {most:,} of them. "
             f"The column has {len(counts):,} distinct values: use a finer one"
         )
@@ -126,5 +132,5 @@ def _find_boundaries(keys: Array) -> Rows:
     return np.flatnonzero(keys[1:] != keys[:-1]) + 1
 
 
-def _refuse(why: str) -> Invalid:
+def _bad_data_error(why: str) -> Invalid:
     return Invalid(Reason.BAD_DATA, why)

@@ -1,4 +1,4 @@
-"""Types that all table readers share: the request, the table as a file stores it, and the parsed table."""
+"""Types that all table readers share: the column selection, the unparsed table, and the parsed table."""
 
 import re
 from collections import Counter
@@ -56,9 +56,11 @@ class Request:
         unique = list(dict.fromkeys(names))
         folded = set(map(fold_name, unique))
         if not self.is_training and (absent := [name for name in self.needed if fold_name(name) not in folded]):
-            raise refuse(f"the data lacks columns that the model needs: {_show(absent)} (it has {_show(unique)})")
+            raise refuse(
+                f"the data lacks columns that the model needs: {_format_names(absent)} (it has {_format_names(unique)})"
+            )
         needed = {find_column(name, unique) for name in self.needed}
-        dropped = {found for name in self.dropped for found in _find_with_fields(name, unique)}
+        dropped = {found for name in self.dropped for found in _find_column_or_its_fields(name, unique)}
         if both := needed & dropped:
             raise refuse(f"the column {min(both)!r} is needed, so it cannot be dropped")
         chosen = set(unique) - dropped if self.is_training else needed
@@ -92,17 +94,17 @@ def find_column(name: str, names: Sequence[str]) -> str:
     """Return a column's name as the table spells it. Raises Invalid(BAD_DATA), listing the table's columns."""
     found = [name] if name in names else [one for one in names if fold_name(one) == fold_name(name)]
     if len(found) != 1:
-        raise refuse(f"there is no column {name!r}: name one of {_show(names)}")
+        raise refuse(f"there is no column {name!r}: name one of {_format_names(names)}")
     return found[0]
 
 
-def _show(names: Sequence[str]) -> str:
+def _format_names(names: Sequence[str]) -> str:
     shown = ", ".join(repr(one[:60]) for one in names[:MAX_NAMES_SHOWN]) or "none"
     return shown + (f" and {len(names) - MAX_NAMES_SHOWN} more" if len(names) > MAX_NAMES_SHOWN else "")
 
 
-def _find_with_fields(name: str, names: Sequence[str]) -> list[str]:
-    """Return a column, or the columns `name.field` that a nested column was flattened to."""
+def _find_column_or_its_fields(name: str, names: Sequence[str]) -> list[str]:
+    """Resolve a column name to a list: the column itself, or the columns `name.field` if it was nested."""
     fields = [one for one in names if one.startswith(f"{name}.")]
     return fields if fields and name not in names else [find_column(name, names)]
 
@@ -133,7 +135,7 @@ def draw_rows(rows: int, limit: int) -> NDArray[np.bool_]:
 
 
 def refuse(why: str, **details: object) -> Invalid:
-    """Return the error for data that cannot be read."""
+    """Build the Invalid(BAD_DATA) error for data that cannot be read. The caller raises it."""
     return Invalid(Reason.BAD_DATA, why, **details)
 
 

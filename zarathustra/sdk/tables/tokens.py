@@ -47,7 +47,8 @@ def is_text_file(path: Path) -> bool:
 def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
     """Tokenize a text as one document, with a Hugging Face `tokenizer.json` or else as UTF-8 bytes.
 
-    Raises Invalid(BAD_DATA) if a file is something else or the tokens lose the text, and as `load_tokenizer`.
+    Raises Invalid(BAD_DATA) if a file is not a text or a tokenizer, or the tokens do not preserve the text, and
+    Invalid(BAD_SETTING) if the package `tokenizers` is needed but not installed.
     """
     original = read_unpacked(corpus, max_bytes=4 * MAX_DATA_BYTES)
     content, notes = convert_to_utf8(original)
@@ -64,7 +65,7 @@ def load_tokens(corpus: Path, tokenizer: Path | None) -> Corpus:
         return Corpus(np.frombuffer(content, np.uint8), BYTES, len(content), b"", notes)
     rules, _ = convert_to_utf8(read_file(tokenizer, max_bytes=MAX_DATA_BYTES))
     encoder = load_tokenizer(rules)
-    if settings := _disable_settings(encoder):
+    if settings := _disable_lossy_settings(encoder):
         notes["tokenizer"] = f"turned off: {', '.join(settings)}"
         rules = encoder.to_str().encode()
     text = content.decode()
@@ -90,7 +91,7 @@ def load_tokenizer(rules: bytes) -> Any:
         raise refuse(message, cause=str(error)[:100]) from error
 
 
-def _disable_settings(encoder: Any) -> list[str]:
+def _disable_lossy_settings(encoder: Any) -> list[str]:
     """Turn off a tokenizer's padding, truncation and dropout, and return the names of those that were on."""
     dropout = getattr(encoder.model, "dropout", None)
     settings = {"padding": encoder.padding, "truncation": encoder.truncation, "dropout": dropout}

@@ -1,4 +1,4 @@
-"""Trains the networks that `project init` describes, with scikit-learn instead of torch.
+"""Trains the default neural networks of `project init` with scikit-learn, so that torch is not needed.
 
 A network is a list of (weight, bias) pairs with ReLU between them. Integer targets are classes, with one logit each.
 """
@@ -45,7 +45,7 @@ class Training:
 
 
 def train_mlp(architecture: bytes, inputs: Array, targets: Array, options: Training | None = None) -> bytes:
-    """Train a table competition's MLP on the tensors `x` and `target` of its data set, and return the parameters.
+    """Train a tabular competition's MLP on its inputs and targets, and return the weights as safetensors.
 
     Raises Invalid(BAD_SHAPE) unless the architecture is Linear layers with ReLU between them, and fits the inputs.
     """
@@ -61,7 +61,7 @@ def train_mlp(architecture: bytes, inputs: Array, targets: Array, options: Train
 
 
 def name_layers(names: Sequence[str], layers: Layers) -> dict[str, Array]:
-    """Return the layers as float32 tensors of the nodes with these ids."""
+    """Convert (weight, bias) pairs to float32 tensors named `<layer>.weight` and `<layer>.bias`."""
     return {
         f"{name}.{kind}": np.ascontiguousarray(values, np.float32)
         for name, layer in zip(names, layers, strict=True)
@@ -85,8 +85,8 @@ def fit_mlp(inputs: Array, targets: Array, widths: Sequence[int], options: Train
     for epoch in range(options.epochs):
         model.partial_fit(inputs[:cut], targets[:cut], **classes)
         layers = [(weight.T.copy(), bias.copy()) for weight, bias in zip(model.coefs_, model.intercepts_, strict=True)]
-        average = _blend(average or layers, layers)
-        candidate = [*average[:-1], _spread_logits(*average[-1], np.arange(widths[-1]), widths[-1])]
+        average = _update_moving_average(average or layers, layers)
+        candidate = [*average[:-1], _expand_to_all_classes(*average[-1], np.arange(widths[-1]), widths[-1])]
         loss = _compute_loss(run_layers(candidate, inputs[cut:]), targets[cut:]) if options.early_stopping else -epoch
         if loss < lowest:
             best, lowest, best_epoch = candidate, loss, epoch
@@ -102,7 +102,7 @@ def fit_linear(inputs: Array, targets: Array, outputs: int) -> Layers:
         return [(ridge.coef_[np.newaxis], np.array([ridge.intercept_]))]
     with warnings.catch_warnings(action="ignore", category=ConvergenceWarning):  # nearly converged is good enough
         model = LogisticRegression().fit(inputs, targets)
-    return [_spread_logits(model.coef_, model.intercept_, model.classes_, outputs)]
+    return [_expand_to_all_classes(model.coef_, model.intercept_, model.classes_, outputs)]
 
 
 def embed_linear(linear: Layers, widths: Sequence[int]) -> Layers:
@@ -134,14 +134,14 @@ def has_classes(targets: Array) -> bool:
     return targets.dtype.kind in "iu"
 
 
-def _blend(average: Layers, layers: Layers) -> Layers:
+def _update_moving_average(average: Layers, layers: Layers) -> Layers:
     return [
         (AVERAGING * old[0] + (1 - AVERAGING) * new[0], AVERAGING * old[1] + (1 - AVERAGING) * new[1])
         for old, new in zip(average, layers, strict=True)
     ]
 
 
-def _spread_logits(weight: Array, bias: Array, classes: Array, outputs: int) -> tuple[Array, Array]:
+def _expand_to_all_classes(weight: Array, bias: Array, classes: Array, outputs: int) -> tuple[Array, Array]:
     """Expand a scikit-learn output layer to one logit per class. It has one for two classes, and omits absent ones."""
     if len(bias) == outputs:
         return weight, bias

@@ -33,17 +33,19 @@ def add_affine(draft: Draft, value: Value, factor: float, shift: float) -> str:
 
 def _add(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: float = 1) -> str:
     if isinstance(first, Value) and isinstance(second, Value):
-        rotation = _find_rotation(draft, result, first, second) or _find_rotation(draft, result, second, first)
-        return rotation if rotation and alpha == 1 else _combine(draft, "Add", result, first, second, alpha)
+        rotation = _convert_rotary_pattern(draft, result, first, second) or _convert_rotary_pattern(
+            draft, result, second, first
+        )
+        return rotation if rotation and alpha == 1 else _add_binary_op(draft, "Add", result, first, second, alpha)
     if alpha != 1 and isinstance(second, Value):
         draft.refuse("add", "alpha must be 1")
     value, constant = (first, second * alpha) if isinstance(first, Value) else (second, first)
     if not isinstance(constant, Tensor) or constant.numel() == 1:
         return add_affine(draft, value, 1.0, float(constant))
-    return _add_stored(draft, _expand(draft, value, result), _get_sample(draft, constant.expand_as(result)))
+    return _add_constant_tensor(draft, _broadcast(draft, value, result), _get_sample(draft, constant.expand_as(result)))
 
 
-def _find_rotation(draft: Draft, result: Tensor, first: Value, second: Value) -> str | None:
+def _convert_rotary_pattern(draft: Draft, result: Tensor, first: Value, second: Value) -> str | None:
     """Detect and convert a rotary embedding: x · cos + cat(−b, a) · sin, where a and b are the halves of x.
 
     Returns None for any other sum. The pattern is matched by where the elements come from, because their values may all
@@ -62,7 +64,7 @@ def _find_rotation(draft: Draft, result: Tensor, first: Value, second: Value) ->
 
 def _subtract(draft: Draft, result: Tensor, first: Any, second: Any, *, alpha: float = 1) -> str:
     if isinstance(first, Value) and isinstance(second, Value):
-        return _combine(draft, "Sub", result, first, second, alpha)
+        return _add_binary_op(draft, "Sub", result, first, second, alpha)
     if isinstance(first, Value):
         return _add(draft, result, first, -second, alpha=alpha)
     if isinstance(first, Tensor) and first.numel() > 1:
@@ -80,12 +82,12 @@ def _negate(draft: Draft, result: Tensor, value: Value) -> str:
 
 def _multiply(draft: Draft, result: Tensor, first: Any, second: Any) -> str:
     if isinstance(first, Value) and isinstance(second, Value):
-        return _combine(draft, "Mul", result, first, second)
+        return _add_binary_op(draft, "Mul", result, first, second)
     value, constant = (first, second) if isinstance(first, Value) else (second, first)
     if not isinstance(constant, Tensor) or constant.numel() == 1:
         return add_affine(draft, value, float(constant), 0.0)
-    stored = _store(draft, value, constant.expand_as(result))
-    product = draft.add("Mul", [_expand(draft, value, result), stored], {}, {})
+    stored = _create_constant_tensor(draft, value, constant.expand_as(result))
+    product = draft.add("Mul", [_broadcast(draft, value, result), stored], {}, {})
     draft.scaled[product] = value, constant
     return product
 
@@ -96,14 +98,17 @@ def _divide(draft: Draft, result: Tensor, first: Any, second: Any) -> str:
     return _multiply(draft, result, first, 1 / second)
 
 
-def _combine(draft: Draft, op: str, result: Tensor, first: Value, second: Value, alpha: float = 1) -> str:
+def _add_binary_op(draft: Draft, op: str, result: Tensor, first: Value, second: Value, alpha: float = 1) -> str:
     if alpha != 1:
         draft.refuse(op, "alpha is not supported")
-    return draft.add(op, [_expand(draft, one, result) for one in (first, second)], {}, {})
+    return draft.add(op, [_broadcast(draft, one, result) for one in (first, second)], {}, {})
 
 
-def _expand(draft: Draft, value: Value, result: Tensor) -> str:
-    """Broadcast a value to the result's shape, and return its id. Only per-channel values to square images work."""
+def _broadcast(draft: Draft, value: Value, result: Tensor) -> str:
+    """Add nodes that broadcast a traced tensor to the shape of `result`, and return the output's id.
+
+    The only supported broadcast is from per-channel values to square images.
+    """
     source, size = value.id, 1
     if value.example.shape == result.shape:
         return source
@@ -121,7 +126,7 @@ def _concatenate(draft: Draft, result: Tensor, values: Sequence[Any], dim: int =
         draft.refuse("cat", "the first dimension is the batch")
     like = find_values(values)[0]
     values = [one for one in values if (one.example if isinstance(one, Value) else one).numel()]
-    parts = [one.id if isinstance(one, Value) else _store(draft, like, one) for one in values]
+    parts = [one.id if isinstance(one, Value) else _create_constant_tensor(draft, like, one) for one in values]
     negated = draft.negated.get(parts[0]) if len(parts) == 2 and dimension == result.dim() - 1 else None
     while len(parts) > 1:
         parts = [draft.add("Concat", parts[:MAX_PARTS], {"dim": dimension}, {}), *parts[MAX_PARTS:]]
@@ -130,7 +135,7 @@ def _concatenate(draft: Draft, result: Tensor, values: Sequence[Any], dim: int =
     return parts[0]
 
 
-def _add_stored(draft: Draft, source: str, stored: Tensor) -> str:
+def _add_constant_tensor(draft: Draft, source: str, stored: Tensor) -> str:
     """Add a constant tensor to each sample, using a PosEmbedding node."""
     length, size = prod(stored.shape[:-1]), stored.shape[-1]
     sequence = draft.reshape(source, stored.shape, (length, size))
@@ -138,14 +143,14 @@ def _add_stored(draft: Draft, source: str, stored: Tensor) -> str:
     return draft.reshape(total, (length, size), stored.shape)
 
 
-def _store(draft: Draft, value: Value, constant: Tensor) -> str:
+def _create_constant_tensor(draft: Draft, value: Value, constant: Tensor) -> str:
     """Append nodes that produce a constant tensor, as (x − x) + constant for a slice x of `value`."""
     stored = _get_sample(draft, constant)
     part = value.example[(slice(None), *(slice(size) for size in stored.shape))]
     if part.shape[1:] != stored.shape:
         draft.refuse("a stored tensor", "it must not be larger than the other operand")
     source = add_slices(draft, part, value, (slice(None), *(slice(size) for size in stored.shape)))
-    return _add_stored(draft, draft.add("Sub", [source, source], {}, {}), stored)
+    return _add_constant_tensor(draft, draft.add("Sub", [source, source], {}, {}), stored)
 
 
 def _get_sample(draft: Draft, constant: Tensor) -> Tensor:

@@ -41,8 +41,8 @@ def from_torch(module: nn.Module, example: Tensor | tuple[Tensor, ...], *, engin
     operators support. The default is the legacy engine, which warns if it would round columns of the example to zero.
 
     Raises Invalid(UNKNOWN_OP) for an unsupported op, naming it and its submodule, and Invalid(TOO_EXPENSIVE) if a limit
-    is exceeded. Raises Invalid(BAD_SHAPE) if the engine does not reproduce the module's outputs, and otherwise like
-    `parse_architecture`.
+    is exceeded. Raises Invalid(BAD_SHAPE) if the engine does not reproduce the module's outputs, and Invalid if the
+    resulting architecture breaks another rule of the format.
     """
     converted, architecture, _ = _convert(module, example, engine)
     parameters = save_parameters(converted)
@@ -83,7 +83,7 @@ def _convert(
     for batch in filter(Tensor.is_floating_point, batches):
         if warning := describe_small_columns(engine, batch.detach().cpu().float().numpy()):
             warnings.warn(warning, stacklevel=3)
-    examples = [_repeat(one) for one in batches]
+    examples = [_repeat_first_sample(one) for one in batches]
     original = copy.deepcopy(module).to("cpu", torch.float32).eval()
     with torch.no_grad():
         document, tensors = _trace(original, examples, engine)
@@ -111,8 +111,8 @@ def to_torch(architecture: bytes, parameters: bytes, base: bytes = b"") -> Graph
     return module.eval()
 
 
-def _repeat(example: Tensor) -> Tensor:
-    """Return a batch of copies of the first sample. Recording does not depend on values."""
+def _repeat_first_sample(example: Tensor) -> Tensor:
+    """Build the batch for tracing by repeating the example's first sample. The trace does not depend on its values."""
     batch = example[:1].detach().cpu().repeat(SAMPLES, *(1 for _ in example.shape[1:]))
     return batch.float() if batch.is_floating_point() else batch.long()
 
@@ -122,7 +122,7 @@ def _trace(module: nn.Module, examples: Sequence[Tensor], engine: str) -> tuple[
     traced, recorder = copy.deepcopy(module), Recorder()
     simplify(traced)
     outputs = flatten_outputs(recorder.run(traced, [one.clone() for one in examples]))
-    _validate_count(recorder.parts, engine)
+    _validate_parameter_count(recorder.parts, engine)
     document = _build_document(recorder, [recorder.get_id(output) for output in outputs], engine)
     architecture = _parse(document)
     tensors = _name_tensors(recorder.draft, architecture)
@@ -132,7 +132,7 @@ def _trace(module: nn.Module, examples: Sequence[Tensor], engine: str) -> tuple[
 
 
 def _perturb(module: nn.Module) -> None:
-    """Add noise to each trainable parameter: a tenth of its size, or of a usual size if it is all zeros."""
+    """Add noise to each trainable parameter: a tenth of its RMS, or of 1/√fan-in if it is all zeros."""
     generator = torch.Generator().manual_seed(0)
     for parameter in module.parameters():
         if parameter.requires_grad and parameter.numel():
@@ -140,7 +140,7 @@ def _perturb(module: nn.Module) -> None:
             parameter.data = parameter + 0.1 * size * torch.randn(parameter.shape, generator=generator)
 
 
-def _validate_count(parts: Mapping[str, nn.Module], engine: str) -> None:
+def _validate_parameter_count(parts: Mapping[str, nn.Module], engine: str) -> None:
     """Raise Invalid(TOO_EXPENSIVE) if the traced layers have too many parameters.
 
     This is reported before other errors.

@@ -95,12 +95,15 @@ class Draft:
         return source if list(before) == list(after) else self.add("Reshape", [source], {"shape": list(after)}, {})
 
     def trace(self, value: Value, op: str) -> tuple[Node | None, Tensor]:
-        """Return the node that computed the elements of `value`, if it has this op, and their flat indices there."""
+        """Find the node that produced `value` before any reshaping, and the indices of its elements there.
+
+        The node is None unless its operation is `op`.
+        """
         node = self.nodes.get(value.origin.node)
         return node if node and node.op == op else None, value.origin.places
 
     def claim_id(self, name: str) -> str:
-        """Return a free id that resembles `name`."""
+        """Return an unused node id that resembles `name`."""
         stem = build_id(name, MAX_NAME)
         identifier, number = stem, 2
         while identifier in self.ids:
@@ -113,7 +116,7 @@ class Draft:
         raise self.explain(op, why)
 
     def explain(self, op: str, why: str) -> Invalid:
-        """Build the error that `refuse` raises."""
+        """Build the Invalid(UNKNOWN_OP) error that names an unsupported op and the submodule that uses it."""
         return Invalid(Reason.UNKNOWN_OP, f"convert {op}: {why}", module=self.place or "the outermost module", op=op)
 
 

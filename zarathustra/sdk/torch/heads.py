@@ -16,7 +16,7 @@ PAIRS: Final = 16  # pairs in the Rotary that generates one frequency; with MAX_
 
 
 def find_sequence(draft: Draft, value: Value) -> str:
-    """Return the id of the flat sequence (length, heads · size) behind a tensor of shape (heads, length, size).
+    """Return the id of the node that holds a per-head tensor (heads, length, size) as (length, heads · size).
 
     If neighbouring heads are copies, as in grouped-query attention, the sequence contains each only once.
     """
@@ -28,7 +28,7 @@ def find_sequence(draft: Draft, value: Value) -> str:
         everything = torch.arange(prod(shape)).reshape(shape)
         if torch.equal(distinct, everything):
             return draft.sequences.get(node) or _join_heads(draft, node, shape[1:])
-        if columns := _find_columns(draft, node, everything, distinct.transpose(1, 2).flatten(2)):
+        if columns := _slice_columns(draft, node, everything, distinct.transpose(1, 2).flatten(2)):
             return columns
     return _join_heads(draft, value.id, value.shape)
 
@@ -39,8 +39,11 @@ def _join_heads(draft: Draft, source: str, shape: tuple[int, ...]) -> str:
     return draft.reshape(joined, (length, heads, size), (length, heads * size))
 
 
-def _find_columns(draft: Draft, node: str, everything: Tensor, wanted: Tensor) -> str | None:
-    """If `wanted` is a contiguous range of a node's output columns, as in a fused projection, return the slice's id."""
+def _slice_columns(draft: Draft, node: str, everything: Tensor, wanted: Tensor) -> str | None:
+    """Add a Slice that selects `wanted` from a node's output, as for a fused QKV projection, and return its id.
+
+    Returns None unless `wanted` is a contiguous range of the output's columns.
+    """
     samples, length, width = wanted.shape
     if everything.numel() % (samples * length):
         return None
@@ -67,13 +70,13 @@ def add_rotation(draft: Draft, result: Tensor, value: Value, cosines: Tensor, si
         return None
 
     source = find_sequence(draft, value)
-    if base := _find_base(tables, float(frequencies[-1])):
+    if base := _find_rotary_base(tables, float(frequencies[-1])):
         sequence = draft.add("Rotary", [source], {"size": size, "base": base}, {})
     else:
         key = length, gain, *frequencies.tolist()
         if key not in draft.rotations:
-            draft.rotations[key] = _add_matrices(draft, source, length, frequencies.tolist(), gain)
-        sequence = _multiply_pairs(draft, source, value.shape, draft.rotations[key])
+            draft.rotations[key] = _add_rotation_matrices(draft, source, length, frequencies.tolist(), gain)
+        sequence = _rotate_feature_pairs(draft, source, value.shape, draft.rotations[key])
     parted = draft.reshape(sequence, (length, heads * size), (length, heads, size))
     identifier = draft.add("Transpose", [parted], {"a": 1, "b": 2}, {})
     draft.sequences[identifier] = sequence
@@ -81,21 +84,21 @@ def add_rotation(draft: Draft, result: Tensor, value: Value, cosines: Tensor, si
 
 
 def _is_rotation(tables: Tensor, frequencies: Tensor, gain: float) -> bool:
-    """Return whether the complex tables turn each pair by its frequency times its position, and scale it by `gain`."""
+    """Return whether complex cos/sin tables are a rotary embedding with these frequencies, scaled by `gain`."""
     length = tables.shape[2]
     angles = torch.arange(length)[:, None] * frequencies.repeat(2)
     return bool((tables - gain * torch.exp(1j * angles)).abs().max() <= ANGLE_ERROR * (length + 2))
 
 
-def _find_base(tables: Tensor, slowest: float) -> float | None:
-    """Return the base of the Rotary that has these tables, as a round number if one fits."""
+def _find_rotary_base(tables: Tensor, slowest: float) -> float | None:
+    """Recover a rotary embedding's frequency base from its cos/sin tables, rounded if possible; None if none fits."""
     size = tables.shape[3]
     exponents = -2 / size * torch.arange(size // 2, dtype=torch.float64)
     bases = (float(f"{slowest ** (-size / (size - 2)):.{digits}g}") for digits in (4, 9))
     return next((base for base in bases if 1 <= base <= MAX_BASE and _is_rotation(tables, base**exponents, 1.0)), None)
 
 
-def _add_matrices(draft: Draft, sequence: str, length: int, frequencies: list[float], gain: float) -> str:
+def _add_rotation_matrices(draft: Draft, sequence: str, length: int, frequencies: list[float], gain: float) -> str:
     """Append a 2 × 2 rotation matrix for each position and frequency. Return the id of (length, pairs, 2, 2).
 
     Stored tables would be trainable parameters. So each frequency is generated, by a Rotary of two unit vectors whose
@@ -127,8 +130,8 @@ def _concatenate(draft: Draft, parts: list[str]) -> str:
     return parts[0]
 
 
-def _multiply_pairs(draft: Draft, sequence: str, shape: tuple[int, ...], matrices: str) -> str:
-    """Multiply features i and i + size / 2 of each head by matrix i of their position."""
+def _rotate_feature_pairs(draft: Draft, sequence: str, shape: tuple[int, ...], matrices: str) -> str:
+    """Apply a rotary embedding: rotate features i and i + size / 2 of each head by their position's matrix i."""
     heads, length, size = shape
     flat, halves = (length, heads * size), (length, heads, 2, size // 2)
     pairs = draft.add("Transpose", [draft.reshape(sequence, flat, halves)], {"a": 2, "b": 4}, {})

@@ -40,7 +40,7 @@ def add_recurrence(draft: Draft, layer: nn.LSTM | nn.GRU, value: Value, state: o
     return sequences
 
 
-def _named(names: str, add: Callable[[Draft, Tensor, Value, Given], str]) -> Convert:
+def _with_named_arguments(names: str, add: Callable[[Draft, Tensor, Value, Given], str]) -> Convert:
     """Wrap a converter so that it receives torch's arguments by name. Unknown arguments are rejected."""
 
     def convert(draft: Draft, result: Tensor, value: Value, *arguments: Any, **options: Any) -> str:
@@ -60,7 +60,7 @@ def _add_linear(draft: Draft, result: Tensor, value: Value, given: Given) -> str
     return draft.add("Linear", [value.id], arguments, {"weight": weight, "bias": bias})
 
 
-def _convolution(op: str) -> Convert:
+def _make_conv_converter(op: str) -> Convert:
     sizes = {"stride": 1, "padding": 0, "dilation": 1, **({"output_padding": 0} if "Transpose" in op else {})}
 
     def add(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
@@ -76,7 +76,7 @@ def _convolution(op: str) -> Convert:
         return draft.add(op, [value.id], arguments, {"weight": weight, "bias": bias})
 
     order = "output_padding groups dilation" if "Transpose" in op else "dilation groups"
-    return _named(f"weight bias stride padding {order}", add)
+    return _with_named_arguments(f"weight bias stride padding {order}", add)
 
 
 def _get_size(draft: Draft, op: str, argument: str, value: int | str | tuple[int, ...]) -> int:
@@ -87,7 +87,7 @@ def _get_size(draft: Draft, op: str, argument: str, value: int | str | tuple[int
     return sizes.pop()  # type: ignore[return-value]  # strings are rejected above
 
 
-def _pool(op: str, names: str) -> Convert:
+def _make_pool_converter(op: str, names: str) -> Convert:
     fixed = {"dilation": 1, "ceil_mode": False, "return_indices": False, "count_include_pad": True}
 
     def add(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
@@ -97,7 +97,7 @@ def _pool(op: str, names: str) -> Convert:
         names = ("kernel_size", "stride", "padding")
         return draft.add(op, [value.id], {name: _get_size(draft, op, name, sizes[name]) for name in names}, {})
 
-    return _named(f"kernel_size stride padding {names}", add)
+    return _with_named_arguments(f"kernel_size stride padding {names}", add)
 
 
 def _add_adaptive_pool(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
@@ -128,7 +128,7 @@ def _add_layer_norm(draft: Draft, result: Tensor, value: Value, given: Given) ->
     return draft.add("LayerNorm", [source], {"normalized_shape": size}, _get_scale(size, given))
 
 
-def _add_root_norm(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
+def _add_rms_norm(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
     (size,) = given["normalized_shape"]
     weight, epsilon = given.get("weight"), given.get("eps") or torch.finfo(torch.float32).eps
     tensors = {"weight": torch.ones(size) if weight is None else weight}
@@ -170,8 +170,8 @@ def _add_embedding(draft: Draft, result: Tensor, value: Value, given: Given) -> 
     return draft.add("Embedding", [value.id], arguments, {"weight": weight})
 
 
-def _plain(op: str) -> Convert:
-    return _named("inplace", lambda draft, result, value, given: draft.add(op, [value.id], {}, {}))
+def _make_activation_converter(op: str) -> Convert:
+    return _with_named_arguments("inplace", lambda draft, result, value, given: draft.add(op, [value.id], {}, {}))
 
 
 def _add_gelu(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
@@ -183,7 +183,7 @@ def _add_leaky_relu(draft: Draft, result: Tensor, value: Value, given: Given) ->
     return draft.add("LeakyReLU", [value.id], {"negative_slope": given.get("negative_slope", 0.01)}, {})
 
 
-def _clip(limit: float, factor: float = 1.0, shift: float = 0.0) -> Convert:
+def _make_clip_converter(limit: float, factor: float = 1.0, shift: float = 0.0) -> Convert:
     """Build a converter for clip(x · factor + shift, 0, limit), expressed as the difference of two ReLUs."""
 
     def add(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
@@ -192,7 +192,7 @@ def _clip(limit: float, factor: float = 1.0, shift: float = 0.0) -> Convert:
         lines = [add_affine(draft, value, factor, one) for one in (shift, shift - limit)]
         return draft.add("Sub", [draft.add("ReLU", [line], {}, {}) for line in lines], {}, {})
 
-    return _named("min_val max_val inplace", add)
+    return _with_named_arguments("min_val max_val inplace", add)
 
 
 def _add_hardswish(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
@@ -220,40 +220,42 @@ def _multiply_matrices(draft: Draft, result: Tensor, value: Value, second: Value
     return _add_linear(draft, result, value, {"weight": second.T})
 
 
-def _softmax(op: str) -> Convert:
+def _make_softmax_converter(op: str) -> Convert:
     def add(draft: Draft, result: Tensor, value: Value, given: Given) -> str:
         if given.get("dim") is None:
             draft.refuse(op, "dim must be given")
         return draft.add(op, [value.id], {"dim": given["dim"] % result.dim()}, {})
 
-    return _named("dim _stacklevel dtype", add)
+    return _with_named_arguments("dim _stacklevel dtype", add)
 
 
 LAYERS: Mapping[str, Convert] = {
-    "linear": _named("weight bias", _add_linear),
-    "conv1d": _convolution("Conv1d"),
-    "conv2d": _convolution("Conv2d"),
-    "conv_transpose1d": _convolution("ConvTranspose1d"),
-    "conv_transpose2d": _convolution("ConvTranspose2d"),
-    "max_pool2d": _pool("MaxPool2d", "dilation ceil_mode return_indices"),
-    "avg_pool2d": _pool("AvgPool2d", "ceil_mode count_include_pad divisor_override"),
-    "adaptive_avg_pool2d": _named("output_size", _add_adaptive_pool),
-    "batch_norm": _named("running_mean running_var weight bias training momentum eps", _add_batch_norm),
-    "layer_norm": _named("normalized_shape weight bias eps", _add_layer_norm),
-    "rms_norm": _named("normalized_shape weight eps", _add_root_norm),
-    "group_norm": _named("num_groups weight bias eps", _add_group_norm),
-    "embedding": _named("weight padding_idx max_norm norm_type scale_grad_by_freq sparse", _add_embedding),
-    **dict.fromkeys(("relu", "relu_"), _plain("ReLU")),
-    **dict.fromkeys(("silu", "silu_"), _plain("SiLU")),
-    **dict.fromkeys(("tanh", "tanh_"), _plain("Tanh")),
-    **dict.fromkeys(("sigmoid", "sigmoid_"), _plain("Sigmoid")),
-    **dict.fromkeys(("hardtanh", "relu6"), _clip(6.0)),
-    "hardsigmoid": _clip(1.0, 1 / 6, 1 / 2),
-    "hardswish": _named("inplace", _add_hardswish),
-    "gelu": _named("approximate", _add_gelu),
-    "leaky_relu": _named("negative_slope inplace", _add_leaky_relu),
-    "softmax": _softmax("Softmax"),
-    "log_softmax": _softmax("LogSoftmax"),
-    "mean": _named("dim keepdim dtype", _add_mean),
+    "linear": _with_named_arguments("weight bias", _add_linear),
+    "conv1d": _make_conv_converter("Conv1d"),
+    "conv2d": _make_conv_converter("Conv2d"),
+    "conv_transpose1d": _make_conv_converter("ConvTranspose1d"),
+    "conv_transpose2d": _make_conv_converter("ConvTranspose2d"),
+    "max_pool2d": _make_pool_converter("MaxPool2d", "dilation ceil_mode return_indices"),
+    "avg_pool2d": _make_pool_converter("AvgPool2d", "ceil_mode count_include_pad divisor_override"),
+    "adaptive_avg_pool2d": _with_named_arguments("output_size", _add_adaptive_pool),
+    "batch_norm": _with_named_arguments("running_mean running_var weight bias training momentum eps", _add_batch_norm),
+    "layer_norm": _with_named_arguments("normalized_shape weight bias eps", _add_layer_norm),
+    "rms_norm": _with_named_arguments("normalized_shape weight eps", _add_rms_norm),
+    "group_norm": _with_named_arguments("num_groups weight bias eps", _add_group_norm),
+    "embedding": _with_named_arguments(
+        "weight padding_idx max_norm norm_type scale_grad_by_freq sparse", _add_embedding
+    ),
+    **dict.fromkeys(("relu", "relu_"), _make_activation_converter("ReLU")),
+    **dict.fromkeys(("silu", "silu_"), _make_activation_converter("SiLU")),
+    **dict.fromkeys(("tanh", "tanh_"), _make_activation_converter("Tanh")),
+    **dict.fromkeys(("sigmoid", "sigmoid_"), _make_activation_converter("Sigmoid")),
+    **dict.fromkeys(("hardtanh", "relu6"), _make_clip_converter(6.0)),
+    "hardsigmoid": _make_clip_converter(1.0, 1 / 6, 1 / 2),
+    "hardswish": _with_named_arguments("inplace", _add_hardswish),
+    "gelu": _with_named_arguments("approximate", _add_gelu),
+    "leaky_relu": _with_named_arguments("negative_slope inplace", _add_leaky_relu),
+    "softmax": _make_softmax_converter("Softmax"),
+    "log_softmax": _make_softmax_converter("LogSoftmax"),
+    "mean": _with_named_arguments("dim keepdim dtype", _add_mean),
     **dict.fromkeys(("matmul", "bmm"), _multiply_matrices),
 }

@@ -24,27 +24,27 @@ def simplify(module: nn.Module) -> None:
     """Replace the `forward` of each hand-written layer that equals a known torch function, and disable KV caches."""
     for part in module.modules():
         if next(part.children(), None) is None:
-            part.forward = _find_forward(part) or part.forward
+            part.forward = _find_equivalent_function(part) or part.forward
         if hasattr(getattr(part, "config", None), "use_cache"):  # the whole sequence is traced at once
             part.config.use_cache = False  # type: ignore[union-attr]
         if hasattr(part, "warn_if_padding_and_no_attention_mask"):  # it reads the tokens, but only to log a warning
             part.warn_if_padding_and_no_attention_mask = lambda *_: None  # type: ignore[assignment]
 
 
-def _find_forward(part: nn.Module) -> Forward | None:
+def _find_equivalent_function(part: nn.Module) -> Forward | None:
     """Return the known torch function that a custom leaf module computes, or None."""
     parameters = dict(part.named_parameters(recurse=False))
     if type(part).__module__.startswith("torch.") or [*part.buffers()]:
         return None
     weight = parameters.get("weight")
     if not parameters:
-        return _match(part, [partial(functional.gelu, approximate="tanh")], PROBES)
+        return _match_by_outputs(part, [partial(functional.gelu, approximate="tanh")], PROBES)
     if parameters.keys() == {"weight"} and weight is not None and weight.dim() == 1:
         numbers = [value for value in vars(part).values() if isinstance(value, float)]
         norms = [partial(norm, eps=one) for norm in (_rms_norm, _offset_rms_norm) for one in numbers]
-        return _match(part, norms, len(weight))
+        return _match_by_outputs(part, norms, len(weight))
     if parameters.keys() == {"weight", "bias"} and weight is not None and weight.dim() == 2:
-        return _match(part, [_transposed_linear], len(weight))
+        return _match_by_outputs(part, [_transposed_linear], len(weight))
     return None
 
 
@@ -62,7 +62,7 @@ def _transposed_linear(x: Tensor, *, weight: Tensor, bias: Tensor) -> Tensor:
     return functional.linear(x, weight.T, bias)
 
 
-def _match(part: nn.Module, candidates: Sequence[Candidate], width: int) -> Forward | None:
+def _match_by_outputs(part: nn.Module, candidates: Sequence[Candidate], width: int) -> Forward | None:
     """Return the first candidate function that gives the same outputs as the layer, bound to its parameters.
 
     The comparison uses random parameters, because different layers agree at their initial zeros and ones.

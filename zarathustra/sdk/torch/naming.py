@@ -1,4 +1,4 @@
-"""Chooses node ids that tell `checkpoints` how each node's tensors derive from the original module's."""
+"""Names a converted model's nodes so that the original module's checkpoints can later be mapped onto them."""
 
 from collections.abc import Iterator, Set
 from itertools import count
@@ -22,9 +22,9 @@ RULES: Final = {
 
 
 def choose_ids(architecture: Architecture, tensors: Tensors, module: nn.Module) -> dict[str, str]:
-    """Return the id that each node with tensors should have, given the module that these tensors were traced from.
+    """Choose an id for each node with weights, which encodes where those weights are in the module's state dict.
 
-    An id is chosen only if reading the module's own state under it gives the node's tensors back.
+    An id is chosen only if looking it up in the module's own state dict reproduces the node's tensors.
     """
     state = {name: one.numpy() for name, one in module.state_dict().items() if hasattr(one, "numpy")}
     checkpoint = Checkpoint(state)
@@ -42,7 +42,9 @@ def choose_ids(architecture: Architecture, tensors: Tensors, module: nn.Module) 
 def _choose_id(node: Node, tensors: Tensors, checkpoint: Checkpoint, taken: Set[str]) -> str:
     for layer in _iter_layers(node, tensors, checkpoint):
         candidates = (build_id(layer + suffix, MAX_ID) for suffix in RULES.get(node.op, ("",)))
-        fitting = [one for one in candidates if one not in taken and _reproduces(checkpoint, one, node, tensors)]
+        fitting = [
+            one for one in candidates if one not in taken and _reproduces_tensors(checkpoint, one, node, tensors)
+        ]
         # A frozen symmetric matrix, such as zeros, does not show whether it was transposed.
         is_ambiguous = len(fitting) > 1 and node.op != "PosEmbedding" and next(iter(tensors.values())).size > 1
         if fitting and not is_ambiguous:
@@ -52,7 +54,7 @@ def _choose_id(node: Node, tensors: Tensors, checkpoint: Checkpoint, taken: Set[
 
 
 def _iter_layers(node: Node, tensors: Tensors, checkpoint: Checkpoint) -> Iterator[str]:
-    """Yield the layers that a node's tensors may come from: where it was traced, then those with a matching weight."""
+    """Yield the names of the layers that a node's weights may come from: the traced layer, then look-alikes."""
     yield node.id
     if "weight" in tensors:
         for name, values in checkpoint.arrays.items():
@@ -60,7 +62,7 @@ def _iter_layers(node: Node, tensors: Tensors, checkpoint: Checkpoint) -> Iterat
                 yield name.removesuffix(".weight")
 
 
-def _reproduces(checkpoint: Checkpoint, node_id: str, node: Node, tensors: Tensors) -> bool:
+def _reproduces_tensors(checkpoint: Checkpoint, node_id: str, node: Node, tensors: Tensors) -> bool:
     found = checkpoint.restore(node_id, node)
     if found is None:
         return False

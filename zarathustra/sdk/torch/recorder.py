@@ -48,35 +48,35 @@ class Recorder(TorchFunctionMode):
             self.draft.shapes[value.id] = tuple(example.shape)
             self._values[id(example)] = value
         for place, part in module.named_modules():
-            part.forward = self._follow(place, part)
+            part.forward = self._track_submodule(place, part)
         with self:
             return module(*examples)
 
     def get_id(self, output: object) -> str:
-        """Return the id of an output. Raises Invalid if it has none."""
+        """Return the id of the node that computes a module's output. Raises Invalid unless it is a traced tensor."""
         if id(output) not in self._values:
             why = "wrap the module, so that it returns a tensor that depends on its input, or a tuple of such tensors"
             self.draft.refuse(type(output).__name__, why)
         return self._values[id(output)].id
 
-    def _follow(self, place: str, part: nn.Module) -> Callable[..., Any]:
+    def _track_submodule(self, place: str, part: nn.Module) -> Callable[..., Any]:
         """Wrap a submodule's `forward`, so that the draft knows which submodule is running."""
         forward = part.forward
 
         @wraps(forward)
-        def follow(*args: Any, **kwargs: Any) -> Any:
+        def tracked_forward(*args: Any, **kwargs: Any) -> Any:
             outer, self.draft.place = self.draft.place, place
             self.parts[place] = part
             try:
                 if isinstance(part, nn.LSTM | nn.GRU | nn.MultiheadAttention):
-                    return self._call_whole(part, forward, args, kwargs)
+                    return self._convert_as_one_layer(part, forward, args, kwargs)
                 return forward(*args, **kwargs)
             finally:
                 self.draft.place = outer
 
-        return follow
+        return tracked_forward
 
-    def _call_whole(self, layer: nn.Module, forward: Callable[..., Any], args: Any, kwargs: Any) -> Any:
+    def _convert_as_one_layer(self, layer: nn.Module, forward: Callable[..., Any], args: Any, kwargs: Any) -> Any:
         """Convert an LSTM, GRU or MultiheadAttention as a whole, without tracing its internal calls."""
         self._is_paused = True
         try:
@@ -87,11 +87,11 @@ class Recorder(TorchFunctionMode):
         if not find_values(given):
             return results
 
-        def attend() -> Sequence[Meaning]:
+        def convert_attention() -> Sequence[Meaning]:
             weights = self.draft.explain("MultiheadAttention", "its attention weights are not available")
             return call(self.draft, add_multihead_attention, *given), weights
 
-        def recur() -> Sequence[Meaning]:
+        def convert_recurrence() -> Sequence[Meaning]:
             sequences = call(self.draft, add_recurrence, *given)
             last = results[0][:, -1]
             whole = (Value(one, results[0]) for one in sequences)
@@ -99,7 +99,9 @@ class Recorder(TorchFunctionMode):
             return sequences[-1], states, self.draft.explain("LSTM", "its cell state is not available")
 
         tensors = [results[0], *(results[1] if isinstance(results[1], tuple) else results[1:])]
-        self._keep(tensors, attend if isinstance(layer, nn.MultiheadAttention) else recur)
+        self._record_results(
+            tensors, convert_attention if isinstance(layer, nn.MultiheadAttention) else convert_recurrence
+        )
         return results
 
     def __torch_function__(
@@ -114,14 +116,14 @@ class Recorder(TorchFunctionMode):
         if self._is_paused or name in HARMLESS or not find_values(given):
             return result
         if name == "scaled_dot_product_attention":
-            return self._attend(result, *given)
+            return self._convert_attention(result, *given)
 
         results = [result] if isinstance(result, Tensor) else result
         if not isinstance(results, tuple | list) or not isinstance(results[0], Tensor):
             self.draft.refuse(name, "the control flow must not depend on values")
-        self._keep(results, lambda: add_call(self.draft, name, results, *given))
+        self._record_results(results, lambda: add_call(self.draft, name, results, *given))
         if name in MOVING and given[0]:
-            self._move(given[0][0], results, lambda places: func(places, *args[1:], **options))
+            self._track_rearrangement(given[0][0], results, lambda places: func(places, *args[1:], **options))
         return result
 
     def _get_values(self, given: Any) -> Any:
@@ -132,7 +134,7 @@ class Recorder(TorchFunctionMode):
 
         return map_aggregate(given, get_value)
 
-    def _keep(self, results: Sequence[Tensor], convert: Callable[[], Sequence[Meaning]]) -> None:
+    def _record_results(self, results: Sequence[Tensor], convert: Callable[[], Sequence[Meaning]]) -> None:
         """Record the node behind each result. A conversion error is stored, and raised only if the result is used."""
         try:
             meanings = convert()
@@ -143,7 +145,7 @@ class Recorder(TorchFunctionMode):
             if isinstance(meaning, str):
                 self.draft.shapes.setdefault(meaning, tuple(result.shape))
 
-    def _move(self, source: object, results: Sequence[Tensor], move: Callable[[Tensor], Any]) -> None:
+    def _track_rearrangement(self, source: object, results: Sequence[Tensor], move: Callable[[Tensor], Any]) -> None:
         """Track where each element of a reshape or slice came from, even if this step could not be converted."""
         if isinstance(source, Value) and (source.moved or isinstance(source.meaning, str)):
             origin = source.origin
@@ -151,10 +153,10 @@ class Recorder(TorchFunctionMode):
             for result, one in zip(results, [places] if isinstance(places, Tensor) else places, strict=True):
                 self._values[id(result)] = replace(self._values[id(result)], moved=Origin(origin.node, one))
 
-    def _attend(self, result: Tensor, arguments: Any, options: Any) -> Tensor:
+    def _convert_attention(self, result: Tensor, arguments: Any, options: Any) -> Tensor:
         """Convert an attention call, and rearrange the op's flat output into torch's per-head layout."""
         arranged = result.transpose(1, 2)
         sequence = arranged.flatten(2)
-        self._keep([sequence], lambda: [call(self.draft, add_attention, arguments, options)])
+        self._record_results([sequence], lambda: [call(self.draft, add_attention, arguments, options)])
         with self:
             return sequence.reshape(arranged.shape).transpose(1, 2)

@@ -35,7 +35,7 @@ def add_slices(draft: Draft, result: Tensor, value: Value, index: Any) -> str:
     return draft.reshape(source, shape, get_shape(result))
 
 
-def _cut(draft: Draft, results: Sequence[Tensor], value: Value, sizes: object, dim: int = 0) -> list[str]:
+def _split(draft: Draft, results: Sequence[Tensor], value: Value, sizes: object, dim: int = 0) -> list[str]:
     """Convert `chunk` or `split`, with one Slice for each part."""
     index = [slice(None)] * value.example.dim()
     dimension, start, identifiers = dim % value.example.dim(), 0, []
@@ -90,8 +90,11 @@ def _permute(draft: Draft, result: Tensor, value: Value, *given: Any) -> str:
     return source
 
 
-def _copy(draft: Draft, result: Tensor, value: Value, *arguments: object, **options: object) -> str:
-    """Convert `expand` or `repeat_interleave` if it copies nothing. Only attention can consume copied heads."""
+def _expand(draft: Draft, result: Tensor, value: Value, *arguments: object, **options: object) -> str:
+    """Convert `expand` or `repeat_interleave` to a reshape if no element is repeated.
+
+    Real repetition is supported only for attention heads.
+    """
     if result.numel() != value.example.numel():
         draft.refuse("expand", "only attention heads can be repeated")
     return _reshape(draft, result, value)
@@ -101,12 +104,16 @@ def get_shape(result: Tensor) -> tuple[int, ...]:
     return tuple(result.shape[1:]) or (1,)  # a sample has at least one dimension
 
 
-PARTING: Mapping[str, Callable[..., Sequence[str]]] = {"chunk": _cut, "split": _cut, "unbind": _unbind}  # multi-output
+PARTING: Mapping[str, Callable[..., Sequence[str]]] = {
+    "chunk": _split,
+    "split": _split,
+    "unbind": _unbind,
+}  # multi-output
 MOVING: Mapping[str, Callable[..., Any]] = {
     **PARTING,
     **dict.fromkeys(("contiguous", "clone", "detach", "data"), keep),
     **dict.fromkeys(("flatten", "unflatten", "reshape", "view", "squeeze", "unsqueeze"), _reshape),
-    **dict.fromkeys(("expand", "repeat_interleave"), _copy),
+    **dict.fromkeys(("expand", "repeat_interleave"), _expand),
     "__getitem__": add_slices,
     "transpose": _transpose,
     "permute": _permute,

@@ -26,8 +26,8 @@ def verify(architecture: Architecture, tensors: Tensors, module: nn.Module, exam
 
     The example alone proves nothing: for zeros, or for a padding token, very different models give the same output.
     """
-    probes = _build_probes(architecture, examples)
-    batches = [flatten_outputs(module(*(one.clone() for one in batch))) for batch in _split(probes)]
+    probes = _build_test_inputs(architecture, examples)
+    batches = [flatten_outputs(module(*(one.clone() for one in batch))) for batch in _split_into_batches(probes)]
     samples = {
         item.id: (one if item.is_integer else one.double()).numpy()
         for item, one in zip(architecture.inputs, probes, strict=True)
@@ -48,7 +48,7 @@ def flatten_outputs(outputs: Any) -> list[Tensor]:
     return list(outputs) if isinstance(outputs, tuple | list) else [outputs]
 
 
-def _build_probes(architecture: Architecture, examples: Sequence[Tensor]) -> list[Tensor]:
+def _build_test_inputs(architecture: Architecture, examples: Sequence[Tensor]) -> list[Tensor]:
     """Return test inputs: the example, followed by random tokens or by the example with increasing noise."""
     generator = torch.Generator().manual_seed(0)
     count = SAMPLES * (BATCHES if architecture.flops < CHEAP_FLOPS else 1) - 1
@@ -65,5 +65,5 @@ def _build_probes(architecture: Architecture, examples: Sequence[Tensor]) -> lis
     return probes
 
 
-def _split(probes: Sequence[Tensor]) -> list[tuple[Tensor, ...]]:
+def _split_into_batches(probes: Sequence[Tensor]) -> list[tuple[Tensor, ...]]:
     return list(zip(*(torch.split(one, SAMPLES) for one in probes), strict=True))

@@ -1,4 +1,4 @@
-"""Power analysis for a new project: the smallest gain that its evaluator detects, and terms that would fit it."""
+"""Power analysis for a new project: the smallest improvement that an evaluation detects, and suggested settings."""
 
 from collections.abc import Callable
 from dataclasses import dataclass, replace
@@ -45,25 +45,26 @@ class Advice:
 def advise(
     evaluator: bytes, drawn: Pool, champion: Pool, neighbour: ModelRun | None, rule: Rule, *, engine: str = CPU
 ) -> Advice:
-    """Run the power analysis. `neighbour` is a model with errors similar to the champion's, on the same rounds.
+    """Estimate the smallest improvement that evaluations detect, and suggest a minimum improvement or more rounds.
 
-    `engine` is the architecture's engine. More rounds are not suggested if the rounds divide up a fixed data set.
+    `neighbour` is a model with errors similar to the champion's, on the same rounds. `engine` is the architecture's
+    scoring engine. More rounds are not suggested if the rounds divide up a fixed data set.
     """
     samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
     other = champion if neighbour is None else Pool.of([neighbour])
 
-    def finds(gain: Micro, rule: Rule) -> bool:
+    def detects_gain(gain: Micro, rule: Rule) -> bool:
         score = float(champion.scores.mean()) + gain
         return (champion.losses is None or score < best) and (
             estimate_chance(champion, other.lift(score, best), rule) >= USUAL
         )
 
-    found = next((gain for gain in (Micro(rule.min_gain << n) for n in DOUBLINGS) if finds(gain, rule)), None)
-    drawn_rounds = _find_rounds(finds, rule, samples) if has_more else None
+    found = next((gain for gain in (Micro(rule.min_gain << n) for n in DOUBLINGS) if detects_gain(gain, rule)), None)
+    drawn_rounds = _find_rounds(detects_gain, rule, samples) if has_more else None
     rounds = drawn_rounds and min(drawn_rounds, MAX_ROUNDS)
     return Advice(
         found_gain=found,
-        min_gain=found and _fit_min_gain(finds, rule, found),
+        min_gain=found and _fit_min_gain(detects_gain, rule, found),
         rounds=rounds,
         samples=drawn_rounds and rounds and min(samples * ceil(drawn_rounds / rounds), MAX_SAMPLES),
         skew=measure_skew(drawn),
@@ -71,22 +72,25 @@ def advise(
     )
 
 
-def _fit_min_gain(finds: Callable[[Micro, Rule], bool], rule: Rule, found: Micro) -> Micro:
+def _fit_min_gain(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, found: Micro) -> Micro:
     half = Micro(max(rule.min_gain, found // 2))
-    return half if finds(Micro(2 * half), replace(rule, min_gain=half)) else found
+    return half if detects_gain(Micro(2 * half), replace(rule, min_gain=half)) else found
 
 
-def _find_rounds(finds: Callable[[Micro, Rule], bool], rule: Rule, samples: int) -> int | None:
-    """Return how many rounds detect twice the minimum improvement. More samples per round have the same effect."""
+def _find_rounds(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, samples: int) -> int | None:
+    """Return how many evaluation rounds usually detect a gain of twice the minimum improvement, or None.
+
+    More samples per round have the same effect as more rounds.
+    """
     for times in MORE:
         rounds = rule.rounds * times
-        if rounds * samples <= MAX_LOSSES and finds(Micro(2 * rule.min_gain), replace(rule, rounds=rounds)):
+        if rounds * samples <= MAX_LOSSES and detects_gain(Micro(2 * rule.min_gain), replace(rule, rounds=rounds)):
             return rounds
     return None
 
 
 def measure_skew(drawn: Pool) -> float:
-    """Return the skewness of the rounds' scores."""
+    """Return the skewness of a model's per-round scores."""
     distances = drawn.scores - drawn.scores.mean()
     spread = float(np.std(distances))
     return float(np.mean((distances / spread) ** 3)) if spread else 0.0

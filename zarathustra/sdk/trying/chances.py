@@ -22,7 +22,11 @@ Integers = NDArray[np.int64]
 
 @dataclass(frozen=True)
 class Rule:
-    """A project's promotion rule. A constant significance `level` replaces `alpha_ppm` and the task's number `k`."""
+    """The statistical test that a challenger must pass to become a project's champion.
+
+    The significance level is `level` if that is set. Otherwise it follows from `alpha_ppm` and `k`, the number of
+    earlier evaluations.
+    """
 
     rounds: int
     min_gain: Micro
@@ -55,12 +59,12 @@ class Pool:
         return ModelRun(scores, losses, self.quantum, self.largest_loss, self.largest_difference)
 
     def lift(self, mean: float, best: Micro) -> "Pool":
-        """Simulate a model with this mean score by scaling the same per-sample errors. `best` is the perfect score."""
+        """Simulate a model with the given mean score by scaling this model's errors. `best` is the perfect score."""
         if self.losses is None:
-            return replace(self, scores=_round(self.scores + (mean - self.scores.mean()), MAX_SCORE_MICRO))
+            return replace(self, scores=_clip_and_round(self.scores + (mean - self.scores.mean()), MAX_SCORE_MICRO))
         share = (best - mean) / (best - self.scores.mean())
-        scores = _round(best - (best - self.scores) * share, MAX_SCORE_MICRO)
-        return replace(self, scores=scores, losses=_round(self.losses * share, MAX_LOSS_NANO))
+        scores = _clip_and_round(best - (best - self.scores) * share, MAX_SCORE_MICRO)
+        return replace(self, scores=scores, losses=_clip_and_round(self.losses * share, MAX_LOSS_NANO))
 
 
 def estimate_chance(champion: Pool, challenger: Pool, rule: Rule) -> float:
@@ -78,5 +82,5 @@ def estimate_chance(champion: Pool, challenger: Pool, rule: Rule) -> float:
     return promoted / TASKS
 
 
-def _round(values: NDArray[np.float64], limit: int) -> Integers:
+def _clip_and_round(values: NDArray[np.float64], limit: int) -> Integers:
     return np.rint(np.clip(values, -limit, limit)).astype(np.int64)

@@ -39,14 +39,14 @@ async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Seq
 
 def validate_test_set(artefacts: Artefacts, test_set: bytes) -> None:
     """Raise Invalid unless the file has the tensors, row count and CID codec that the evaluator declares."""
-    _load(parse_any_architecture(artefacts.architecture), artefacts.evaluator, test_set)
+    _load_evaluator_with_test_set(parse_any_architecture(artefacts.architecture), artefacts.evaluator, test_set)
 
 
 def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes]) -> list[Scores]:
     name_engine()  # runs the engine's self-test, because a bond depends on the last digit
     float32_digest.name_engine()
     architecture = parse_any_architecture(artefacts.architecture)
-    evaluator = _load(architecture, artefacts.evaluator, test_set)
+    evaluator = _load_evaluator_with_test_set(architecture, artefacts.evaluator, test_set)
 
     def score(parameters: bytes) -> tuple[Micro, ...]:
         model, tensors = read_model(architecture, parameters, artefacts.base)
@@ -64,12 +64,12 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
         baseline = score(artefacts.parameters)
         validate_baseline(baseline)
     except Invalid as error:
-        raise _add_context("the baseline cannot be scored on the test set", error) from error
+        raise _add_error_context("the baseline cannot be scored on the test set", error) from error
     return [compare(parameters) for parameters in challengers or [artefacts.parameters]]
 
 
-def _load(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
-    """Return the evaluator with the test set's rows. Unlike `prepare_evaluator`, this rejects the training file."""
+def _load_evaluator_with_test_set(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
+    """Load a competition's evaluator with its test set. Raises Invalid for any other file, even the training set."""
     evaluator = parse_evaluator(raw, architecture.engine)
     if evaluator.holdout is None or evaluator.data is None:
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")
@@ -77,12 +77,12 @@ def _load(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluat
     try:
         load_data(replace(evaluator.data, rows=evaluator.holdout.rows), architecture, test_set)
     except Invalid as error:
-        raise _add_context("the test set is not what the evaluator declares", error) from error
+        raise _add_error_context("the test set is not what the evaluator declares", error) from error
     codec = parse_cid(compute_cid(test_set)).codec.label
     if codec != evaluator.holdout.codec:
         raise Invalid(Reason.BAD_DATA, f"holdout.codec in the evaluator must be {codec} for this test set")
     return prepare_evaluator(architecture, raw, test_set, BLOCKS)
 
 
-def _add_context(context: str, error: Invalid) -> Invalid:
+def _add_error_context(context: str, error: Invalid) -> Invalid:
     return Invalid(error.reason, f"{context}: {error.message}", **error.details)

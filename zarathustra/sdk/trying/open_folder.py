@@ -60,14 +60,17 @@ class OpenFolder:
 
     def score(self, model: Any, rows: slice) -> str:
         """Return the project's metric for a model on these rows, such as "RMSE 612.3"."""
-        graph = build_graph(*read_model(self._architecture, self._import(model)))
+        graph = build_graph(*read_model(self._architecture, self._convert_model(model)))
         (outputs,) = graph.run({name: values[rows] for name, values in self.inputs.items()}).values()
         scores = compute_pseudo_values(self._goal.metric, outputs, self.targets[rows], unit=self._goal.unit)
         return self._measure.format_score(mean_score(scores))
 
     def save(self, model: Any, name: str = MODEL) -> Path:
-        """Convert a model, check it against the original and the ceilings, and write the file to submit."""
-        return write_file(self._folder / name, self._import(model))
+        """Convert a model, write the file to submit, and return its path.
+
+        The converted model must predict like the original, and stay within the project's size and compute limits.
+        """
+        return write_file(self._folder / name, self._convert_model(model))
 
     def _read(self, name: str) -> bytes:
         path = self._folder / name
@@ -79,7 +82,7 @@ class OpenFolder:
         rounds = list(map(evaluator.open_task(self._architecture.inputs, SEED, MIN_ROUNDS), range(MIN_ROUNDS)))
         return {name: np.concatenate([samples[name] for samples in rounds]) for name in rounds[0]}
 
-    def _import(self, model: Any) -> bytes:
+    def _convert_model(self, model: Any) -> bytes:
         is_regression = self._goal.metric in REGRESSION
         return import_model(
             model,

@@ -59,7 +59,7 @@ OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
 
 @dataclass(frozen=True)
 class Preflight:
-    """The results of an evaluator's pre-flight checks.
+    """The results of testing a project's evaluator locally before publishing.
 
     `drawings` is the number of seeds tried. `seconds` is the time to score one model; for an open architecture, the
     slowest allowed one. `untrained` maps each untrained probe model to its score, or None if it has none, and
@@ -89,9 +89,9 @@ class CompetitionPreflight:
 
 
 async def try_drawings(artefacts: Artefacts, terms: Terms, open_scorer: OpenScorer) -> None:
-    """Score the initial model on many random seeds. Raises like `try_evaluator` if any of them fails."""
+    """Score the initial model on many random seeds. Raises Invalid, naming the seed, if any run fails."""
     async with open_scorer() as score:
-        await _draw_often(score, _build_job(artefacts, terms, None))
+        await _score_on_many_seeds(score, _build_job(artefacts, terms, None))
 
 
 async def try_evaluator(
@@ -108,25 +108,25 @@ async def try_evaluator(
     is also run with other CPU kernels, always in this machine's sandbox.
 
     Raises Invalid with the cause if the initial model cannot be scored, and Invalid(BAD_EVALUATOR) if the evaluator is
-    not deterministic or its score does not depend on the model. Also raises like `validate_attempt_blocks` and
-    `open_scorer`.
+    not deterministic or its score does not depend on the model. Raises Invalid(BAD_TERMS) if the terms allow too little
+    time for an evaluation. Errors from `open_scorer` propagate.
     """
     job = _build_job(artefacts, terms, seed)
     engine = parse_any_architecture(artefacts.architecture).engine
     probes = build_probes(artefacts.architecture, artefacts.parameters)
     async with open_scorer() as score:
-        await _require_refusals(score, job)
-        runs, seconds = await _draw_often(score, job)
+        await _require_invalid_models_rejected(score, job)
+        runs, seconds = await _score_on_many_seeds(score, job)
         first, is_slow = runs[0], len(runs) == 1
         if is_slow:
             probes = {NEIGHBOUR: probes[NEIGHBOUR]}
         found = {name: await _score_probe(score, replace(job, parameters=probe)) for name, probe in probes.items()}
     if not is_slow:
         async with open_scorer() as score:
-            _require_equal(first, await score(job))
+            _require_deterministic(first, await score(job))
     if is_python(job.evaluator):
         await validate_portability(job, first, terms.tolerance)
-    _require_differences(first, found)
+    _require_scores_differ(first, found)
 
     seconds = max(seconds, estimate_ceiling_seconds(artefacts, terms))
     needed_blocks = validate_attempt_blocks(terms, seconds, block_seconds)
@@ -152,8 +152,9 @@ async def try_competition(
 ) -> CompetitionPreflight:
     """Score the baseline as operators will: on the training rows after publishing, and later on the test set.
 
-    No other model sees the test set, so an owner learns as little about it as possible. Raises like `score_test_set`
-    and `validate_attempt_blocks`, and Invalid if the baseline has no score on the training rows.
+    No other model sees the test set, so an owner learns as little about it as possible. Raises Invalid if the test set
+    does not match the evaluator, the baseline cannot be scored, or the terms allow too little time, and
+    Retry(SANDBOX_UNAVAILABLE) if this machine fails the engine's self-test.
     """
     started = time.monotonic()
     (scores,) = await score_test_set(artefacts, test_set)
@@ -171,7 +172,7 @@ async def try_competition(
 
 
 def estimate_ceiling_seconds(artefacts: Artefacts, terms: Terms) -> float:
-    """Return how long the slowest model that an open architecture allows may take; 0 for a fixed architecture."""
+    """Estimate the seconds needed to score a model at the project's compute limit; 0 for a fixed architecture."""
     if not is_open_architecture(artefacts.architecture):
         return 0.0
     samples = describe_evaluator(artefacts.evaluator).samples
@@ -181,7 +182,7 @@ def estimate_ceiling_seconds(artefacts: Artefacts, terms: Terms) -> float:
 
 
 def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) -> int:
-    """Return the blocks that an evaluation attempt needs at `seconds` per model.
+    """Return how many blocks one evaluation needs if scoring a model takes `seconds`.
 
     Raises Invalid(BAD_TERMS) if `terms.attempt_blocks` is lower.
     """
@@ -198,7 +199,7 @@ def validate_attempt_blocks(terms: Terms, seconds: float, block_seconds: float) 
 
 
 def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> ScoringJob:
-    """Build the first scoring job, after the checks that need no model. Raises like `validate_drawings`."""
+    """Build the job that scores the initial model. Raises Invalid if a JSON evaluator can generate unscorable data."""
     architecture = parse_any_architecture(artefacts.architecture)
     if not is_python(artefacts.evaluator):
         evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, terms.rounds)
@@ -214,7 +215,7 @@ def _build_job(artefacts: Artefacts, terms: Terms, seed: Seed | None) -> Scoring
     )
 
 
-async def _draw_often(score: Score, job: ScoringJob) -> tuple[list[ModelRun], float]:
+async def _score_on_many_seeds(score: Score, job: ScoringJob) -> tuple[list[ModelRun], float]:
     """Score the job, then repeat it with new seeds while time allows, because some evaluators fail only on rare data.
 
     Returns the runs, and the average seconds per run.
@@ -246,7 +247,7 @@ async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:
         raise Invalid(error.reason, why, **error.details, seed=job.seed.hex()) from error
 
 
-async def _require_refusals(score: Score, job: ScoringJob) -> None:
+async def _require_invalid_models_rejected(score: Score, job: ScoringJob) -> None:
     """Raise Invalid if the evaluator gives a score to an invalid model, such as one with NaN weights."""
     for name, probe in build_wrong_probes(job.architecture, job.parameters).items():
         if await _score_probe(score, replace(job, parameters=probe)) is not None:
@@ -254,19 +255,19 @@ async def _require_refusals(score: Score, job: ScoringJob) -> None:
 
 
 async def _score_probe(score: Score, job: ScoringJob) -> ModelRun | None:
-    """Return None if the model has no score, as operators would conclude INVALID."""
+    """Score an untrained or invalid test model, or return None if the evaluator rejects it."""
     try:
         return await score(job)
     except Invalid:
         return None
 
 
-def _require_differences(first: ModelRun, found: Mapping[str, ModelRun | None]) -> None:
+def _require_scores_differ(first: ModelRun, found: Mapping[str, ModelRun | None]) -> None:
     if all(run is not None and run.scores == first.scores for run in found.values()):
         raise Invalid(Reason.BAD_EVALUATOR, "every model has the same score, whatever it predicts")
 
 
-def _require_equal(first: ModelRun, second: ModelRun) -> None:
+def _require_deterministic(first: ModelRun, second: ModelRun) -> None:
     """Raise Invalid unless two runs in separate processes gave identical results, as operators' runs must."""
     has_same_losses = (first.losses is None) == (second.losses is None) and (
         first.losses is None or second.losses is None or (first.losses == second.losses).all()
@@ -279,7 +280,10 @@ def _require_equal(first: ModelRun, second: ModelRun) -> None:
 
 
 async def validate_portability(job: ScoringJob, first: ModelRun, tolerance: Micro) -> None:
-    """Raise Invalid(BAD_EVALUATOR) if a round differs from `first` by more than the tolerance with other kernels."""
+    """Score the job again with other CPU kernels, as on another operator's hardware.
+
+    Raises Invalid(BAD_EVALUATOR) if any round's score differs from `first` by more than the tolerance.
+    """
     try:
         async with Scorer(code_environment=OTHER_KERNELS) as scorer:
             other = await scorer.score(job)
@@ -299,7 +303,10 @@ async def validate_portability(job: ScoringJob, first: ModelRun, tolerance: Micr
 
 
 async def score_in_process(job: ScoringJob) -> ModelRun:
-    """Score a job of an `evaluator/2`, which has no code and needs no sandbox. Raises Invalid as the worker does."""
+    """Score a model in this process. This is for `evaluator/2`, which has no code and needs no sandbox.
+
+    Raises Invalid if the model cannot be scored.
+    """
 
     def score() -> ModelRun:
         name_engine()  # the engines' self-tests

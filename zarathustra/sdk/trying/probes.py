@@ -29,13 +29,13 @@ def build_probes(architecture: bytes, initial: bytes) -> Mapping[str, bytes]:
     if is_open_architecture(architecture):
         factors = {"constant": 0.0, "scaled up": SCALE, NEIGHBOUR: 1 + SHIFT}
         return {name: _scale_outputs(architecture, initial, factor) for name, factor in factors.items()}
-    weights = _read(architecture, initial)
+    weights = _parse_weights(architecture, initial)
     random = np.random.default_rng(0)
     return {
         "constant": build_random_parameters(architecture, seed=0, scale=0.0),
         "random": build_random_parameters(architecture, seed=0),
-        "scaled up": _save({name: SCALE * values for name, values in weights.items()}),
-        NEIGHBOUR: _save(
+        "scaled up": _encode_weights({name: SCALE * values for name, values in weights.items()}),
+        NEIGHBOUR: _encode_weights(
             {name: values * (1 + SHIFT * random.standard_normal(values.shape)) for name, values in weights.items()}
         ),
     }
@@ -45,7 +45,7 @@ def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, byte
     """Build invalid probe models by name, which every evaluator must reject."""
     if is_open_architecture(architecture):
         return {"NaN": _scale_outputs(architecture, initial, np.nan)}
-    weights = _read(architecture, initial)
+    weights = _parse_weights(architecture, initial)
     return {
         "NaN": save({name: np.full_like(values, np.nan) for name, values in weights.items()}),
         "oversized": save({name: np.repeat(values, 2, axis=0) for name, values in weights.items()}),
@@ -53,7 +53,10 @@ def build_wrong_probes(architecture: bytes, initial: bytes) -> Mapping[str, byte
 
 
 def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
-    """Append a node that multiplies a model's outputs. Its tensors cannot be scaled, because some may be indices."""
+    """Append a node that multiplies a model's outputs by `factor`.
+
+    Scaling its tensors instead could corrupt indices.
+    """
     project, graph = parse_open_architecture(architecture), json.loads(read_metadata(model)[GRAPH_KEY])
     names = {node["id"]: f"probed_{number}" for number, node in enumerate(graph["nodes"])}  # frees the outputs' ids
     nodes = [
@@ -72,10 +75,10 @@ def _scale_outputs(architecture: bytes, model: bytes, factor: float) -> bytes:
     return encode_model(nodes, project.outputs, tensors)
 
 
-def _read(architecture: bytes, parameters: bytes) -> Tensors:
+def _parse_weights(architecture: bytes, parameters: bytes) -> Tensors:
     return parse_trained(parse_architecture(architecture), parameters)
 
 
-def _save(weights: Mapping[str, NDArray[Any]]) -> bytes:
+def _encode_weights(weights: Mapping[str, NDArray[Any]]) -> bytes:
     limited = {name: values.clip(-MAX_MAGNITUDE, MAX_MAGNITUDE).astype(np.float32) for name, values in weights.items()}
     return bytes(save(limited))

@@ -39,7 +39,7 @@ Rows = tuple[Columns, Columns]  # inputs, and targets: numbers, or one-hot class
 
 @dataclass(frozen=True)
 class Reversal:
-    """A ranking reversal: a model tuned to the augmentation wins by `paid_gain`, but loses on held-out rows."""
+    """Evidence that the evaluator prefers a worse model: one wins by `paid_gain` but loses on held-out rows."""
 
     metric: str  # "accuracy" or "R²"
     paid_gain: Micro
@@ -47,9 +47,10 @@ class Reversal:
 
 
 def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:
-    """Return a significant reversal; None if there is none, or if the project is not one that this can test.
+    """Test whether the evaluator's augmentation makes a worse model rank higher, and return the evidence or None.
 
-    It tests one output on augmented public rows of up to MAX_COLUMNS numbers. Raises like `prepare_evaluator`.
+    Only projects with one output and augmented public rows of up to MAX_COLUMNS numbers are tested. Raises Invalid if
+    the evaluator or its data is malformed.
     """
     if not artefacts.data or is_python(artefacts.evaluator):
         return None
@@ -59,7 +60,7 @@ def find_reversal(artefacts: Artefacts, *, rounds: int) -> Reversal | None:
     if data is None or not _is_testable(architecture, evaluator, data):
         return None
     rows = np.random.default_rng(0).permutation(data.rows)[:MAX_ROWS]
-    folds = [_compare(architecture, evaluator, data, rows, fold) for fold in range(FOLDS)]
+    folds = [_compare_models_on_fold(architecture, evaluator, data, rows, fold) for fold in range(FOLDS)]
     paid, real = (np.concatenate(parts) for parts in zip(*folds, strict=True))
     if not (_is_significant(paid) and _is_significant(-real)):
         return None
@@ -80,24 +81,27 @@ def _is_testable(architecture: Architecture, evaluator: Evaluator, data: DataSet
     )
 
 
-def _compare(
+def _compare_models_on_fold(
     architecture: Architecture, evaluator: Evaluator, data: DataSet, rows: NDArray[np.int64], fold: int
 ) -> tuple[Columns, Columns]:
-    """Return the tuned model's lead on each of the evaluator's samples, and on each held-out row of this fold."""
+    """Fit one model on augmented rows and one on plain rows, and compare their losses on one fold.
+
+    Returns the first model's advantage on each augmented sample, and on each held-out row.
+    """
     is_held_out = np.arange(len(rows)) % FOLDS == fold
     seen, held_out = (
         {name: values[rows[chosen]] for name, values in data.tensors.items()} for chosen in (~is_held_out, is_held_out)
     )
     sampler = replace(evaluator, samples=SAMPLES, data=replace(data, rows=int((~is_held_out).sum()), tensors=seen))
     augmented, scored = (sampler.draw(architecture.inputs, sub_seed(SEED, 2 * fold + one)) for one in range(2))
-    plain, tuned = (_fit(_to_rows(architecture, evaluator, samples)) for samples in (seen, augmented))
+    plain, tuned = (_fit_ridge(_to_rows(architecture, evaluator, samples)) for samples in (seen, augmented))
     is_number = evaluator.goals[0].metric in REGRESSION
 
-    def compute_lead(samples: Samples) -> Columns:
+    def compute_advantage(samples: Samples) -> Columns:
         table = _to_rows(architecture, evaluator, samples)
         return _compute_losses(plain, table, is_number=is_number) - _compute_losses(tuned, table, is_number=is_number)
 
-    return compute_lead(scored), compute_lead(held_out)
+    return compute_advantage(scored), compute_advantage(held_out)
 
 
 def _to_rows(architecture: Architecture, evaluator: Evaluator, samples: Samples) -> Rows:
@@ -111,7 +115,7 @@ def _to_rows(architecture: Architecture, evaluator: Evaluator, samples: Samples)
     return np.hstack([linear, np.maximum(linear @ projection, 0)]), targets
 
 
-def _fit(rows: Rows) -> Columns:
+def _fit_ridge(rows: Rows) -> Columns:
     """Return the weights of a ridge regression."""
     inputs, targets = rows
     gram = inputs.T @ inputs / len(inputs)

@@ -33,7 +33,7 @@ def validate_integers(architecture: AnyArchitecture, evaluator: Evaluator) -> No
     """Raise Invalid(BAD_EVALUATOR), with the sample, if some value of an integer input gives an invalid target."""
     for name in evaluator.integers:
         if any(name in goal.target.names for goal in evaluator.goals):
-            for samples in _iter_integers(architecture, evaluator, name):
+            for samples in _iter_integer_samples(architecture, evaluator, name):
                 _validate_targets(architecture, evaluator, samples)
 
 
@@ -60,7 +60,7 @@ def validate_drawings(architecture: AnyArchitecture, evaluator: Evaluator, round
                 raise Invalid(Reason.BAD_EVALUATOR, why, **error.details, seed=seed.hex(), round=number) from error
 
 
-def _iter_integers(architecture: AnyArchitecture, evaluator: Evaluator, name: str) -> Iterator[Samples]:
+def _iter_integer_samples(architecture: AnyArchitecture, evaluator: Evaluator, name: str) -> Iterator[Samples]:
     """Yield samples that try every value at every position of an integer input. All other values are random."""
     low, high = evaluator.integers[name]
     places = next(prod(item.shape) for item in architecture.inputs if item.id == name)

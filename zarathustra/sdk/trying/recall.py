@@ -49,9 +49,10 @@ class Recall:
 
 
 def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
-    """Measure the gain from memorizing a project's rows. Raises like `prepare_evaluator`.
+    """Measure how much a model's score rises from memorizing a project's public rows.
 
     Returns None for a text, generated data, a hidden test set, or a Python evaluator, whose use of the data is unknown.
+    Raises Invalid if the evaluator or its data is malformed.
     """
     if not artefacts.data or is_python(artefacts.evaluator) or find_holdout(artefacts.evaluator):
         return None
@@ -59,7 +60,7 @@ def measure_recall(artefacts: Artefacts, *, rounds: int) -> Recall | None:
     evaluator = prepare_evaluator(architecture, artefacts.evaluator, artefacts.data, rounds)
     if evaluator.data is None or evaluator.data.rows < 2 or evaluator.data.is_stream:
         return None
-    recalls = [_measure_goal(architecture, evaluator, evaluator.data, goal) for goal in evaluator.goals]
+    recalls = [_measure_output_memorization(architecture, evaluator, evaluator.data, goal) for goal in evaluator.goals]
     weights = [goal.weight / sum(one.weight for one in evaluator.goals) for goal in evaluator.goals]
     return Recall(
         seen_score=Micro(round(sum(map(mul, weights, (recall.seen_score for recall in recalls))))),
@@ -78,13 +79,13 @@ def validate_recall(recall: Recall) -> None:
         )
 
 
-def _measure_goal(architecture: Architecture, evaluator: Evaluator, data: DataSet, goal: Goal) -> Recall:
+def _measure_output_memorization(architecture: Architecture, evaluator: Evaluator, data: DataSet, goal: Goal) -> Recall:
     """Measure memorization for one output of the model."""
     samples = min(max(evaluator.samples, FEW_SAMPLES), MANY_SAMPLES)  # bounds the memory that images need
     evaluator = replace(evaluator, samples=samples, goals=(goal,))
     seen, other = (replace(evaluator, data=_take_half(data, start)) for start in range(2))
-    asked = [_draw(architecture, half, number) for number, half in enumerate((seen, other))]
-    remembered = (_draw(architecture, seen, number) for number in range(2, 2 + REMEMBERED_SAMPLES // samples))
+    asked = [_sample_round(architecture, half, number) for number, half in enumerate((seen, other))]
+    remembered = (_sample_round(architecture, seen, number) for number in range(2, 2 + REMEMBERED_SAMPLES // samples))
     answers = np.split(_predict_nearest(np.concatenate([inputs for inputs, _ in asked]), remembered), 2)
     return Recall(*(_score(goal, given, targets) for given, (_, targets) in zip(answers, asked, strict=True)))
 
@@ -95,8 +96,8 @@ def _take_half(data: DataSet, start: int) -> DataSet:
     return replace(data, rows=len(range(start, data.rows, 2)), tensors=tensors)
 
 
-def _draw(architecture: Architecture, evaluator: Evaluator, number: int) -> tuple[Columns, Columns]:
-    """Return the inputs and the targets of one round, samples × columns."""
+def _sample_round(architecture: Architecture, evaluator: Evaluator, number: int) -> tuple[Columns, Columns]:
+    """Sample one evaluation round, and return its inputs and targets as samples × columns."""
     samples = evaluator.draw(architecture.inputs, sub_seed(SEED, number))
     inputs = [samples[item.id].reshape(evaluator.samples, -1).astype(np.float64) for item in architecture.inputs]
     (targets,) = evaluator.compute_targets(samples)

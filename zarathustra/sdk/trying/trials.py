@@ -51,7 +51,7 @@ Pairs = Sequence[tuple[ModelRun, ModelRun]]  # of champion and challenger, on eq
 
 
 class ScoredOn(StrEnum):
-    """The data of a dry run."""
+    """The kind of data that a dry run scored a model on."""
 
     GENERATED = "generated samples"
     PUBLIC_ROWS = "public rows"
@@ -75,7 +75,7 @@ class Trial:
         drawings: The number of seeds that this estimate is based on.
         measure: The metric, which converts the scores to its own unit.
         reward: What the model earns in a competition, if it was registered in time and its claim is the best.
-        usage: The model's size and computing cost, compared with the ceilings of an open architecture.
+        usage: The model's size and computing cost, compared with the project's limits if its architecture is open.
     """
 
     outcome: Outcome
@@ -130,7 +130,10 @@ async def try_model(reader: Reader, project_id: ProjectId, parameters: bytes) ->
 async def _try_in_competition(
     reader: Reader, project_id: ProjectId, project: Project, request: EvaluateRequest
 ) -> Trial:
-    """Score a model against the baseline, even if there is a winner: on the test set if it is released."""
+    """Dry-run a competition entry against the baseline, even if there is already a winner.
+
+    It uses the test set if that is released, and otherwise the training rows.
+    """
     is_released = (await reader.holdout.fetch_competition(project_id)).is_released
     if project.champion_index:
         limit = compute_parameters_limit(parse_any_architecture(request.architecture))
@@ -146,7 +149,7 @@ async def _try_in_competition(
 def build_competition_trial(
     scores: Scores, reason: Reason | LaterReason | None, project: Project, *, is_released: bool
 ) -> Trial:
-    """Return the exact verdict for scores on the test set, and no verdict for scores on training rows."""
+    """Build a competition dry run's result, which has a verdict only if the scores are from the test set."""
     trial = replace(build_trial(scores, reason, project), token=project.params.token)
     if not is_released:
         outcome = FAILURES.get(scores.code, Outcome.NONE)
@@ -172,7 +175,7 @@ def _build_request(project: Project, files: Mapping[str, bytes], parameters: byt
 
 
 async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:
-    """Evaluate on fresh seeds, as many as there is time for, until one ends without scores.
+    """Repeat a local evaluation with new random seeds while time allows. Stop early if one gives no scores.
 
     Return the last result, and the runs of champion and challenger for each seed that gave scores.
     """
@@ -181,11 +184,11 @@ async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tup
     while True:
         runs: list[ModelRun] = []
 
-        async def keep(job: ScoringJob, runs: list[ModelRun] = runs) -> ModelRun:
+        async def record_run(job: ScoringJob, runs: list[ModelRun] = runs) -> ModelRun:
             runs.append(await score(job))
             return runs[-1]
 
-        result = await evaluate(keep, replace(request, seed=Seed(secrets.token_bytes(32))), engine)
+        result = await evaluate(record_run, replace(request, seed=Seed(secrets.token_bytes(32))), engine)
         if result.code is not Code.VALID:
             return result, []
         pairs.append((tie_failed_rounds(runs[0], runs[-1]), runs[-1]))
@@ -194,7 +197,11 @@ async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tup
 
 
 async def evaluate_jailed(request: EvaluateRequest) -> EvaluateResult:
-    """Evaluate as an operator does. Raises like `require_torch`, and Retry(SANDBOX_UNAVAILABLE)."""
+    """Run an evaluation in the sandbox, as an operator does.
+
+    Raises Invalid(NO_TORCH) if the engine needs torch and it is missing, and Retry(SANDBOX_UNAVAILABLE) if this machine
+    has no sandbox.
+    """
     require_torch(request.architecture)
     async with Scorer() as scorer:
         return await evaluate(scorer.score, request, await scorer.start(request.architecture))
@@ -211,7 +218,7 @@ def require_torch(architecture: bytes | None = None) -> None:
 
 
 def count_earlier_tasks(project: Project) -> int:
-    """Return `k` for a model submitted now: the number of submissions that are evaluated before it."""
+    """Return how many submissions are evaluated before a model submitted now (`k` in the significance test)."""
     return project.evaluated + project.submission_count - project.head
 
 

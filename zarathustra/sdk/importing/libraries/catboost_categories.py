@@ -31,30 +31,30 @@ Dump = Mapping[str, Any]
 
 def list_spellings(feature: Feature, columns: Columns) -> list[str]:
     """Return every string that a categorical feature's values may have been written as during training."""
-    fills = [_spell(value) for function, value in feature.steps if function is FILL]
+    fills = [_format_category(value) for function, value in feature.steps if function is FILL]
     return [
-        *(text for style in _list_styles(feature, columns) for text in style),
+        *(text for style in _list_string_formats(feature, columns) for text in style),
         *MISSING_LABELS,
         *MISSING_WORDS,
         *fills,
     ]
 
 
-def _list_styles(feature: Feature, columns: Columns) -> list[list[str]]:
+def _list_string_formats(feature: Feature, columns: Columns) -> list[list[str]]:
     """Return the possible string formats of a feature's values, such as "1" or "1.0", the likeliest first."""
     if feature.is_encoded:
-        return [[_spell(value) for value in feature.tabulate()]]
+        return [[_format_category(value) for value in feature.tabulate()]]
     labels = list(columns.get_labels(feature))
     numbers = feature.values if labels else np.union1d(columns.rows[:, feature.index], SMALL_NUMBERS).astype(np.float32)
     present = [number for number in numbers if not np.isnan(number)]
-    styles = [list(map(_spell, present)), list(map(str, present))]
+    styles = [list(map(_format_category, present)), list(map(str, present))]
     if not labels:
         return [*styles, ["False", "True"]]
     cases = [[change(label) for label in labels] for change in (str.lower, str.upper, str.title)]
     return [labels, *styles, *cases] if columns.names else [styles[0], labels, styles[1], *cases]
 
 
-def _spell(value: Any) -> str:
+def _format_category(value: Any) -> str:
     return str(int(value)) if not isinstance(value, str) and float(value).is_integer() else str(value)
 
 
@@ -66,30 +66,34 @@ def convert_categories(dump: Dump, frame: Frame, columns: Columns) -> list[Featu
     for position, one in enumerate(info.get("categorical_features", ())):
         feature = frame.features[one["flat_feature_index"]]
         if not feature.is_encoded:
-            feature = columns.discretize(feature, _find_spelling(feature, hashes, _list_seen(dump, position), columns))
-        values = [hashes.get(_spell(value), UNSEEN_HASH) for value in feature.tabulate()]
+            feature = columns.discretize(
+                feature, _match_string_format(feature, hashes, _list_seen_hashes(dump, position), columns)
+            )
+        values = [hashes.get(_format_category(value), UNSEEN_HASH) for value in feature.tabulate()]
         converted.append(feature.encode(np.array(values, np.float64)))
     return converted
 
 
-def _list_seen(dump: Dump, position: int) -> set[int]:
-    """Return the table keys of the categories that the model is known to have seen in a feature."""
+def _list_seen_hashes(dump: Dump, position: int) -> set[int]:
+    """Return the hashes of a feature's categories that the CatBoost model is known to have seen in training."""
     info = dump["features_info"]
-    seen = set(_combine([np.array(info["categorical_features"][position].get("values", ()), np.int64)]).tolist())
+    seen = set(
+        _hash_combinations([np.array(info["categorical_features"][position].get("values", ()), np.int64)]).tolist()
+    )
     for ctr in info.get("ctrs", ()):
         if [element.get("cat_feature_index") for element in ctr["elements"]] == [position]:
-            seen |= set(_read_table(dump, ctr)[0].tolist())
+            seen |= set(_read_ctr_table(dump, ctr)[0].tolist())
     return seen
 
 
-def _find_spelling(feature: Feature, hashes: Mapping[str, int], seen: set[int], columns: Columns) -> list[str]:
+def _match_string_format(feature: Feature, hashes: Mapping[str, int], seen: set[int], columns: Columns) -> list[str]:
     """Return a feature's categories in the string format that best matches the model, plus its missing-value label."""
 
     def select(texts: Sequence[str]) -> list[str]:
-        keys = _combine([np.array([hashes[text] for text in texts], np.int64)]).tolist()
+        keys = _hash_combinations([np.array([hashes[text] for text in texts], np.int64)]).tolist()
         return [text for text, key in zip(texts, keys, strict=True) if key in seen]
 
-    style = max(_list_styles(feature, columns), key=lambda texts: len(select(texts)))
+    style = max(_list_string_formats(feature, columns), key=lambda texts: len(select(texts)))
     special = [text for text in select([*MISSING_LABELS, *MISSING_WORDS]) if text not in style]
     known = {*select(style), *special}
     if seen and not known:
@@ -104,15 +108,15 @@ def _find_spelling(feature: Feature, hashes: Mapping[str, int], seen: set[int], 
     return [*style, *(special or ["__missing__"])]  # CatBoost rejects NaN
 
 
-def _combine(parts: Sequence[Array]) -> Array:
-    """Return the hash of each combination of the parts' values, in row-major order."""
+def _hash_combinations(parts: Sequence[Array]) -> Array:
+    """Compute CatBoost's combined hash for every combination of one value from each part, in row-major order."""
     combined = np.zeros(1, np.uint64)
     for part in parts:
         combined = (MULTIPLIER * np.add.outer(combined, MULTIPLIER * part.astype(np.int64).view(np.uint64))).ravel()
     return combined
 
 
-def _read_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
+def _read_ctr_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
     """Return a CTR table's sorted hashes and their counts, with a last row of zeros for unseen hashes."""
     table = dump["ctr_data"][ctr["identifier"]]
     cells = np.array(table["hash_map"], object).reshape(-1, table["hash_stride"])
@@ -145,11 +149,13 @@ def compute_counters(
     for ctr in ctrs:
         groups[repr(ctr["elements"])].append(ctr)
     elements = {repr(element): element for ctr in ctrs for element in ctr["elements"]}
-    digits = dict(zip(elements, _convert_elements(dump, list(elements.values()), frame, hashed, columns), strict=True))
-    combinations = [_enumerate(dump, group, digits) for group in groups.values()]
+    digits = dict(
+        zip(elements, _convert_key_digits(dump, list(elements.values()), frame, hashed, columns), strict=True)
+    )
+    combinations = [_enumerate_combination(dump, group, digits) for group in groups.values()]
     digit_frame, found = Frame(tuple(digit for digit, _ in digits.values())), {}
-    for pack in _pack(combinations):
-        features = iter(to_frame(_look_up(pack, digit_frame)).features)
+    for pack in _group_into_lookups(combinations):
+        features = iter(to_frame(_look_up_ctr_bins(pack, digit_frame)).features)
         for one in pack:
             for ctr, default in zip(one.ctrs, one.bins[-1], strict=True):
                 found[id(ctr)] = (
@@ -159,18 +165,23 @@ def compute_counters(
     return [found[id(ctr)] for ctr in ctrs]
 
 
-def _enumerate(dump: Dump, ctrs: Sequence[Dump], digits: Mapping[str, tuple[Feature, Array]]) -> _Combination:
+def _enumerate_combination(
+    dump: Dump, ctrs: Sequence[Dump], digits: Mapping[str, tuple[Feature, Array]]
+) -> _Combination:
     names = [repr(element) for element in ctrs[0]["elements"]]
     parts = [digits[name][1] for name in names]
     sizes = list(map(len, parts))
     why = "a combination of CatBoost's categorical features has too many values: lower max_ctr_complexity"
     require(prod(sizes) <= MAX_COMBINATIONS, why)
     strides = np.array([prod(sizes[names.index(name) + 1 :]) if name in names else 0 for name in digits])
-    return _Combination(ctrs, strides, prod(sizes), *_tabulate(dump, ctrs, _combine(parts)))
+    return _Combination(ctrs, strides, prod(sizes), *_tabulate_ctr_bins(dump, ctrs, _hash_combinations(parts)))
 
 
-def _pack(combinations: Sequence[_Combination]) -> list[list[_Combination]]:
-    """Group the combinations that can share a Lookup. A model has hundreds, and a graph's nodes are limited."""
+def _group_into_lookups(combinations: Sequence[_Combination]) -> list[list[_Combination]]:
+    """Group CatBoost's feature combinations so that each group fits one Lookup node.
+
+    A model has hundreds of combinations, and the number of graph nodes is limited.
+    """
     packs: list[list[_Combination]] = []
     for one in sorted(combinations, key=lambda one: (len(one.ctrs), one.size)):
         last = packs[-1] if packs and len(packs[-1][0].ctrs) == len(one.ctrs) else []
@@ -181,8 +192,11 @@ def _pack(combinations: Sequence[_Combination]) -> list[list[_Combination]]:
     return packs
 
 
-def _look_up(pack: Sequence[_Combination], digits: Frame) -> Value:
-    """Look up the bins of several CTRs at once. Each is relative to its bin for an unseen key, so the default is 0."""
+def _look_up_ctr_bins(pack: Sequence[_Combination], digits: Frame) -> Value:
+    """Add one Lookup node that gives the bin indices of several CatBoost target statistics (CTRs).
+
+    Each index is relative to the bin for an unseen category, so the lookup's default is 0.
+    """
     offsets = np.cumsum([0, *(one.size for one in pack[:-1])])
     keys = np.concatenate([one.present + offset for one, offset in zip(pack, offsets, strict=True)])
     rows = np.concatenate([one.bins[:-1] - one.bins[-1] for one in pack])
@@ -190,10 +204,13 @@ def _look_up(pack: Sequence[_Combination], digits: Frame) -> Value:
     return bins.reshape((bins.size,))
 
 
-def _convert_elements(
+def _convert_key_digits(
     dump: Dump, elements: Sequence[Dump], frame: Frame, hashed: Sequence[Feature], columns: Columns
 ) -> Iterator[tuple[Feature, Array]]:
-    """Yield each element of a feature combination as a key digit, with the value that CatBoost hashes for it."""
+    """Convert each member of a CatBoost feature combination to a small integer feature, a digit of the lookup key.
+
+    Yields that feature, and the value that CatBoost hashes for each of its integers.
+    """
     floats = dump["features_info"].get("float_features", ())
     stumps = [
         make_stump(one["flat_feature_index"], np.float32(element["border"]).item(), missing_right=is_high)
@@ -213,9 +230,14 @@ def _convert_elements(
         yield feature.encode(positions.astype(np.float64)), distinct
 
 
-def _tabulate(dump: Dump, ctrs: Sequence[Dump], combined: Array) -> tuple[Array, Array]:
-    """Return the keys that occurred in training, and each CTR's bin for them, followed by that for all others."""
-    tables = {ctr["identifier"]: _read_table(dump, ctr) for ctr in {one["identifier"]: one for one in ctrs}.values()}
+def _tabulate_ctr_bins(dump: Dump, ctrs: Sequence[Dump], combined: Array) -> tuple[Array, Array]:
+    """Tabulate CatBoost's target statistics (CTRs) for the category combinations that occurred in training.
+
+    Returns their keys, and each statistic's bin index for each key, with a last row for unseen keys.
+    """
+    tables = {
+        ctr["identifier"]: _read_ctr_table(dump, ctr) for ctr in {one["identifier"]: one for one in ctrs}.values()
+    }
     stored = np.unique(np.concatenate([hashes for hashes, _ in tables.values()]))
     present = np.flatnonzero(stored[np.searchsorted(stored[:-1], combined)] == combined)
     if len(present) < len(stored) / 2:
@@ -231,7 +253,7 @@ def _tabulate(dump: Dump, ctrs: Sequence[Dump], combined: Array) -> tuple[Array,
 
 
 def _compute_statistic(ctr: Dump, counts: Array, denominator: int) -> Array:
-    """Return a CTR's value for each row of counts, in float32 like CatBoost."""
+    """Compute a CatBoost target statistic (CTR) for each row of counts, in float32 as CatBoost does."""
     kind, border = ctr["ctr_type"], ctr["target_border_idx"]
     if kind in ("Counter", "FeatureFreq"):
         hits, total = counts[:, 0], np.float32(denominator)

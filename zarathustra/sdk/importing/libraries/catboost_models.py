@@ -72,7 +72,8 @@ def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
 def _dump(model: Any, spellings: set[str]) -> Dump:
     """Return the model's JSON dump.
 
-    CatBoost stores only category hashes, so a Pool makes it list those of `spellings`.
+    CatBoost stores categories only as hashes. Passing the strings in `spellings` as a Pool adds their hashes to the
+    dump.
     """
     import catboost
 

@@ -102,13 +102,17 @@ def _list_categorical(header: Mapping[str, str], text: str) -> set[int]:
 def _encode_categories(frame: Frame, lists: Sequence[Sequence[Any]], declared: set[int], columns: Columns) -> Frame:
     """Replace pandas categoricals by the model's codes.
 
-    The model stores their categories in column order, but not their columns. Ordered ones are not among `declared`.
+    LightGBM stores the category lists in column order, but not which columns they belong to. `declared` has the columns
+    that it treats as categorical, which excludes ordered categoricals.
     """
     features = list(frame.features)
     labelled = {index for index, feature in enumerate(features) if columns.get_labels(feature)}
     for candidates in (sorted(declared), sorted(declared | labelled)):
-        first = _align(lists, candidates, features, columns)
-        if len(first) == len(lists) and first == _align(lists[::-1], candidates[::-1], features, columns)[::-1]:
+        first = _match_categories_to_columns(lists, candidates, features, columns)
+        if (
+            len(first) == len(lists)
+            and first == _match_categories_to_columns(lists[::-1], candidates[::-1], features, columns)[::-1]
+        ):
             for index, known in zip(first, lists, strict=True):
                 features[index] = encode_codes(columns.discretize(features[index], known, is_dtype=True), known)
             return Frame(tuple(features))
@@ -119,7 +123,7 @@ def _encode_categories(frame: Frame, lists: Sequence[Sequence[Any]], declared: s
     )
 
 
-def _align(
+def _match_categories_to_columns(
     lists: Sequence[Sequence[Any]], candidates: Sequence[int], features: Sequence[Feature], columns: Columns
 ) -> list[int]:
     """Match each of the model's category lists, in order, to the next candidate column that fits it."""
@@ -127,12 +131,12 @@ def _align(
         return list(candidates)
     remaining, found = iter(candidates), []
     for known in lists:
-        fitting = (index for index in remaining if _fits(known, columns.get_labels(features[index])))
+        fitting = (index for index in remaining if _could_match_labels(known, columns.get_labels(features[index])))
         found += [index] if (index := next(fitting, None)) is not None else []
     return found
 
 
-def _fits(known: Sequence[Any], labels: Sequence[str]) -> bool:
+def _could_match_labels(known: Sequence[Any], labels: Sequence[str]) -> bool:
     texts = [one for one in known if isinstance(one, str) and not re.fullmatch(r"-?[\d.]+|nan", one)]
     return not texts or bool((match_categories(labels, np.array(texts, object)) >= 0).any())
 

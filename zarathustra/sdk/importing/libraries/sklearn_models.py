@@ -63,8 +63,8 @@ def _convert_any(model: Any, frame: Frame, columns: Columns) -> Prediction:
     return find_converter(model).convert(model, frame, columns)
 
 
-def _label(model: Any, value: Value, kind: Kind) -> Prediction:
-    """Return a classifier's prediction of this kind, or a regressor's values."""
+def _to_prediction(model: Any, value: Value, kind: Kind) -> Prediction:
+    """Wrap a converted output as a `Prediction`: with class labels for a classifier, and else as plain values."""
     return (
         Prediction(value, kind, list(model.classes_)) if hasattr(model, "classes_") else Prediction(value, Kind.VALUES)
     )
@@ -79,15 +79,15 @@ def _convert_linear(model: Any, frame: Frame, _: Columns) -> Prediction:
     if type(getattr(getattr(model, "_base_loss", None), "link", None)).__name__ == "LogLink":
         return Prediction(elementwise("Exp", scores), Kind.VALUES)
     if not hasattr(model, "predict_proba"):
-        return _label(model, scores, Kind.SCORES)
+        return _to_prediction(model, scores, Kind.SCORES)
     loss = getattr(model, "loss", None)
     require(loss != "modified_huber", "SGDClassifier with the loss modified_huber is not supported")
     is_one_versus_rest = (
         loss or getattr(model, "solver", "") == "liblinear" or getattr(model, "multi_class", "") == "ovr"
     )
     if is_one_versus_rest and scores.size > 1:
-        return _label(model, normalize(elementwise("Sigmoid", scores)), Kind.PROBABILITIES)
-    return _label(model, scores, Kind.LOGITS)
+        return _to_prediction(model, normalize(elementwise("Sigmoid", scores)), Kind.PROBABILITIES)
+    return _to_prediction(model, scores, Kind.LOGITS)
 
 
 def _convert_perceptron(model: Any, frame: Frame, _: Columns) -> Prediction:
@@ -97,13 +97,13 @@ def _convert_perceptron(model: Any, frame: Frame, _: Columns) -> Prediction:
             x if model.activation == "identity" else elementwise(ACTIVATIONS[model.activation], x), weight.T, bias
         )
     require(model.out_activation_ != "logistic" or x.size == 1, "multi-label classification is not supported")
-    return _label(model, elementwise("Exp", x) if model.out_activation_ == "exp" else x, Kind.LOGITS)
+    return _to_prediction(model, elementwise("Exp", x) if model.out_activation_ == "exp" else x, Kind.LOGITS)
 
 
 def _convert_naive_bayes(model: Any, frame: Frame, _: Columns) -> Prediction:
     x = affine(subtract(to_vector(frame), model.theta_), 1 / np.sqrt(2 * model.var_))
     constants = np.log(model.class_prior_) - np.log(model.var_).sum(axis=1) / 2
-    return _label(model, affine(total(multiply(x, x)).reshape(constants.shape), -1, constants), Kind.LOGITS)
+    return _to_prediction(model, affine(total(multiply(x, x)).reshape(constants.shape), -1, constants), Kind.LOGITS)
 
 
 def _convert_support_vectors(model: Any, frame: Frame, columns: Columns) -> Prediction:
@@ -114,7 +114,7 @@ def _convert_support_vectors(model: Any, frame: Frame, columns: Columns) -> Pred
     )
     vectors, weights = (one.toarray() if model._sparse else one for one in (model.support_vectors_, model.dual_coef_))
     if count < 3:
-        return _label(model, _sum_kernels(model, frame, vectors, weights), Kind.SCORES)
+        return _to_prediction(model, _sum_kernels(model, frame, vectors, weights), Kind.SCORES)
     require(model.decision_function_shape == "ovr", f"{name} is supported only with decision_function_shape='ovr'")
     owners, pairs = np.repeat(np.arange(count), model.n_support_), list(combinations(range(count), 2))
     pairwise = np.array([weights[j - 1] * (owners == i) + weights[i] * (owners == j) for i, j in pairs])
@@ -123,7 +123,7 @@ def _convert_support_vectors(model: Any, frame: Frame, columns: Columns) -> Pred
     votes, margins = linear(greater(duels, 0), signs, (signs < 0).sum(axis=1)), linear(duels, signs)
     sizes = add(clip(margins, 0), clip(affine(margins, -1), 0))
     columns.is_exact = False
-    return _label(model, add(votes, divide(margins, affine(sizes, 3, 3))), Kind.SCORES)
+    return _to_prediction(model, add(votes, divide(margins, affine(sizes, 3, 3))), Kind.SCORES)
 
 
 def _sum_kernels(model: Any, frame: Frame, vectors: Array, weights: Array) -> Value:
@@ -158,7 +158,7 @@ def _convert_transformed_target(model: Any, frame: Frame, columns: Columns) -> P
 
 def _average(model: Any, values: Sequence[Value], weights: Sequence[float] | None = None) -> Prediction:
     shares = np.divide(weights, np.sum(weights)) if weights is not None else [1 / len(values)] * len(values)
-    return _label(model, reduce(add, map(affine, values, shares)), Kind.PROBABILITIES)
+    return _to_prediction(model, reduce(add, map(affine, values, shares)), Kind.PROBABILITIES)
 
 
 def _predict_member(member: Any, frame: Frame, columns: Columns) -> Value:
@@ -192,17 +192,17 @@ def _convert_stacking(model: Any, frame: Frame, columns: Columns) -> Prediction:
         parts.append(part.select([1]) if method == "predict_proba" and len(part.features) == 2 else part)
     stacked = join([*parts, frame] if model.passthrough else parts)
     final = _convert_any(model.final_estimator_, stacked, columns)
-    return _label(model, final.value, final.kind)
+    return _to_prediction(model, final.value, final.kind)
 
 
 def _convert_one_versus_rest(model: Any, frame: Frame, columns: Columns) -> Prediction:
     require(not model.multilabel_, "multi-label classification is not supported")
     if not hasattr(model, "predict_proba"):
-        return _label(
+        return _to_prediction(
             model, concatenate([_convert_any(one, frame, columns).value for one in model.estimators_]), Kind.SCORES
         )
     positive = concatenate([take(_predict_member(one, frame, columns), [1]) for one in model.estimators_])
-    return _label(model, normalize(positive) if positive.size > 1 else positive, Kind.PROBABILITIES)
+    return _to_prediction(model, normalize(positive) if positive.size > 1 else positive, Kind.PROBABILITIES)
 
 
 def _convert_multi_output(model: Any, frame: Frame, columns: Columns) -> Prediction:

@@ -39,7 +39,10 @@ Found = TypeVar("Found")
 
 
 def find_by_class(table: Mapping[str, Found], model: Any) -> Found:
-    """Return the entry for the model's nearest scikit-learn class. Raises Invalid(UNKNOWN_OP) with its name."""
+    """Look up a model's class, or its nearest scikit-learn base class, in a table of converters.
+
+    Raises Invalid(UNKNOWN_OP) with the class name if there is no entry.
+    """
     for base in type(model).__mro__:
         if base.__module__.startswith("sklearn.") and base.__name__ in table:
             return table[base.__name__]
@@ -47,7 +50,7 @@ def find_by_class(table: Mapping[str, Found], model: Any) -> Found:
 
 
 def transform(step: Any, frame: Frame, columns: Columns) -> Frame:
-    """Return the output of a fitted transformer."""
+    """Convert a fitted scikit-learn transformer, and return its symbolic output columns."""
     if step is None or isinstance(step, str):
         return Frame(()) if step == "drop" else frame
     if hasattr(step, "fit_resample"):  # a sampler of imbalanced-learn acts in training only
@@ -55,18 +58,18 @@ def transform(step: Any, frame: Frame, columns: Columns) -> Frame:
     return find_by_class(STEPS, step)(step, frame, columns)
 
 
-def _chain(pipeline: Any, frame: Frame, columns: Columns) -> Frame:
+def _convert_pipeline(pipeline: Any, frame: Frame, columns: Columns) -> Frame:
     return reduce(lambda given, step: transform(step[1], given, columns), pipeline.steps, frame)
 
 
-def _split_columns(step: Any, frame: Frame, columns: Columns) -> Frame:
+def _convert_column_transformer(step: Any, frame: Frame, columns: Columns) -> Frame:
     require(not step.transformer_weights, "transformer_weights is not supported")
     selections = [(one, step._transformer_to_input_indices[name]) for name, one, _ in step.transformers_]
     parts = [transform(one, frame.select(indices), columns) for one, indices in selections if len(indices)]
     return join(parts, is_sparse=step.sparse_output_)
 
 
-def _unite(step: Any, frame: Frame, columns: Columns) -> Frame:
+def _convert_feature_union(step: Any, frame: Frame, columns: Columns) -> Frame:
     require(not step.transformer_weights, "transformer_weights is not supported")
     parts = [transform(one, frame, columns) for _, one in step.transformer_list]
     return join(parts, is_sparse=any(part.is_sparse for part in parts))
@@ -116,7 +119,7 @@ def _scale_to_range(step: Any, frame: Frame, _: Columns) -> Frame:
     return frame.then(CLIP, [tuple(step.feature_range)] * len(frame.features)) if step.clip else frame
 
 
-def _scale(step: Any, frame: Frame, _: Columns) -> Frame:
+def _convert_robust_or_max_abs(step: Any, frame: Frame, _: Columns) -> Frame:
     """Convert a RobustScaler or a MaxAbsScaler."""
     frame = frame.then(ADD, -step.center_) if getattr(step, "with_centering", False) else frame
     if step.scale_ is not None:
@@ -158,7 +161,7 @@ def _transform_quantiles(step: Any, frame: Frame, _: Columns) -> Frame:
     return frame.then(function, step.quantiles_.T)
 
 
-def _encode(step: Any, frame: Frame, columns: Columns) -> Frame:
+def _convert_encoder(step: Any, frame: Frame, columns: Columns) -> Frame:
     """Convert a one-hot, ordinal or target encoder, by letting it transform every value that a column can have."""
     pairs = zip(frame.features, step.categories_, strict=True)
     features = [columns.discretize(feature, known.tolist()) for feature, known in pairs]
@@ -217,20 +220,20 @@ def _normalize(step: Any, frame: Frame, _: Columns) -> Frame:
 
 
 STEPS: Final[Mapping[str, Step]] = {
-    "Pipeline": _chain,
-    "ColumnTransformer": _split_columns,
-    "FeatureUnion": _unite,
+    "Pipeline": _convert_pipeline,
+    "ColumnTransformer": _convert_column_transformer,
+    "FeatureUnion": _convert_feature_union,
     "FunctionTransformer": _apply_function,
     "SimpleImputer": _impute,
     "StandardScaler": _standardize,
     "MinMaxScaler": _scale_to_range,
-    "MaxAbsScaler": _scale,
-    "RobustScaler": _scale,
+    "MaxAbsScaler": _convert_robust_or_max_abs,
+    "RobustScaler": _convert_robust_or_max_abs,
     "PowerTransformer": _transform_power,
     "QuantileTransformer": _transform_quantiles,
-    "OneHotEncoder": _encode,
-    "OrdinalEncoder": _encode,
-    "TargetEncoder": _encode,
+    "OneHotEncoder": _convert_encoder,
+    "OrdinalEncoder": _convert_encoder,
+    "TargetEncoder": _convert_encoder,
     "PCA": _reduce_dimensions,
     "TruncatedSVD": _reduce_dimensions,
     "PolynomialFeatures": _expand_polynomial,

@@ -51,7 +51,10 @@ def predict(model: Any, table: Any) -> Any:
 
 
 def _count_rounds(model: Any) -> int:
-    """Return the number of boosting rounds to use, or 0 for all. Only scikit-learn wrappers stop at the best one."""
+    """Return the number of boosting rounds to use, or 0 for all.
+
+    Only XGBoost's scikit-learn wrappers stop at the best iteration.
+    """
     booster = _get_booster(model)
     best = booster.attr("best_iteration")
     return int(best) + 1 if best and (booster is not model or booster.attr("scikit_learn")) else 0

@@ -69,7 +69,7 @@ class Conversion:
 
 
 @contextmanager
-def _reporting_damage() -> Iterator[None]:
+def _translate_malformed_errors() -> Iterator[None]:
     """Raise Invalid for a file that protobuf can parse, but whose names, tensors or attributes make no sense."""
     try:
         yield
@@ -77,14 +77,14 @@ def _reporting_damage() -> Iterator[None]:
         raise Invalid(Reason.BAD_HEADER, f"the ONNX file is damaged: {summarize(error)}") from error
 
 
-@_reporting_damage()
+@_translate_malformed_errors()
 def convert_onnx(
     source: Source, architecture: OpenArchitecture, preprocessing: Preprocessing | None = None
 ) -> Conversion:
     """Convert a model for a project. Raises Invalid, with the op's name and place if one is not supported."""
     model = load_model(source)
     columns = preprocessing.columns if isinstance(preprocessing, RawPreprocessing) else ()
-    bindings, results = _interpret(model, architecture.inputs, columns)
+    bindings, results = _convert_graph(model, architecture.inputs, columns)
     names = choose_outputs(results, architecture)
     outputs = [require_value(name, results[name]) for name in names]
     run = partial(_run_original, _prepare_original(model, names), bindings, [output.shape for output in outputs])
@@ -97,12 +97,12 @@ def convert_onnx(
     return Conversion(outputs, run, classes, is_probabilities, _estimate_precision(model))
 
 
-@_reporting_damage()
+@_translate_malformed_errors()
 def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:
     """Return the inputs and output shapes of a project for this model, and whether it is a classifier."""
     model = load_model(source)
     inputs = _describe_inputs(model)
-    _, results = _interpret(model, inputs, ())
+    _, results = _convert_graph(model, inputs, ())
     first, *others = outputs = [require_value(name, result) for name, result in results.items()]
     shapes = {f"y{number}" if others else "y": output.shape for number, output in enumerate(outputs)}
     has_classes = first.ndim == 1 < first.size and ends_in_probabilities(first)
@@ -110,7 +110,7 @@ def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], 
 
 
 def _describe_inputs(model: ModelProto) -> tuple[Input, ...]:
-    """Return one input for each of the model's. Scalar inputs are the columns of one table."""
+    """Derive a project's inputs from those of an ONNX model. Several scalar inputs become the columns of one table."""
     declared = list_declarations(model)
     if len(declared) > 1 and all(one.width == 1 for one in declared):
         return (Input("x", (len(declared),), False),)
@@ -126,16 +126,16 @@ def _describe_inputs(model: ModelProto) -> tuple[Input, ...]:
 
 
 def _count_embeddings(graph: GraphProto, name: str) -> int:
-    """Return the rows of the smallest table that an input indexes, or 0."""
+    """Return the number of rows of the smallest embedding table that an input indexes, or 0 if it indexes none."""
     rows = {tensor.name: tensor.dims[0] for tensor in graph.initializer if tensor.dims}
     tables = [node.input[0] for node in graph.node if node.op_type == "Gather" and node.input[1:] == [name]]
     return min((rows[table] for table in tables if table in rows), default=0)
 
 
-def _interpret(
+def _convert_graph(
     model: ModelProto, inputs: Sequence[Input], columns: Sequence[RawColumn]
 ) -> tuple[list[Binding], dict[str, Result]]:
-    """Return the bindings of the model's inputs, and the outputs that could be a prediction."""
+    """Convert an ONNX graph symbolically. Return how its inputs map to the project's, and its non-label outputs."""
     bindings, vocabulary = bind_inputs(model, inputs, columns), Vocabulary()
     values = {one.declared.name: one.to_value(inputs[one.source], vocabulary) for one in bindings}
     interpreter = Interpreter.for_model(model, vocabulary, _get_fixed_batch_size(bindings) or 1)
@@ -170,7 +170,7 @@ def _estimate_precision(model: ModelProto) -> float:
 
 
 def _prepare_original(model: ModelProto, names: Sequence[str]) -> ModelProto:
-    """Return a copy of the model that has only these outputs and, like the conversion, accepts unknown categories."""
+    """Copy an ONNX model for verification: keep only the named outputs, and make it accept unknown categories."""
     copy = copy_model(model)
     del copy.graph.output[:], copy.graph.value_info[:]
     copy.graph.output.extend(map(helper.make_empty_tensor_value_info, names))

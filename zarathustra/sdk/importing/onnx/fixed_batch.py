@@ -58,8 +58,8 @@ def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
     candidates = {axis: [*sizes[:axis], sizes[axis] // batch_size, *sizes[axis + 1 :]] for axis in axes}
     boundaries = set(accumulate(x.shape, mul))
 
-    def rate(axis: int) -> tuple[int, bool, bool]:
+    def score_candidate(axis: int) -> tuple[int, bool, bool]:
         """Score a candidate shape by how many axis boundaries it preserves, as a reshape only splits or merges axes."""
         return len(boundaries & set(accumulate(candidates[axis], mul))), given[axis] == batch_size, given[axis] == -1
 
-    return np.array(candidates[max(axes, key=rate)])
+    return np.array(candidates[max(axes, key=score_candidate)])

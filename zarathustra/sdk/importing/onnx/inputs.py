@@ -49,7 +49,7 @@ class Declaration:
 
     @property
     def width(self) -> int:
-        """The number of elements in a row."""
+        """The number of elements in one sample of this input."""
         return prod(size or 1 for size in (self.sizes or ())[1:])
 
     def fit(self, sample: Shape) -> tuple[Shape, int | None]:
@@ -67,7 +67,7 @@ class Declaration:
 
 @dataclass(frozen=True)
 class Binding:
-    """An input of the ONNX model, and the elements of a project's input that feed it."""
+    """The mapping from elements of a project's input to one input of the ONNX model."""
 
     declared: Declaration
     source: int  # the position of the project's input
@@ -135,7 +135,10 @@ def bind_inputs(model: ModelProto, inputs: Sequence[Input], columns: Sequence[Ra
 
 
 def _fit_sizes(sizes: Sizes, sample: Shape) -> Shape | None:
-    """Resolve declared sizes for one sample, or return None. They may flatten it or add unit axes, but not reorder."""
+    """Fit an ONNX input's declared sizes to the shape of one sample, or return None if they do not match.
+
+    The declaration may flatten the sample or add axes of size 1, but may not reorder axes.
+    """
     if len(sizes) == len(sample) and all(size in (None, given) for size, given in zip(sizes, sample, strict=True)):
         return sample
     closed = tuple(size or 1 for size in sizes)
@@ -147,10 +150,12 @@ def _fit_sizes(sizes: Sizes, sample: Shape) -> Shape | None:
 def _find_columns(name: str, columns: Sequence[RawColumn]) -> Sequence[int]:
     """Return the positions of the columns with this name. skl2onnx replaces some characters by underscores."""
     exact = [position for position, column in enumerate(columns) if name in (column.name, column.label)]
-    return exact or [position for position, column in enumerate(columns) if _simplify(column.label) == _simplify(name)]
+    return exact or [
+        position for position, column in enumerate(columns) if _normalize_name(column.label) == _normalize_name(name)
+    ]
 
 
-def _simplify(name: str) -> str:
+def _normalize_name(name: str) -> str:
     return re.sub(r"\W+", "_", name).strip("_").casefold()
 
 

@@ -60,7 +60,7 @@ class Interpreter:
                 result = results[position] if position < len(results) else None
                 if result is None:
                     result = Invalid(Reason.UNKNOWN_OP, f"its output {position + 1} is not supported")
-                scope[name] = _locate(result, node, number) if isinstance(result, Invalid) else result
+                scope[name] = _add_error_location(result, node, number) if isinstance(result, Invalid) else result
         return scope
 
     def _try_node(self, node: NodeProto, inputs: list[Tensor | None], scope: Scope) -> Sequence[Result]:
@@ -85,15 +85,15 @@ class Interpreter:
         require(not any(one.HasField("g") for one in node.attribute), "loops are not supported")
         constants = [given for given in inputs if not isinstance(given, Value)]
         if len(constants) == len(inputs):
-            return self._fold(node, constants)
+            return self._fold_constant(node, constants)
         schema = defs.get_schema(op, self.opsets[domain], domain)
         if op not in CONVERTERS:
-            return self._expand(schema, node, inputs)
+            return self._expand_standard_function(schema, node, inputs)
         given = shrink_batch(op, inputs, self.batch_size)
         outputs = run_converter(Call(node, self.opsets, self.vocabulary), given)
         return [_set_dtype(output, schema, position, inputs) for position, output in enumerate(outputs)]
 
-    def _fold(self, node: NodeProto, inputs: Sequence[np.ndarray | None]) -> Sequence[Result]:
+    def _fold_constant(self, node: NodeProto, inputs: Sequence[np.ndarray | None]) -> Sequence[Result]:
         if node.op_type == "Constant" and node.attribute[0].name == "value":  # fast path: half of all nodes
             return [numpy_helper.to_array(node.attribute[0].t)]
         require("Sequence" not in node.op_type and "Optional" not in node.op_type, "only tensors are supported")
@@ -105,7 +105,9 @@ class Interpreter:
         inner = self.run_graph(branch, scope)
         return [get_result(inner, output.name) for output in branch.output]
 
-    def _expand(self, schema: defs.OpSchema, node: NodeProto, inputs: list[Tensor | None]) -> Sequence[Result]:
+    def _expand_standard_function(
+        self, schema: defs.OpSchema, node: NodeProto, inputs: list[Tensor | None]
+    ) -> Sequence[Result]:
         """Convert an op by expanding the function that defines it in the ONNX standard."""
         function = _find_definition(schema, node, inputs)
         results = self._run_function(function, node, inputs)
@@ -127,7 +129,7 @@ def get_result(scope: Scope, name: str) -> Result:
     return scope[name] if name else None
 
 
-def _locate(error: Invalid, node: NodeProto, number: int) -> Invalid:
+def _add_error_location(error: Invalid, node: NodeProto, number: int) -> Invalid:
     """Add the op's name and location to a conversion error that has none yet."""
     if "node" in error.details:
         return error

@@ -35,7 +35,7 @@ def load_model(source: Source) -> ModelProto:
         raise Invalid(Reason.BAD_HEADER, "the ONNX file is incomplete: it has no outputs or no opset")
     if any(tensor.data_location == TensorProto.EXTERNAL for tensor in iter_tensors(model)):
         raise Invalid(Reason.BAD_HEADER, "the ONNX model keeps its weights in another file: pass the model's path")
-    return _upgrade(_sort_nodes(model))
+    return _upgrade_opset(_sort_nodes(model))
 
 
 def _sort_nodes(model: ModelProto) -> ModelProto:
@@ -43,7 +43,7 @@ def _sort_nodes(model: ModelProto) -> ModelProto:
     nodes = model.graph.node
     producers = {name: number for number, node in enumerate(nodes) for name in node.output if name}
     needs = {
-        number: {producers[name] for inner in _walk([node]) for name in inner.input if name in producers}
+        number: {producers[name] for inner in _walk_with_subgraphs([node]) for name in inner.input if name in producers}
         for number, node in enumerate(nodes)
     }
     if all(source < number for number, sources in needs.items() for source in sources):
@@ -60,7 +60,7 @@ def copy_model(model: ModelProto) -> ModelProto:
     return copy
 
 
-def _upgrade(model: ModelProto) -> ModelProto:
+def _upgrade_opset(model: ModelProto) -> ModelProto:
     opset, newest = read_opsets(model.opset_import).get("", MIN_OPSET), onnx.defs.onnx_opset_version()
     if opset > newest:
         why = f"the model has opset {opset}, but the installed `onnx` ends at {newest}: export an older opset"
@@ -72,7 +72,7 @@ def _upgrade(model: ModelProto) -> ModelProto:
 
 
 def read_opsets(imports: Iterable[onnx.OperatorSetIdProto]) -> dict[str, int]:
-    """Return the version of each domain."""
+    """Return the opset version of each ONNX operator domain."""
     return {normalize_domain(item.domain): item.version for item in imports}
 
 
@@ -82,10 +82,10 @@ def normalize_domain(domain: str) -> str:
 
 def iter_nodes(model: ModelProto) -> Iterator[NodeProto]:
     """Yield all nodes, including those of subgraphs and local functions."""
-    return _walk([*model.graph.node, *(node for function in model.functions for node in function.node)])
+    return _walk_with_subgraphs([*model.graph.node, *(node for function in model.functions for node in function.node)])
 
 
-def _walk(pending: list[NodeProto]) -> Iterator[NodeProto]:
+def _walk_with_subgraphs(pending: list[NodeProto]) -> Iterator[NodeProto]:
     for node in pending:
         yield node
         pending += [inner for attribute in node.attribute for inner in attribute.g.node]

@@ -25,7 +25,7 @@ from zarathustra.sdk.torch.verification import flatten_outputs
 
 
 class Prepared(nn.Module):
-    """A float32 copy of a module in evaluation mode, which returns a list of tensors."""
+    """Wraps a float32 copy of a torch module for export: it is in evaluation mode and returns a list of tensors."""
 
     def __init__(self, module: nn.Module) -> None:
         super().__init__()
@@ -41,11 +41,14 @@ def convert_module(module: nn.Module, architecture: OpenArchitecture) -> Convers
     prepared = Prepared(module)
     examples = [np.zeros((1, *item.shape), np.int64 if item.is_integer else np.float32) for item in architecture.inputs]
     conversion = convert_onnx(_export(prepared, examples), architecture)
-    return replace(conversion, run=partial(_run, prepared, [output.shape for output in conversion.outputs]))
+    return replace(conversion, run=partial(_run_in_batches, prepared, [output.shape for output in conversion.outputs]))
 
 
 def describe_module(module: nn.Module, example: object) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:
-    """Describe a torch module like `describe_onnx`. `example` is an input batch, or a tuple with one for each input."""
+    """Return a torch module's inputs and output shapes, and whether it is a classifier.
+
+    `example` is an input batch, or a tuple with one batch for each input.
+    """
     batches = example if isinstance(example, tuple | list) else [example]
     examples = [torch.as_tensor(batch)[:1].detach().cpu().numpy() for batch in batches]
     return describe_onnx(_export(Prepared(module), examples))
@@ -54,7 +57,7 @@ def describe_module(module: nn.Module, example: object) -> tuple[tuple[Input, ..
 def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
     inputs, logger = _to_tensors(examples), logging.getLogger("torch.onnx")
     try:
-        _call(module, inputs)  # torch's own error for a wrong shape is clearer than the exporter's
+        _call_without_gradients(module, inputs)  # torch's own error for a wrong shape is clearer than the exporter's
     except Exception as error:  # the user's code may raise anything
         why = f"the module fails on inputs of shape {[list(one.shape) for one in inputs]}: {summarize(error)}"
         raise Invalid(Reason.BAD_SHAPE, why) from error
@@ -74,9 +77,9 @@ def _export(module: Prepared, examples: Sequence[Array]) -> ModelProto:
     return model
 
 
-def _run(module: Prepared, shapes: Sequence[Shape], batches: Sequence[Array]) -> list[Array]:
+def _run_in_batches(module: Prepared, shapes: Sequence[Shape], batches: Sequence[Array]) -> list[Array]:
     chunks = zip(*(torch.split(batch, BATCH_SIZE) for batch in _to_tensors(batches)), strict=True)
-    parts = zip(*(_call(module, chunk) for chunk in chunks), strict=True)
+    parts = zip(*(_call_without_gradients(module, chunk) for chunk in chunks), strict=True)
     outputs = [torch.cat([one.reshape(-1) for one in part]).double().numpy() for part in parts]
     if [output.size for output in outputs] != [len(batches[0]) * np.prod(shape) for shape in shapes]:
         raise Invalid(
@@ -89,6 +92,6 @@ def _to_tensors(batches: Sequence[Array]) -> tuple[Tensor, ...]:
     return tuple(torch.tensor(one, dtype=torch.float32 if one.dtype.kind == "f" else torch.int64) for one in batches)
 
 
-def _call(module: Prepared, inputs: Sequence[Tensor]) -> list[Tensor]:
+def _call_without_gradients(module: Prepared, inputs: Sequence[Tensor]) -> list[Tensor]:
     with torch.no_grad():
         return module.forward(*(one.clone() for one in inputs))  # it may change its input in place

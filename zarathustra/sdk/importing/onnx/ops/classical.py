@@ -132,7 +132,7 @@ def convert_category_mapper(
 
 
 def _map_labels(x: Value, keys: Array, values: Array, call: Call) -> Value:
-    """Replace each key by its value, and anything else by the last value. Both may be strings or NaN."""
+    """Map each element of `x` from `keys` to `values`; the last value is the default. Both may hold strings or NaN."""
     keys, values = (call.vocabulary.encode(one) if one.dtype.kind in "OU" else one for one in (keys, values))
     is_number = ~np.isnan(keys)
     rows = lookup(x, keys[is_number], np.flatnonzero(is_number), default=len(keys))
@@ -202,7 +202,7 @@ def convert_svm_classifier(
     scores = linear(_compute_kernel(_as_rows(x), **kernel), weight, rho)
     if prob_a:
         pairs = elementwise("Sigmoid", affine(scores, np.negative(prob_a), np.negative(prob_b)))
-        scores = _couple(clip(pairs, MIN_PAIR_PROBABILITY, 1 - MIN_PAIR_PROBABILITY), count)
+        scores = _couple_pairwise_probabilities(clip(pairs, MIN_PAIR_PROBABILITY, 1 - MIN_PAIR_PROBABILITY), count)
     elif count == 2:
         scores = affine(scores, [-1, 1])
     return [None, transform_scores(scores, post_transform)]
@@ -226,7 +226,7 @@ def _compute_kernel(
     return power(products, degree) if kernel_type == "POLY" else elementwise("Tanh", products)
 
 
-def _couple(pairs: Value, count: int) -> Value:
+def _couple_pairwise_probabilities(pairs: Value, count: int) -> Value:
     """Compute class probabilities from pairwise ones, by the second method of Wu, Lin and Weng.
 
     They are proportional to the solution of (Q + 1) p = 1. libsvm solves this iteratively; this uses Gaussian

@@ -77,13 +77,15 @@ def convert_einsum(*operands: Tensor, equation: str) -> Value:
     terms = [term.replace("...", spare[:rank][::-1]) for (term, _), rank in zip(pairs, ranks, strict=True)]
     output = output.replace("...", spare[: max(ranks)][::-1])
     require(all(len(set(term)) == len(term) for term in terms), "a repeated index is not supported")
-    y, letters = _contract(operands, terms, output) if len(operands) == 2 else (find_value(*operands), terms[0])
+    y, letters = (
+        _contract_einsum_pair(operands, terms, output) if len(operands) == 2 else (find_value(*operands), terms[0])
+    )
     y = total(y, [axis for axis, letter in enumerate(letters) if letter not in output])
     order = [*map(letters.index, output), *(axis for axis, letter in enumerate(letters) if letter not in output)]
     return transpose(y, order).reshape([y.shape[axis] for axis in order[: len(output)]])
 
 
-def _contract(operands: Sequence[Tensor], terms: Sequence[str], output: str) -> tuple[Value, str]:
+def _contract_einsum_pair(operands: Sequence[Tensor], terms: Sequence[str], output: str) -> tuple[Value, str]:
     """Contract two einsum operands with a batched matrix product. Return the result and its index letters."""
     first, second = terms
     batch, inner = ([one for one in first if one in second and (one in output) == is_kept] for is_kept in (True, False))
@@ -132,7 +134,7 @@ def convert_instance_norm(x: Value, weight: Array, bias: Array, *, epsilon: floa
 
 
 def _normalize(x: Value, size: int, epsilon: float, *, weight: Array | None = None, bias: Array | None = None) -> Value:
-    """Normalize each run of `size` elements.
+    """Add a layer normalization over each group of `size` consecutive elements.
 
     The engine's epsilon is fixed. Scaling the input by c has the effect of dividing epsilon by c².
     """
@@ -168,7 +170,9 @@ def convert_recurrence(
     for number in range(len(weight)):
         order = np.arange(x.shape[0])[:: -1 if number == 1 or direction == "reverse" else 1]
         stored = [weight[number], recurrence[number], *(() if bias is None else np.split(bias[number], 2))]
-        sequences = [_recur(call.op, take(take(x, order, 0), row, 1), stored) for row in range(x.shape[1])]
+        sequences = [
+            _apply_recurrent_layer(call.op, take(take(x, order, 0), row, 1), stored) for row in range(x.shape[1])
+        ]
         y = concatenate([one.reshape((len(order), 1, 1, one.shape[1])) for one in sequences], 2)
         states.append(take(y, order, 0))
         last.append(take(y, -1, 0))
@@ -184,7 +188,7 @@ def _validate_recurrence(op: str, options: Mapping[str, object]) -> None:
         require(is_known, f"its attribute {name} is not supported")
 
 
-def _recur(op: str, sequence: Value, stored: Sequence[Array]) -> Value:
+def _apply_recurrent_layer(op: str, sequence: Value, stored: Sequence[Array]) -> Value:
     names, gates = ("weight_ih_l0", "weight_hh_l0", "bias_ih_l0", "bias_hh_l0"), GATES[op]
     reordered = [np.concatenate([np.split(one, len(gates))[gate] for gate in gates]) for one in stored]
     sizes = {"input_size": sequence.shape[1], "hidden_size": stored[1].shape[1]}

@@ -75,7 +75,7 @@ def convert_slice(
     kept = [range(size) for size in x.shape]
     for number, axis in enumerate(range(len(starts)) if axes is None else axes):
         kept[axis] = kept[axis][starts[number] : ends[number] : 1 if steps is None else steps[number]]
-    return _select(x, kept)
+    return _take_ranges(x, kept)
 
 
 @converts("Split")
@@ -84,10 +84,12 @@ def convert_split(
 ) -> list[Tensor]:
     count, whole, axis = len(call.node.output), [range(size) for size in x.shape], axis % x.ndim
     ends = np.cumsum([0, *([-(-x.shape[axis] // count)] * count if split is None else split)])
-    return [_select(x, [*whole[:axis], whole[axis][start:end], *whole[axis + 1 :]]) for start, end in pairwise(ends)]
+    return [
+        _take_ranges(x, [*whole[:axis], whole[axis][start:end], *whole[axis + 1 :]]) for start, end in pairwise(ends)
+    ]
 
 
-def _select(x: Value, kept: list[range]) -> Tensor:
+def _take_ranges(x: Value, kept: list[range]) -> Tensor:
     if not all(kept):
         return np.empty([len(part) for part in kept], x.dtype)
     for axis, part in enumerate(kept):
@@ -189,7 +191,7 @@ def convert_upsample(x: Value, scales: Array | list[float], *, mode: str = "near
 
 
 def mix_along(x: Value, axis: int, weight: Array) -> Value:
-    """Multiply one axis by a matrix of outputs × inputs."""
+    """Apply a linear map along one axis of `x`. `weight` is outputs × inputs."""
     if np.array_equal(weight, np.eye(weight.shape[1])[weight.argmax(axis=1)]):
         return take(x, weight.argmax(axis=1), axis)
     return move_axis(linear(move_axis(x, axis, -1), weight), -1, axis)

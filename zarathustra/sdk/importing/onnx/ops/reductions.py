@@ -30,7 +30,10 @@ MAX_WINDOW: Final = 32  # the side of MaxPool2d's largest window
 
 
 def maximum(x: Value, axes: Sequence[int]) -> Value:
-    """Return the maximum over these axes, which remain with size 1. It folds each axis into a square for MaxPool2d."""
+    """Return the maximum over these axes, which remain with size 1.
+
+    Each axis is reshaped into a square, so that MaxPool2d can reduce it.
+    """
     for axis in axes:
         rows, shape = move_axis(x, axis, -1), (*x.shape[: axis % x.ndim], 1, *x.shape[axis % x.ndim + 1 :])
         while (size := rows.shape[-1]) > 1:

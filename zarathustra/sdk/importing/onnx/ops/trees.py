@@ -131,8 +131,8 @@ def _build_split(
 def _run_forest(x: Value, nodes: Nodes, roots: Sequence[Hashable], *, outputs: int, aggregate: str = "SUM") -> Value:
     require(aggregate in ("SUM", "AVERAGE"), f"the aggregate_function {aggregate} is not supported")
     if x.dtype == np.float64:
-        nodes = {key: _narrow_split(node) if isinstance(node, Split) else node for key, node in nodes.items()}
-    listed = [_list_tree(nodes, root) for root in roots]
+        nodes = {key: _adapt_split_to_float32(node) if isinstance(node, Split) else node for key, node in nodes.items()}
+    listed = [_flatten_tree(nodes, root) for root in roots]
     targets = [{target for node in tree if not isinstance(node, Split) for target in node} or {0} for tree in listed]
     if max(map(len, targets)) > 1:
         groups = [[_build_tree(tree, range(outputs)) for tree in listed]]
@@ -145,14 +145,14 @@ def _run_forest(x: Value, nodes: Nodes, roots: Sequence[Hashable], *, outputs: i
     return divide(concatenate(sums, 0), len(roots) if aggregate == "AVERAGE" else 1)
 
 
-def _narrow_split(split: Split) -> Split:
+def _adapt_split_to_float32(split: Split) -> Split:
     """Adapt a float64 threshold to float32 inputs, read as their shortest decimals: 1.2f must satisfy x ≤ 1.2."""
     nearest = np.float32(np.clip(split.threshold, -MAX_FLOAT32, MAX_FLOAT32))
     return split._replace(threshold=float(nearest if float(str(nearest)) <= split.threshold else below(nearest)))
 
 
-def _list_tree(nodes: Nodes, root: Hashable) -> list[Split | Leaf]:
-    """Return a tree's nodes with the root first, and with positions in this list as children.
+def _flatten_tree(nodes: Nodes, root: Hashable) -> list[Split | Leaf]:
+    """Flatten a tree into a list of nodes, root first, in which children are referred to by their list index.
 
     Exporters write a set of categories as a chain of equality tests, and some copy the same subtree for each of them.
     Equal subtrees therefore get one position, so that the chain can become one split again.
@@ -168,7 +168,7 @@ def _list_tree(nodes: Nodes, root: Hashable) -> list[Split | Leaf]:
             if waiting := [child for child in (node.left, node.right) if child not in positions]:
                 stack.append(waiting[0])
                 continue
-            node = _merge_chain(
+            node = _merge_equality_chain(
                 Split(*node[:4], positions[node.left], positions[node.right]), listed[positions[node.left]]
             )
         content = node if isinstance(node, Split) else frozenset(node.items())
@@ -178,7 +178,7 @@ def _list_tree(nodes: Nodes, root: Hashable) -> list[Split | Leaf]:
     return [listed[positions[root]], *listed[1:]]
 
 
-def _merge_chain(split: Split, left: Split | Leaf) -> Split:
+def _merge_equality_chain(split: Split, left: Split | Leaf) -> Split:
     if not isinstance(left, Split) or split.categories is None or left.categories is None:
         return split
     if (left.feature, left.right) != (split.feature, split.right):

@@ -1,7 +1,7 @@
-"""Import paths and names of earlier releases, and where they are today.
+"""Backward compatibility: maps the import paths and names of earlier package versions to the current ones.
 
 An old path imports the current module itself, so its classes and exceptions are the same objects. Every use of an old
-path or name emits a `DeprecationWarning`. A row may be removed only in a new major version.
+path or name emits a `DeprecationWarning`. An entry may be removed from the tables below only in a new major version.
 
 Type checkers cannot follow these tables, so `make generate` writes a `.pyi` stub for each old path of the SDK.
 """
@@ -341,7 +341,10 @@ def keep_old_names() -> None:
 
 
 def look_into(module: str) -> Callable[[str], Any]:
-    """Return a `__getattr__` for a package that used to be a single module. It forwards to `module`."""
+    """Return a package's `__getattr__`, which looks up missing attributes in `module`.
+
+    This keeps old imports working after a single module was split into a package.
+    """
     return lambda name: getattr(import_module(module), name)
 
 
@@ -376,7 +379,10 @@ class _RenamingLoader(SourceFileLoader):
 
 
 class _AliasLister:
-    """Path hook that makes `pkgutil` list the old modules of a package that has its own name in its `__path__`."""
+    """Import path hook that makes `pkgutil` list a package's deprecated module names, which have no files.
+
+    A package enables the hook by adding its own dotted name to its `__path__`.
+    """
 
     def __init__(self, package: str) -> None:
         self._names = [old.rpartition(".")[2] for old in MOVED if old.rpartition(".")[0] == package]

@@ -1,4 +1,7 @@
-"""Functions of earlier releases that Ethereum's libraries replaced. `moved.py` points their old modules here."""
+"""Deprecated functions, kept for backward compatibility now that standard Ethereum libraries do their job.
+
+`moved.py` redirects imports of the functions' old modules to this module.
+"""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
@@ -34,10 +37,10 @@ class Sealed:
 
 
 def read_web3(crypto: dict[str, Any]) -> Sealed:
-    """Wrap the `crypto` object of a web3 v3 keystore."""
+    """Return the encrypted key in the `crypto` JSON object of a web3 v3 keystore, without decrypting it."""
     return Sealed({"version": 3, "crypto": crypto})
 
 
 def read_eip2335(crypto: dict[str, Any]) -> Sealed:
-    """Wrap the `crypto` object of an EIP-2335 keystore."""
+    """Return the encrypted key in the `crypto` JSON object of an EIP-2335 keystore, without decrypting it."""
     return Sealed({"version": 4, "crypto": crypto})

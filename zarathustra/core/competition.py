@@ -25,7 +25,7 @@ class Phase(IntEnum):
 
 
 class ClaimStatus(IntEnum):
-    """The state of a claim. Append-only, shared with `IHoldout.sol`."""
+    """The status of an entrant's claim to a competition's prize. Append-only, shared with `IHoldout.sol`."""
 
     NONE = 0
     STANDING = 1
@@ -62,7 +62,7 @@ class Competition:
 
     @property
     def is_released(self) -> bool:
-        """Whether the owner has released the test set on chain."""
+        """Whether the project owner has published the hidden test set's CID on chain."""
         return self.claims_until != 0
 
 
@@ -72,8 +72,8 @@ NO_COMPETITION: Final = Competition(Phase.NONE, ZERO32, ZERO32, 0, 0, 0, 0, 0, 0
 class Periods(NamedTuple):
     """The lengths of a competition's phases, in seconds.
 
-    They are the wait from the deadline until the test set can be published, the period in which entrants claim the
-    prize, and the time that each claimant has to reveal its model.
+    `release_delay` is the wait from the registration deadline until the hidden test set can be published. `claim_time`
+    is how long entrants have to claim the prize. `turn_time` is how long each claimant has to reveal its model.
     """
 
     release_delay: int
@@ -82,7 +82,11 @@ class Periods(NamedTuple):
 
 
 class Registration(NamedTuple):
-    """When an entrant registered a model's hash, and the number of the prize claim made with it. Zero if absent."""
+    """An entrant's registration of a model's hash in a competition.
+
+    `registered_at` is the Unix time of the registration, or 0 if the hash is not registered. `number` identifies the
+    prize claim that was made with this model, or is 0 if there is no such claim.
+    """
 
     registered_at: int
     number: int
@@ -90,9 +94,9 @@ class Registration(NamedTuple):
 
 @dataclass(frozen=True)
 class Claim:
-    """An entrant's claim, backed by a deposit (bond), that its model beats the baseline by at least `gain`.
+    """An entrant's claim to a competition's prize, stating that its model beats the baseline by at least `gain`.
 
-    `bond` is the remaining bond.
+    The entrant backs the claim with a deposit, and `bond` is the amount of that deposit that is left.
     """
 
     author: Address

@@ -23,7 +23,7 @@ class Answer(StrEnum):
 
 @dataclass(frozen=True)
 class Decision:
-    """An attester's decision on a proposal. Rejections and abstentions carry a reason."""
+    """An operator's decision on the scores that another operator proposed. Rejections and abstentions have a reason."""
 
     answer: Answer
     reason: Reason | None = None
@@ -39,11 +39,12 @@ APPROVAL = Decision(Answer.APPROVE)
 def check_proposal(
     evaluation: Evaluation, task: Task, operators: OperatorSet, *, seed: Seed, block: BlockNumber
 ) -> None:
-    """Raise Invalid unless proposed scores are for an open task, with its current attempt, performer and input.
+    """Raise Invalid unless another operator's proposed scores match the evaluation task's on-chain state.
 
-    A proposal that fails this check gets no vote, not even a rejection. A certificate for the wrong performer or input
-    could not be posted anyway. And if a reorg of the seed block later made that input correct, the slashing-protection
-    database would already hold the operator's only vote on it.
+    The task must be open, and the proposal must name the current attempt, the operator chosen to evaluate, and the
+    task's input. A proposal that fails this check gets no vote, not even a rejection, because the contract would not
+    accept the resulting certificate. Voting would also be harmful: an operator may vote only once per input, and a
+    reorg could later make the wrong input the correct one.
     """
     if task.status is not TaskStatus.OPEN:
         raise Invalid(Reason.TASK_CLOSED, "task is final", status=task.status.name)
@@ -88,8 +89,9 @@ def decide(theirs: Scores, ours: Scores, *, tolerance: int, is_exact: bool = Tru
 
 
 def compute_proof(operator: OperatorId, evaluation_hash: bytes, losses_digest: bytes) -> bytes:
-    """Return an attester's proof that it ran the evaluation itself.
+    """Return a hash with which a voting operator proves that it ran the evaluation itself.
 
-    The losses digest is known only from evaluating, and the operator id prevents copying another attester's proof.
+    `losses_digest`, a hash of the models' losses, can be learned only by running the evaluation. The operator's id is
+    hashed too, so that one operator cannot copy another's proof.
     """
     return keccak(PROOF_TAG + operator + evaluation_hash + losses_digest)

@@ -113,7 +113,7 @@ class TaskInput:
 
 
 def evaluation_digest(domain: Domain, evaluation: Evaluation) -> Digest:
-    """Return the digest that the performer signs (ECDSA)."""
+    """Return the EIP-712 digest of an evaluation result, which the operator that proposes the result signs (ECDSA)."""
     return _typed_data_digest(domain, evaluation_hash(evaluation))
 
 
@@ -134,7 +134,7 @@ def evaluation_hash(evaluation: Evaluation) -> bytes:
 
 
 def vote_digest(domain: Domain, vote: Vote) -> Digest:
-    """Return the digest that attesters sign (BLS)."""
+    """Return the EIP-712 digest of a vote on an evaluation result, which each voting operator signs (BLS)."""
     struct_hash = hash_struct(VOTE_TYPE, vote.task_id, vote.attempt, vote.evaluation_hash, vote.approved)
     return _typed_data_digest(domain, struct_hash)
 
@@ -151,8 +151,8 @@ def possession_digest(domain: Domain, owner: Address, operator: OperatorId, key_
 def consent_digest(domain: Domain, owner: Address, key_hash: bytes) -> Digest:
     """Return the digest with which a signing key (ECDSA) consents to being registered by this owner and BLS key.
 
-    Without the consent, anyone could register a known signing address and lock it out. `domain` is that of
-    AvsGovernance.
+    Without the consent, anyone could register a known signing address and so prevent its real holder from registering.
+    `domain` is that of AvsGovernance.
     """
     return _typed_data_digest(domain, hash_struct(CONSENT_TYPE, owner, key_hash))
 
@@ -205,14 +205,18 @@ def task_id(
     submission_index: SubmissionIndex,
     opening: int,
 ) -> TaskId:
-    """Return the id of a submission's task. `opening` is 0 for the first task, and 1 for the retry after an expiry."""
+    """Return the id of the task in which operators evaluate a submission.
+
+    `opening` numbers the submission's tasks: 0 for the first, 1 for the retry after that task expired, and so on.
+    """
     return TaskId(hash_struct(TASK_TYPE, chain_id, model_submission, project_id, submission_index, opening))
 
 
 def input_root(task: TaskId, *, terms: bytes, champion: bytes, challenger: bytes, k: int) -> bytes:
-    """Return the hash of a task's input without the seed, as emitted in the TaskOpened event.
+    """Return the hash of an evaluation task's inputs except the random seed, as emitted in the TaskOpened event.
 
-    `champion` and `challenger` are the `cid_hash` of the model's weights, or `terms` for the baseline.
+    `champion` and `challenger` are each the `cid_hash` of a model's weights. For the project's baseline model, pass the
+    value of `terms` instead.
     """
     return hash_struct(INPUT_TYPE, task, terms, champion, challenger, k)
 
@@ -226,9 +230,9 @@ def input_root_with_data(root: bytes, data: bytes) -> bytes:
 
 
 def terms_hash(params: ProjectParams) -> bytes:
-    """Return the hash of a project's files and evaluation settings, which all its tasks share.
+    """Return the hash of a project's files and evaluation settings, which all its evaluations share.
 
-    It also identifies the baseline model.
+    The same hash also serves as the identifier of the project's baseline model.
     """
     cids = map(cid_hash, (params.architecture_cid, params.parameters_cid, params.evaluator_cid))
     return hash_struct(TERMS_TYPE, *cids, params.rounds, params.alpha_ppm, params.tolerance)
@@ -256,14 +260,17 @@ def commitment(
 ) -> bytes:
     """Return the hash that a contributor posts in the commit step of commit-reveal.
 
-    It includes the contributor's address, so a copy cannot be revealed.
+    The hash covers the contributor's address, so somebody who copies the commitment cannot reveal it as their own.
     """
     place = (chain_id, model_submission, project_id)
     return hash_struct(COMMITMENT_TYPE, *place, contributor, cid_hash(parameters_cid), salt)
 
 
 def report_hash(report_cid: Cid) -> bytes:
-    """Return `Evaluation.reportHash`: keccak of the report's CID, which the contract gets as `proofOfTask`."""
+    """Return the keccak hash of an evaluation report's CID, as stored in `Evaluation.reportHash`.
+
+    The contract receives the CID itself as `proofOfTask`.
+    """
     return cid_hash(report_cid)
 
 

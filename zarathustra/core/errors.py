@@ -54,4 +54,4 @@ class Invalid(ZarathustraError):  # noqa: N818
 
 
 class Unknown(Invalid):
-    """The input is well-formed, but of a type that this release does not know. A newer release may have sent it."""
+    """The input is well-formed, but its type is unknown here. A newer software version may have sent it."""

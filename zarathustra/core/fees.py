@@ -28,15 +28,18 @@ class FeeFloors:
 
     @property
     def is_set(self) -> bool:
-        """Whether any token has a minimum fee above zero."""
+        """Whether the operator requires a minimum fee above zero in any currency (ETH or ERC-20)."""
         return any(self.by_token.values())
 
     def accept(self, token: Address, fee: Wei) -> bool:
-        """Return whether the fee is at least the token's minimum."""
+        """Return whether an evaluation fee reaches the operator's minimum fee for this currency (ETH or ERC-20)."""
         return fee >= self.by_token.get(token, 0)
 
     def weigh(self, token: Address, fee: Wei) -> float:
-        """Return the fee as a multiple of the token's minimum, or 0 for an unlisted token, which may be worthless."""
+        """Return an evaluation fee divided by the operator's minimum fee for this currency (ETH or ERC-20).
+
+        Returns 0 for a currency without a configured minimum, because that currency may be worthless.
+        """
         return fee / max(1, self.by_token[token]) if token in self.by_token else 0.0
 
 

@@ -16,7 +16,7 @@ class Code(IntEnum):
 
 
 class Outcome(IntEnum):
-    """The final result of a submission. Append-only, shared with `contracts/src/types`. NONE: not final yet."""
+    """The final result of a submission, or NONE while it is pending. Append-only, shared with `contracts/src/types`."""
 
     NONE = 0
     IMPROVED = 1

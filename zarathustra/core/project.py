@@ -119,8 +119,9 @@ class ProjectParams:
 class Project:
     """A project's on-chain state at one block.
 
-    `head` is its first submission that is not final, and `evaluated` is the `k` of its next task. Commits are rejected
-    from block `open_until` on, which is earlier than `params.open_until` if the owner closed the project.
+    `head` is the index of the first submission that has no final outcome yet. `evaluated` is the sequence number (`k`)
+    that the project's next evaluation gets. New submissions are rejected from block `open_until` on, which is earlier
+    than `params.open_until` if the owner closed the project early.
     """
 
     status: ProjectStatus
@@ -139,11 +140,14 @@ class Project:
 
 @dataclass(frozen=True)
 class Submission:
-    """A submission's on-chain state at one block. `parameters_cid` is empty until the reveal.
+    """A submission's on-chain state at one block.
 
-    `task_id` and the scores are those of the task that ended the submission, and are zero until it is final. `since` is
-    the block of the commit, or of the reveal once revealed. `k` and `opening` describe the latest task. `opening`
-    counts from 1, and 0 means that no task was opened.
+    `parameters_cid` is empty until the contributor reveals the model. `task_id` and the scores come from the evaluation
+    that decided the submission, and are zero until then. `since` is the block of the reveal, or of the commit if the
+    model is not revealed yet.
+
+    `k` is the sequence number, within the project, of the submission's latest evaluation task. `opening` counts the
+    evaluation tasks that were started for this submission.
     """
 
     status: SubmissionStatus

@@ -88,9 +88,10 @@ class Gain:
 
 @dataclass(frozen=True)
 class Scores:
-    """The part of an evaluation that operators compare. The numbers are 0 unless `code` is VALID.
+    """The scores and result code of an evaluation, which operators compare to decide their votes.
 
-    `other_bound` is `Gain.other_bound` for our own evaluation, and None for another operator's.
+    The numbers are 0 unless `code` is VALID. `other_bound` is the alternative confidence bound that another honest
+    machine may compute in a borderline case. It is None if the scores came from another operator.
     """
 
     code: Code

@@ -11,5 +11,8 @@ def is_approved(*, signed: Wei, total: Wei, quorum_bps: Bps) -> bool:
 
 
 def is_rejected(*, rejected: Wei, total: Wei, quorum_bps: Bps) -> bool:
-    """Return whether enough stake rejected to make approval impossible. Never true together with approval."""
+    """Return whether the stake that voted to reject is large enough to make an approval impossible.
+
+    An evaluation can never be both approved and rejected.
+    """
     return rejected > 0 and rejected * BPS >= total * (BPS - quorum_bps)

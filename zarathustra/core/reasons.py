@@ -424,7 +424,7 @@ class Reason(Enum):
 
 @dataclass(frozen=True)
 class LaterReason:
-    """A reason code from a later release, for which this release has no explanation."""
+    """An error reason code that a newer software version added, and for which this version has no explanation."""
 
     code: str
 

@@ -4,7 +4,10 @@ from ipaddress import IPv6Address, ip_address
 
 
 def may_reach(host: str, *, may_be_local: bool) -> bool:
-    """Return whether `host` is a public IP address, or loopback if `may_be_local`. Host names are not resolved."""
+    """Return whether `host` is a public IP address, or a loopback address when `may_be_local` is set.
+
+    Host names are not resolved.
+    """
     try:
         address = ip_address(host)
     except ValueError:

@@ -1,6 +1,7 @@
 """Derives each round's seed from the task's seed.
 
-This is a separate module so that the process from which project owners' code is forked need not load Keccak.
+This is a separate module so that the fork server, which starts the sandboxes for project owners' code, does not have to
+import the Keccak library.
 """
 
 from zarathustra.core.keccak import keccak

@@ -48,7 +48,10 @@ class TaskStatus(IntEnum):
 
 @dataclass(frozen=True)
 class Task:
-    """A task's on-chain state at one block. The stored `attempt` can be stale; see `effective_attempt`."""
+    """An evaluation task's on-chain state at one block.
+
+    The stored `attempt` number can be out of date, so use `effective_attempt` to get the current number.
+    """
 
     task_id: TaskId
     project_id: ProjectId
@@ -151,7 +154,7 @@ def attempt_end(task: Task, attempt: Attempt) -> BlockNumber:
 
 
 def is_half_over(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
-    """Return whether half of the attempt's blocks have passed.
+    """Return whether half of the blocks allowed for one attempt at an evaluation have passed.
 
     From then on, a submitted model that cannot be downloaded counts as UNAVAILABLE.
     """
@@ -159,7 +162,10 @@ def is_half_over(task: Task, attempt: Attempt, block: BlockNumber) -> bool:
 
 
 def is_last_time(task: Task, block: BlockNumber) -> bool:
-    """Return whether the task's deadline is at most one attempt away, so operators may report it as UNFINISHED."""
+    """Return whether an evaluation task is so close to its deadline that operators may report it as UNFINISHED.
+
+    This is the case once the time left is at most the length of one attempt (`attempt_blocks`).
+    """
     return block >= task.deadline - task.attempt_blocks
 
 
@@ -169,18 +175,25 @@ def compute_length(task: Task) -> int:
 
 
 def next_look(final_since: BlockNumber, head: BlockNumber) -> BlockNumber:
-    """Return the block at which to poll a final task again, after polling it at `head`.
+    """Return the block at which to check again whether a reorg has reopened a finished evaluation task.
 
-    A reorg can reopen the task, but that becomes less likely over time, so the interval doubles with each poll.
+    `head` is the block of the latest check. A reorg becomes less likely over time, so the interval doubles with each
+    check.
     """
     return BlockNumber(head + max(1, head - final_since))
 
 
 def performer_of(operators: Sequence[Operator], seed: Seed, attempt: Attempt) -> Operator:
-    """Return the operator that evaluates first in an attempt (the performer): index (seed + attempt) mod n."""
+    """Return the operator chosen to evaluate a submission and propose its scores (the performer).
+
+    The performer's index in `operators` is (seed + attempt) modulo the number of operators.
+    """
     return operators[(int.from_bytes(seed, "big") + attempt) % len(operators)]
 
 
 def turn_of(operators: Sequence[Operator], block: BlockNumber, turn_blocks: int) -> Operator:
-    """Return the operator whose turn it is to post certificates at `block`, and to earn the aggregator's fee share."""
+    """Return the operator whose turn it is, at `block`, to post the operators' aggregated votes on chain.
+
+    Turns rotate every `turn_blocks` blocks. Posting during its turn earns an operator the aggregator's part of the fee.
+    """
     return operators[(block // turn_blocks) % len(operators)]

@@ -1,6 +1,6 @@
-"""A contributor's decisions after the commit: when to upload and reveal, when to give up, and when to pay for a task.
+"""Decides when a contributor's client uploads, reveals or abandons a committed model, and pays for evaluations.
 
-A model is uploaded only while it has an evaluation task, or while a reveal would open one.
+A model is uploaded only while operators have a task to evaluate it, or when revealing it would start such a task.
 """
 
 from dataclasses import dataclass
@@ -49,7 +49,7 @@ class Action(Enum):
 
 
 class Plan(Enum):
-    """A contributor's choice between revealing a model and giving it up, once it is first in the queue."""
+    """Whether a contributor reveals a committed model or abandons the submission, once it is first in the queue."""
 
     REVEAL = auto()
     FORFEIT = auto()  # one fee, and the model stays private
@@ -68,13 +68,14 @@ def choose_action(turn: Turn) -> Action:
 
 
 def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, owner_pays_misses: bool) -> Plan:
-    """Decide whether to reveal or give up a committed model after another model became the champion.
+    """Decide whether to reveal a committed model or abandon it, after another model became the champion.
 
-    The decision uses the `outcome` of a local evaluation, and the model's `chance` to win.
+    The decision uses the `outcome` of a local evaluation and the model's `chance` to win. The model is revealed if it
+    may still win, or if the evaluator failed, because such a failure says nothing about the model.
 
-    An evaluator failure says nothing about the model. On contracts without `forfeit`, both a missed reveal and a worse
-    model cost the whole bond. The cheapest exit is then to reveal the CID without the file, for one fee, or with the
-    file if the owner pays the fee for a miss.
+    Older contracts have no `forfeit` function, and take the whole bond for a missed reveal or a worse model. There, the
+    cheapest way out is to reveal the CID but withhold the file, which costs one fee. The file is revealed too if the
+    model merely fails to improve and the project owner pays the fee in that case.
     """
     if chance != 0 or outcome in (Outcome.IMPROVED, Outcome.EVALUATOR_FAILED):
         return Plan.REVEAL
@@ -84,8 +85,9 @@ def choose_plan(outcome: Outcome, chance: float | None, *, can_forfeit: bool, ow
 
 
 def limit_extensions(requested: int | None, *, bond: Wei, fee: Wei) -> int:
-    """Return the most evaluation retries that a contributor prepays, at one fee each.
+    """Return the maximum number of evaluation retries that a contributor prepays, at one fee each.
 
-    Unless the contributor requests a number, their total cost is at most the submission's deposit (`bond`).
+    This is `requested` if given. Otherwise it is as many retries as would cost at most the submission's deposit
+    (`bond`).
     """
     return bond // fee if requested is None else requested

@@ -1,4 +1,4 @@
-"""The message that an attester signs: approval or rejection of one evaluation of one attempt."""
+"""The message that an operator signs to approve or reject the scores that another operator proposed."""
 
 from dataclasses import dataclass
 

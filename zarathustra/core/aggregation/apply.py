@@ -43,7 +43,10 @@ def apply(state: TaskState, change: Change) -> tuple[TaskState, tuple[Effect, ..
 
 
 def _apply_task(state: TaskState, read: TaskRead) -> TaskState:
-    """Update the state with the task as read from the chain. After a reorg, it may be older than before."""
+    """Update the aggregator's state with an evaluation task's latest on-chain data.
+
+    After a reorg, the new data may come from an earlier block than the stored data.
+    """
     is_open = read.task.status is TaskStatus.OPEN
     final_since = None if is_open else read.block if state.final_since is None else state.final_since
     moved = replace(state, task=read.task, operators=read.operators, block=read.block, final_since=final_since)
@@ -79,9 +82,10 @@ def _apply_evaluation(state: TaskState, proposal: EvaluationProposed) -> TaskSta
 
 
 def _choose_evaluations(keys: Iterable[tuple[Attempt, bytes]]) -> list[tuple[Attempt, bytes]]:
-    """Choose which proposed evaluations to keep in memory: those with the lowest hashes in the latest attempts.
+    """Choose which proposed evaluation results the aggregator keeps, so that its memory use is bounded.
 
-    The choice does not depend on the order in which they arrived.
+    Only the latest attempts (voting periods) are kept, and within each attempt only the results with the lowest hashes.
+    The choice therefore does not depend on the order of arrival.
     """
     by_attempt: dict[Attempt, list[tuple[Attempt, bytes]]] = {}
     for key in sorted(keys):

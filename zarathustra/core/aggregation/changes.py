@@ -13,7 +13,7 @@ from zarathustra.core.vote import Vote
 class TaskRead:
     """Reducer input: an evaluation task's on-chain state, as read from the operator's RPC node at `block`.
 
-    This also tells the reducer the current block.
+    `block` also serves as the reducer's current block number.
 
     Status NONE means that the node no longer knows the task.
     """

@@ -7,7 +7,9 @@ from zarathustra.core.vote import Vote
 
 
 def find_conflicting(state: TaskState) -> frozenset[tuple[Attempt, OperatorId]]:
-    """Return (attempt, operator) for each operator with conflicting votes. Its stake is ignored in that attempt.
+    """Find the operators that cast conflicting votes, and return them as (attempt, operator) pairs.
+
+    An attempt is one voting period of an evaluation task. Such an operator's stake does not count in that attempt.
 
     Two votes conflict if they approve two evaluations of one input, or approve and reject the same evaluation.
     """

@@ -133,7 +133,10 @@ def _has_deciding_stake(state: TaskState, tally: _Tally, operators: Iterable[Ope
 
 
 def _needs_quorum(vote: Vote, proposal: EvaluationProposed) -> bool:
-    """Return whether a vote needs a full quorum. Other votes only need enough stake to block an approval."""
+    """Return whether a vote needs a full quorum of stake, which is the case for approving a finished evaluation.
+
+    A rejection, or the approval of an UNFINISHED result, needs only enough stake to make a full quorum impossible.
+    """
     return vote.approved and proposal.evaluation.code is not Code.UNFINISHED
 
 

@@ -57,9 +57,11 @@ def prove(state: TaskState) -> tuple[TaskState, tuple[Effect, ...]]:
 
 
 def is_punishable(found: ConflictFound, input_hash: bytes) -> bool:
-    """Return whether the contract would slash for this conflict, given the task's on-chain `input_hash`.
+    """Return whether the contract would slash an operator for two conflicting votes.
 
-    Votes on a different input are not an offence: the operator cast them before a reorg changed the seed block.
+    `input_hash` is the evaluation task's current input hash on chain.
+
+    Votes on a different input are not an offence: the operator cast them before a reorg changed the task's random seed.
     """
     return found.first.evaluation.input_hash == input_hash == found.second.evaluation.input_hash
 

@@ -43,7 +43,11 @@ def may_certify(task: Task, vote: Vote, block: BlockNumber) -> bool:
 
 
 def next_read(state: TaskState, rules: Rules) -> BlockNumber:
-    """Return the block at which to poll the task again. Final tasks are polled with backoff until evicted."""
+    """Return the block at which the aggregator should next read an evaluation task from the chain.
+
+    A running task is read at every block. A task that has ended could be reopened by a reorg, so it is read at growing
+    intervals until the aggregator drops it.
+    """
     if state.final_since is None:
         return BlockNumber(state.block + 1)
     return BlockNumber(min(next_look(state.final_since, state.block), state.final_since + rules.forget_blocks))

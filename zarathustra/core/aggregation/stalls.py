@@ -43,7 +43,7 @@ def _is_quorum_reachable(state: TaskState, attempt: Attempt) -> bool:
 
 
 def find_silent(state: TaskState, attempt: Attempt) -> Set[OperatorId]:
-    """Return the operators that neither voted nor abstained in the attempt."""
+    """Return the operators that neither voted nor abstained in one attempt (voting period) of an evaluation task."""
     answered = {operator for at, operator in state.abstained if at == attempt}
     answered.update(*(ballot.signatures for vote, ballot in state.ballots.items() if vote.attempt == attempt))
     return state.operators.stakes.keys() - answered

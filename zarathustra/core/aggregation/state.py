@@ -11,7 +11,7 @@ from zarathustra.core.vote import Vote
 
 
 class Standing(IntEnum):
-    """The verification status of a signature. Append-only, because the numbers are stored."""
+    """The verification status of a signature. The numbers are stored, so only add members at the end."""
 
     UNVERIFIED = 0
     GOOD = 1
@@ -35,7 +35,7 @@ class Ballot:
 
 @dataclass(frozen=True)
 class TaskState:
-    """An aggregator's immutable state for one task: its proposals, ballots and abstentions."""
+    """An aggregator's immutable state for one evaluation task: the proposed scores, signed votes and abstentions."""
 
     task: Task
     operators: OperatorSet  # from the last `TaskRead`; not persisted with the state

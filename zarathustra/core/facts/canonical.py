@@ -81,11 +81,11 @@ class Transition(NamedTuple):
 
 @dataclass(frozen=True)
 class Checkpoint:
-    """A chain follower's saved state: its window of recent blocks, and the records that it is about to publish.
+    """The indexer's saved state: its window of recent blocks (`view`), and the records it is about to publish.
 
-    Records from unfinalized blocks are published only after the checkpoint is saved, and a follower that restarts from
-    it publishes `pending` again. The saved view therefore covers every published record, which can be retracted even if
-    the reorg happens while no follower is running.
+    Records from unfinalized blocks are published only after the checkpoint is saved. After a restart, the indexer
+    publishes the `pending` records again. The saved window therefore covers every published record, so records can be
+    retracted even if a reorg happens while the indexer is down.
     """
 
     chain_id: int
@@ -128,9 +128,10 @@ def retreat(view: View, newest: Header) -> Transition:
 
 
 def finalize(view: View, final: Header) -> View:
-    """Drop the blocks before the newest finalized one from the follower's window of recent blocks (the view).
+    """Shrink the indexer's window of recent blocks (`view`) by dropping those before the finalized block `final`.
 
-    The view must be canonical, so call `retreat` first. A finalized block that contradicts the view is ignored.
+    The window must match the canonical chain, so handle any reorg with `retreat` first. If the window holds a different
+    block at the height of `final`, it is returned unchanged.
     """
     below = [block.header for block in view.blocks if block.header.number <= final.number]
     if not below or (below[-1].number == final.number and below[-1] != final):
@@ -139,11 +140,10 @@ def finalize(view: View, final: Header) -> View:
 
 
 def jump(view: View | None, final: Header) -> View:
-    """Skip ahead: start a new window of recent blocks at a finalized block.
+    """Return a new window of recent blocks that starts at the finalized block `final`, so the indexer can skip ahead.
 
-    All records up to that block must have been published.
-
-    Raises ValueError if the block is not above the tip.
+    All events up to that block must already be published. Raises ValueError unless `final` is newer than every block in
+    the current window.
     """
     if view is not None and final.number <= view.tip.number:
         raise ValueError(f"block {final.number} is not above the tip {view.tip.number}")

@@ -191,9 +191,9 @@ class PerformerGuilty:
 
 @dataclass(frozen=True)
 class TaskUnfinished:
-    """Event: so many operators (by stake) could not finish the evaluation that it can no longer be approved.
+    """Event: operators with enough stake to block an approval reported that they could not finish an evaluation.
 
-    The task ends as unfinished unless it is settled before its deadline.
+    The evaluation task ends as unfinished unless it is settled before its deadline.
     """
 
     task_id: TaskId
@@ -425,7 +425,10 @@ class BondReturned:
 
 @dataclass(frozen=True)
 class EscrowReturned:
-    """Event: the unused reward pool and fee budget were refunded. They are in the `Credited` event that follows."""
+    """Event: a project's unused reward pool and fee budget were refunded.
+
+    The refund is included in the amount of the `Credited` event that follows.
+    """
 
     project_id: ProjectId
     owner: Address
@@ -472,7 +475,7 @@ class ModelRegistered:
 
 @dataclass(frozen=True)
 class HoldoutReleased:
-    """Event: the hidden test set was released. `data` is the sha2-256 digest in its CID."""
+    """Event: a competition's hidden test set was published. `data` is the SHA-256 hash inside the file's CID."""
 
     project_id: ProjectId
     data: bytes
@@ -511,9 +514,10 @@ class ClaimRequeued:
 
 @dataclass(frozen=True)
 class ClaimEnded:
-    """Event: a competition claim won or failed.
+    """Event: an entrant's claim to a competition's prize has won or failed.
 
-    `outcome` is that of its submission, or UNREVEALED for a missed turn. `lost` is the forfeited part of the bond.
+    `outcome` is the outcome of the submission in which operators verified the claim, or UNREVEALED if the entrant did
+    not reveal its model in time. `lost` is the part of the entrant's deposit that was forfeited.
     """
 
     project_id: ProjectId

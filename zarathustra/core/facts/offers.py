@@ -24,8 +24,8 @@ REFUSALS = {
 class Offer:
     """A project's status, funds, maximum reward and fee, which determine what a new submission can win.
 
-    `pool` and `budget` include the funds reserved for a running task, because most tasks do not win. `is_over` means
-    that the submission deadline has passed.
+    `pool` (for rewards) and `budget` (for fees) include the funds reserved for a running evaluation, because most
+    submissions do not win. `is_over` means that the submission deadline has passed.
     """
 
     status: ProjectStatus

@@ -65,7 +65,7 @@ WAITS: Final = MappingProxyType(
 
 @dataclass(frozen=True)
 class Seen:
-    """A contract event or operator message, with its time and block if known. Messages have no transaction."""
+    """A contract event or operator message, with its time and block if known. Only events have a transaction hash."""
 
     fact: Fact | Message
     time_ms: int | None = None  # since the epoch
@@ -199,7 +199,7 @@ class _Tally:
 
 
 def _read_tally(verdict: Fact | Message, stakes: Mapping[OperatorId, Wei]) -> _Tally:
-    """Return the votes that the contract counted."""
+    """Return the number of votes with which the contract approved or rejected an evaluation, read from its event."""
     if isinstance(verdict, TaskSubmitted):
         return _Tally(True, verdict.bitmap.bit_count(), _compute_permille(verdict.signed_stake, stakes))
     return _Tally(False, verdict.bitmap.bit_count() if isinstance(verdict, TaskRejected) else 0)
@@ -224,7 +224,10 @@ def _compute_permille(stake: Wei, stakes: Mapping[OperatorId, Wei]) -> int | Non
 
 
 def _find_performer(facts: Sequence[Seen]) -> bytes:
-    """Return the operator that evaluated first in this attempt, trusting contract events over operator messages."""
+    """Return the operator that proposed the scores in one evaluation attempt, or empty bytes if it is unknown.
+
+    Contract events take precedence over operators' messages.
+    """
     for one in facts:
         if isinstance(one.fact, TaskSubmitted | TaskRejected):
             return one.fact.performer

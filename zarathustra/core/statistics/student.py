@@ -19,7 +19,7 @@ CHORDS = 6  # each secant step adds at least three digits, giving 25 correct dig
 def compute_student_quantile(degrees: int, level: Decimal) -> Decimal:
     """Return t with P(T > t) = level < 1/2, rounded up, so that a lower bound is never too high.
 
-    Call it within `ARITHMETIC`.
+    The caller must make `ARITHMETIC` the active `decimal` context.
     """
     low, high = Decimal(0), Decimal(1)
     while _compute_upper_tail(degrees, high) > level:

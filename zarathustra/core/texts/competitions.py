@@ -74,12 +74,12 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
 
 
 def describe_phase(competition: Competition) -> str:
-    """Describe a competition's phase in one line, with the date that matters in it."""
+    """Return a one-line description of a competition's current phase, including the relevant date."""
     return _PHASES[competition.phase].format_map(_build_template_fields(competition))
 
 
 def explain_stage(stage: Stage, competition: Competition, project_id: ProjectId) -> str:
-    """Tell an entrant where it stands, and what it has to do by when."""
+    """Return a message that gives an entrant's status in a competition, the next step and its deadline."""
     return _STAGES[stage].format(project=project_id, **_build_template_fields(competition))
 
 

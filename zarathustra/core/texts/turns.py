@@ -15,7 +15,7 @@ PYTHON_WARNING: Final = (
 
 
 def describe_turn(index: int, ahead: int, expected: int) -> str:
-    """Describe a submission's queue position and the estimated time of its turn."""
+    """Return a message with a submission's position in the queue and the estimated time of its turn."""
     if not ahead:
         return f"submission {index} is next; its turn comes as soon as a task can open, which may be at any time"
     return (
@@ -25,7 +25,10 @@ def describe_turn(index: int, ahead: int, expected: int) -> str:
 
 
 def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, can_forfeit: bool) -> str:
-    """Explain when a contributor must resume a stopped submission, and the cost of missing the reveal deadline."""
+    """Return a warning that says by when to run `submission resume` after stopping the client.
+
+    The warning also states how much the contributor loses by missing the reveal deadline.
+    """
     cost = f"the fee of {fee}" if has_gate else f"your whole bond of {bond}"
     if can_forfeit and not has_gate:
         cost += f" (only the fee of {fee} if the champion has changed since your commit)"
@@ -36,7 +39,10 @@ def describe_stopping(safe_until: int, *, bond: str, fee: str, has_gate: bool, c
 
 
 def describe_plan(plan: Plan, chance: float, *, fee: str) -> str:
-    """Tell a contributor whether its model will be revealed or given up, after another model became the champion."""
+    """Return the message that says whether the client will reveal a contributor's model or abandon the submission.
+
+    The message is shown when another model has become the champion since the contributor's commit.
+    """
     if plan is Plan.REVEAL:
         return f"your model has a chance of about {chance:.0%} against it, and is revealed"
     how = "forfeiting" if plan is Plan.FORFEIT else "revealing only its CID, which ends as UNAVAILABLE,"

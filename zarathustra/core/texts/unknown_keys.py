@@ -1,4 +1,4 @@
-"""Tells misspelt configuration keys from keys that a newer release added, and preserves the latter."""
+"""Distinguishes misspelt configuration keys from keys that a newer software version added, which are preserved."""
 
 from collections.abc import Iterable, Mapping
 from difflib import get_close_matches

@@ -100,7 +100,10 @@ MAX_NODES = max(price.max_nodes for price in PRICES.values())
 
 @dataclass(frozen=True)
 class Architecture:
-    """A validated architecture and its total costs, which are per sample except `parameters` and `batch_work`."""
+    """A validated neural network architecture, with its size and estimated compute cost.
+
+    The counts are per sample, except `parameters` (per model) and `batch_work` (per batch).
+    """
 
     inputs: tuple[Input, ...]
     nodes: tuple[Node, ...]

@@ -23,7 +23,10 @@ LEAK: Final = "lets a causal model see later tokens through its rounding, so a w
 
 
 def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
-    """Return a node where the `exact` engine's rounding leaks future tokens to a causal model, or None."""
+    """Return a layer in which a causal model could see later sequence positions, or None if there is no such layer.
+
+    Only the legacy `exact` engines have this leak, because their rounding depends on the whole sequence.
+    """
     if architecture.engine not in SUCCESSORS:
         return None
     is_language_model = False
@@ -37,7 +40,7 @@ def find_leak(architecture: Architecture, evaluator: bytes) -> Node | None:
 
 
 def _is_causal(convolution: Node, architecture: Architecture) -> bool:
-    """Return whether a padded convolution's last positions are cut off, which is how it is made causal."""
+    """Return whether a convolution is causal: it is padded, and a later Slice node cuts off its last positions."""
     shapes, reached = {node.id: node.cost.shape for node in architecture.nodes}, {convolution.id}
     padding = get_integer(convolution.arguments, "padding")
     for node in architecture.nodes:
@@ -69,7 +72,11 @@ def describe_leak(architecture: bytes, evaluator: bytes) -> str:
 
 
 def describe_small_columns(engine: str, rows: NDArray[Any]) -> str:
-    """Return a warning if the engine would round away some columns of a table; otherwise an empty string."""
+    """Return a warning if the inference engine's rounding would erase table columns with very small values.
+
+    The legacy `exact` engines round each row relative to its largest value. Returns an empty string if no column is at
+    risk.
+    """
     if engine not in SUCCESSORS or rows.ndim != 2:
         return ""
     sizes = np.abs(rows.astype(np.float32, copy=False)).max(axis=0)

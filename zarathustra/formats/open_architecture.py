@@ -103,12 +103,15 @@ AnyArchitecture: TypeAlias = Architecture | OpenArchitecture
 
 
 def parse_any_architecture(raw: bytes) -> AnyArchitecture:
-    """Parse a project's architecture, fixed or open. Raises Invalid."""
+    """Parse a project's architecture file, which either fixes the network or allows any graph. Raises Invalid."""
     return parse_open_architecture(raw) if is_open_architecture(raw) else parse_architecture(raw)
 
 
 def is_open_architecture(raw: bytes) -> bool:
-    """Return whether a file declares `architecture/2`. It may still be invalid."""
+    """Return whether a file declares the format `architecture/2`, which lets each contributor design the model.
+
+    The rest of the file is not validated.
+    """
     try:
         return parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES).get("format") == OPEN_FORMAT
     except Invalid:
@@ -116,7 +119,7 @@ def is_open_architecture(raw: bytes) -> bool:
 
 
 def parse_open_architecture(raw: bytes) -> OpenArchitecture:
-    """Parse and check an `architecture/2`. Raises Invalid."""
+    """Parse a file that fixes a project's inputs, outputs and limits (`architecture/2`). Raises Invalid."""
     document = parse_object(raw, max_bytes=MAX_ARCHITECTURE_BYTES)
     if document.get("format") != OPEN_FORMAT:
         raise Invalid(Reason.BAD_FORMAT, f"format is not {OPEN_FORMAT}")
@@ -147,7 +150,10 @@ def encode_open_architecture(
     max_work: int = DEFAULT_MAX_WORK,
     ops: Collection[str] = OPEN_OPERATIONS.keys(),
 ) -> bytes:
-    """Return an `architecture/2` file with one key per line. By default it allows every op of this release."""
+    """Return the JSON file (`architecture/2`) that fixes a project's inputs, outputs and limits, but not its model.
+
+    The file has one key per line. By default, models may use every op that this software version supports.
+    """
     document = {
         "format": OPEN_FORMAT,
         "engine": FLOAT32,

@@ -1,4 +1,7 @@
-"""Finds the formats and engines in a task that operators must opt in to, because older releases lack them."""
+"""Finds the file formats and inference engines that an evaluation needs and that operators must enable first.
+
+These features are opt-in because operators on older software versions do not support them.
+"""
 
 from contextlib import suppress
 
@@ -12,10 +15,10 @@ from zarathustra.formats.versions import find_opt_in_format
 def list_opt_ins(architecture: bytes, evaluator: bytes) -> list[str]:
     """Return the formats and engines that an operator must enable in its FORMATS setting to score these files.
 
-    `float32` covers `float32-large`.
+    The engine `float32-large` is reported as `float32`.
 
-    This looks only at the declared names and does not validate the files, because two releases may reject a file for
-    different reasons.
+    This looks only at the declared names and does not validate the files, because two software versions may reject a
+    file for different reasons.
     """
     names = [name] if (name := find_opt_in_format(evaluator)) else []
     with suppress(Invalid):

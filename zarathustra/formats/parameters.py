@@ -42,9 +42,9 @@ def compute_max_parameters_bytes(architecture: AnyArchitecture) -> int:
 
 
 def compute_parameters_limit(architecture: AnyArchitecture) -> int:
-    """Return the size limit in bytes for a submitted model, which its engine or its project sets.
+    """Return the maximum file size of a submitted model, in bytes, as set by the project or its inference engine.
 
-    An operator holds two such models in memory, plus the base model.
+    An operator must hold two such models in memory (champion and challenger), plus any frozen base model.
     """
     if isinstance(architecture, OpenArchitecture):
         return architecture.max_bytes
@@ -55,7 +55,10 @@ def compute_parameters_limit(architecture: AnyArchitecture) -> int:
 
 
 def compute_max_base_bytes(architecture: AnyArchitecture) -> int:
-    """Return the size limit for a base model: MAX_DATA_BYTES, or more if its tensors need it and the engine allows."""
+    """Return the maximum file size, in bytes, of a project's frozen base model.
+
+    The limit is MAX_DATA_BYTES, or higher if the base model's tensors need more and the inference engine allows that.
+    """
     if isinstance(architecture, OpenArchitecture):
         return MAX_DATA_BYTES
     return max(MAX_DATA_BYTES, compute_max_bytes(architecture.base_tensors, limit=architecture.price.max_base_bytes))

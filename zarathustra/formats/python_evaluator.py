@@ -63,7 +63,7 @@ class PythonEvaluator:
 
     @property
     def asked_samples(self) -> int:
-        """The maximum number of samples that the model may be asked to compute in one round."""
+        """The maximum number of samples that the evaluator may pass to the model in one round, over all its calls."""
         return self.samples * max(1, self.calls)
 
 
@@ -141,9 +141,10 @@ def _iter_imports(tree: ast.Module) -> Iterator[tuple[str, int]]:
 
 
 def _validate_level(raw: bytes, tree: ast.Module, *, is_declared: bool) -> None:
-    """Raise Invalid if the parsed code disagrees with the significance level that services find by regex.
+    """Raise Invalid if parsing a Python evaluator gives a different significance level than searching its text.
 
-    Formats other than `evaluator/3` may use the name LEVEL freely.
+    Services find the `LEVEL` constant with a regular expression, so both methods must agree. Only files in the format
+    `evaluator/3` are checked. Other evaluators may use the name `LEVEL` for anything.
     """
     level = versions.find_level(raw)
     if is_declared and level is None:

@@ -24,7 +24,7 @@ FORMAT: Final = "receipt/1"
 class ReceiptClaim:
     """The part of a receipt that describes an entrant's claim to a competition's prize.
 
-    `test_set` is the digest in the test set's CID.
+    `test_set` is the SHA-256 hash inside the hidden test set's CID.
     """
 
     number: int

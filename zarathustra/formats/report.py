@@ -66,10 +66,10 @@ def conclude(result: EvaluateResult, *, task_id: TaskId, input_hash: bytes) -> C
 
 
 def compute_scores(result: EvaluateResult) -> Scores:
-    """Compute both models' mean scores, and copy the confidence bounds of the gain.
+    """Return the champion's and challenger's mean scores, with the confidence bound of the challenger's improvement.
 
-    Unless the code is VALID, all values are zero, so operators only need to agree on the code. Raises
-    Invalid(BAD_SCORE) if there are too few rounds.
+    If the result code is not VALID, all numbers are zero, so operators only need to agree on that code. Raises
+    Invalid(BAD_SCORE) if too few rounds were scored.
     """
     if result.gain is None:
         return Scores(result.code, ZERO, ZERO, ZERO)
@@ -85,7 +85,10 @@ def compute_scores(result: EvaluateResult) -> Scores:
 
 
 def name_bound(gain: Gain | None) -> str:
-    """Return the report's name for the kind of confidence bound used, or an empty string if there is no gain."""
+    """Return the label with which an evaluation report names the statistical method behind its confidence bound.
+
+    Returns an empty string if no bound was computed (`gain` is None).
+    """
     if gain is None:
         return ""
     if gain.is_jackknife:
@@ -124,7 +127,10 @@ def check_report(report: bytes, evaluation: Evaluation) -> None:
 
 
 def has_known_bound(report: bytes) -> bool:
-    """Return whether a validated report uses a kind of confidence bound that this release knows, or none."""
+    """Return whether this software version knows the method behind a validated report's confidence bound.
+
+    Also returns True if the report has no confidence bound.
+    """
     return _parse(report)["bound"] in ("", *BOUNDS)
 
 

@@ -55,9 +55,9 @@ class Effort:
 def prepare_evaluator(architecture: AnyArchitecture, raw: bytes, raw_data: bytes, rounds: int) -> Evaluator:
     """Parse an evaluator, check its cost, and only then load its data set, so over-budget data is never read.
 
-    `raw_data` is empty if there is no data set. For an `evaluator/2` it is either the training file or the hidden test
-    set, and the result's `data.rows` is that file's row count. Raises Invalid with the reason for which operators would
-    reject it.
+    `raw_data` is empty if there is no data set. For a competition, `raw_data` is either the training file or the hidden
+    test set, and the result's `data.rows` is that file's row count. Raises Invalid with the reason for which operators
+    would reject it.
     """
     evaluator = parse_evaluator(raw, architecture.engine, rounds=rounds)
     validate_work(architecture, evaluator, rounds)
@@ -94,10 +94,10 @@ def find_max_work(architecture: OpenArchitecture, evaluator: Evaluator, rounds: 
 
 
 def count_max_rows(architecture: bytes, evaluator: bytes, *, row_bytes: int) -> int:
-    """Return how many rows of `row_bytes` a hidden test set can have within the file size and compute limits.
+    """Return the maximum number of rows that a hidden test set can have within the file size and compute limits.
 
-    The CID and row counts in the `evaluator/2` are ignored as long as they are valid. Raises Invalid if an artefact is
-    invalid.
+    `row_bytes` is the size of one row. The CID and row counts in the `evaluator` file must be valid, but do not affect
+    the result. Raises Invalid if the architecture or evaluator file is invalid.
     """
     model = parse_any_architecture(architecture)
     parsed = parse_evaluator(evaluator, model.engine)
@@ -140,7 +140,10 @@ def validate_work(architecture: AnyArchitecture, evaluator: Evaluator, rounds: i
 
 
 def validate_public_rows(architecture: AnyArchitecture) -> None:
-    """Raise Invalid if a project that accepts any model graph is scored on public data, as a lookup table would win."""
+    """Raise Invalid if the architecture allows any model graph. Call this for projects whose test data is public.
+
+    With both, a contributor could win with a lookup table that memorizes the test rows.
+    """
     if isinstance(architecture, OpenArchitecture):
         why = "an open architecture needs generated data or a hidden test set: a model could memorize public rows"
         raise Invalid(Reason.BAD_EVALUATOR, why)

@@ -110,7 +110,7 @@ def _flip(random: Random, values: Values) -> Values:
 
 
 def _mixup(random: Random, values: Values, share: float) -> Values:
-    """Mixup within disjoint pairs of rows, because the confidence bound needs independent samples."""
+    """Apply mixup augmentation to disjoint pairs of rows, because the confidence bound needs independent samples."""
     others = np.roll(values, len(values) // 2, axis=0)
     shares = _reshape_for_broadcast(share * random.random((len(values), 1)), values, 1)
     mixed: Values = (1 - shares) * values + shares * others

@@ -183,7 +183,10 @@ def _parse_labels(value: object, inputs: Mapping[str, dict[str, object]]) -> dic
 
 
 def _validate_raw_values(name: str, values: NDArray[Any], *, is_input: bool) -> None:
-    """Validate unpreprocessed data for an open architecture: any finite value, or NaN for a missing input."""
+    """Raise Invalid if a tensor of unpreprocessed data holds infinity, or if a label is NaN.
+
+    Inputs may hold NaN, which marks a missing value.
+    """
     if np.isinf(values).any():
         raise Invalid(Reason.BAD_DATA, "tensor holds infinity", name=name)
     if not is_input and np.isnan(values).any():

@@ -75,14 +75,14 @@ class Evaluator:
 
     @property
     def dealt(self) -> DataSet | None:
-        """The data set if its rows are sampled without replacement across a task's rounds, otherwise None."""
+        """The data set, if an evaluation samples its rows without replacement; otherwise None."""
         return self.data if self.engine in EXACT_ENGINES and self.holdout is None else None
 
     def iter_blocks(self, inputs: tuple[Input, ...]) -> Iterator[Samples]:
-        """Yield the samples of a competition's loaded data file in order, one jackknife block at a time.
+        """Yield the rows of a competition's data file as model inputs, in consecutive blocks for the jackknife.
 
-        The baseline's first evaluation loads the training file instead of the test set. Only its first `holdout.rows`
-        rows count, which bounds the compute cost.
+        The file is normally the hidden test set, but the baseline's first evaluation uses the training file. At most
+        `holdout.rows` rows are used, which bounds the compute cost.
         """
         if self.data is None or self.holdout is None:
             raise ValueError("only an evaluator with a hidden test set has blocks")
@@ -191,7 +191,8 @@ def parse_evaluator(raw: bytes, engine: str = CPU, *, rounds: int = MIN_ROUNDS) 
 def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evaluator:
     """Parse a competition's evaluator (`evaluator/2`).
 
-    Contributors compute their own result, so nothing may depend on a seed or machine.
+    Entrants compute their own scores, which operators must reproduce. Random inputs and engines whose results depend on
+    the machine are therefore rejected.
     """
     required = ("format", "data", "holdout", "inputs", "target", "metric")
     validate_keys(document, "evaluator", required=required, optional=("bytes_per_token",))
@@ -209,9 +210,10 @@ def _parse_holdout_evaluator(document: dict[str, object], engine: str) -> Evalua
 
 
 def _parse_samples(document: dict[str, object], goals: tuple[Goal, ...], dealt: DataSet | None, rounds: int) -> int:
-    """Return the number of samples per round.
+    """Return the number of test samples in each round of an evaluation, from the evaluator file or by default.
 
-    By default, the data set's `dealt` rows are split among the rounds, up to DEFAULT_SAMPLES each.
+    The default is DEFAULT_SAMPLES. It is lower if rows are sampled without replacement from a data set (`dealt`) that
+    is too small to give every round that many.
     """
     low, usual = MIN_SAMPLES, DEFAULT_SAMPLES
     if dealt is not None:

@@ -74,7 +74,7 @@ def parse_expression(text: str, functions: Mapping[str, Function] = TARGET_FUNCT
 
 
 def _tokenize(text: str) -> list[tuple[str, str]]:
-    """Return (kind, text) of each token."""
+    """Split an arithmetic expression into lexical tokens, and return each as (kind, text)."""
     tokens: list[tuple[str, str]] = []
     position, end = 0, len(text.rstrip())
     while position < end:

@@ -75,6 +75,9 @@ def find_test_set_cid(evaluator: bytes, digest: bytes) -> Cid:
 
 
 def split_blocks(rows: int) -> list[slice]:
-    """Return the BLOCKS consecutive blocks of a file: row i is in block ⌊BLOCKS · i / rows⌋."""
+    """Split a data file's row indices into BLOCKS consecutive slices of nearly equal size, for the jackknife.
+
+    Row i is in slice ⌊BLOCKS · i / rows⌋.
+    """
     starts = [-(-rows * number // BLOCKS) for number in range(BLOCKS + 1)]
     return [slice(start, stop) for start, stop in pairwise(starts)]

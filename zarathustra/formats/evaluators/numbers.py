@@ -7,7 +7,7 @@ MAX_BOUND = 1e6  # largest magnitude of generator settings and data set values
 
 
 def parse_number(value: object, name: str) -> float:
-    """Return a number within ±MAX_BOUND. Raises Invalid(BAD_EVALUATOR)."""
+    """Validate and return a JSON number from an evaluator file, within ±MAX_BOUND. Raises Invalid(BAD_EVALUATOR)."""
     if not isinstance(value, int | float) or isinstance(value, bool) or not -MAX_BOUND <= value <= MAX_BOUND:
         raise Invalid(Reason.BAD_EVALUATOR, f"{name} must be a number within ±1,000,000")
     return float(value)

@@ -84,7 +84,10 @@ class _Op:
 def estimate_usage(
     op: str, arguments: Arguments, cost: Cost, *, inputs: Sequence[Shape], layouts: Sequence[Layout]
 ) -> tuple[Usage, Layout]:
-    """Estimate a node's time and memory, and return its output layout. Tied weights count once per node."""
+    """Estimate the time and memory that one graph node needs, and return them with its output's memory layout.
+
+    Weights that several nodes share are counted again for each node.
+    """
     wanted = _find_wanted_layout(op, arguments, layouts[0], rank=len(inputs[0]))
     is_reordered = [one is not wanted or one is Layout.UNKNOWN for one in layouts]
     reordered = sum(map(_layout_change_work, compress(inputs, is_reordered)))
@@ -99,7 +102,7 @@ def estimate_usage(
 
 
 def estimate_bytes(*, nodes: int, resident: int, live: int) -> int:
-    """Return the most memory that the engine needs to load a model and run a batch with `live` elements.
+    """Return the most memory that the engine needs to load a model and run a batch of `live` tensor elements.
 
     A weight is held as float32 and as a packed copy, and an op may make up to three temporary copies of its values.
     """
@@ -107,7 +110,7 @@ def estimate_bytes(*, nodes: int, resident: int, live: int) -> int:
 
 
 def _find_wanted_layout(op: str, arguments: Arguments, first: Layout, *, rank: int) -> Layout:
-    """Return the layout in which an op reads its inputs. `first` is that of its first input."""
+    """Return the memory layout (axis order) in which an op needs its inputs. `first` is the first input's layout."""
     if op.startswith(IMAGE_OPS):
         return Layout.CHANNELS_LAST
     if op in (*ELEMENTWISE_OPS, "Slice", "Concat"):
@@ -281,7 +284,10 @@ def _rotary_cost(op: _Op) -> Usage:
 
 
 def _trees_cost(op: _Op) -> Usage:
-    """Estimate the cost of a tree ensemble. Rows are processed in groups of WALKERS, so a batch pays for padding."""
+    """Estimate the time and memory needed to run a tree ensemble.
+
+    Rows are processed in groups of WALKERS, so each batch is charged for one extra group to cover the padding.
+    """
     has_sets, features, nodes = op["sets"] > 0, op["in_features"], op["trees"] + 2 * op["splits"]
     walk = (192 if has_sets else 96) * op["steps"] + op["trees"] * (128 + 32 * op["width"])
     row = walk + ELEMENT * ((16 if has_sets else 4) * features + 4 * op["out_features"])
@@ -291,7 +297,10 @@ def _trees_cost(op: _Op) -> Usage:
 
 
 def _count_forest_cache_misses(op: _Op) -> int:
-    """Estimate the cache misses per row in a tree ensemble. The rows of one pass share the fetched lines."""
+    """Estimate the CPU cache misses per input row when running a tree ensemble.
+
+    Rows that are processed together share the cache lines that are fetched.
+    """
     has_sets, leaves = op["sets"] > 0, op["trees"] + op["splits"]
     size = (leaves + op["splits"]) * (24 if has_sets else 16) + op["member_bytes"] + 4 * leaves * op["width"]
     reads = op["steps"] * (3 if has_sets else 1) + op["trees"] * (2 + op["width"] // LANES)

@@ -89,7 +89,7 @@ def count_unseen(preprocessing: Tabular, columns: Columns) -> dict[str, int]:
 
 
 def list_labels(column: Column) -> tuple[str, ...]:
-    """Return all categories that a column knows; none if it is numeric."""
+    """Return all category names of a categorical column, or an empty result for a numeric column."""
     if isinstance(column, CategoryColumn) and column.reference is not None:
         return (*column.categories, column.reference)
     return () if isinstance(column, NumberColumn) else column.categories
@@ -107,7 +107,10 @@ def fold_text(text: str) -> str:
 
 
 def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int64]:
-    """Return each value's index in `categories`, or -1. A number matches a category that spells it, such as "01"."""
+    """Return each value's index in `categories`, or -1 if it has no match.
+
+    A numeric value matches a category name that denotes the same number. For example, 1 matches "01".
+    """
     indices: dict[object, int] = {}
     for index, category in enumerate(categories):
         indices[fold_text(category)] = index
@@ -122,7 +125,10 @@ def match_categories(categories: Sequence[str], values: Array) -> NDArray[np.int
 
 
 def _find_columns(columns: Columns, names: Sequence[str]) -> Columns:
-    """Return the named columns. Case is ignored where that leaves one match."""
+    """Return the columns with these names. Raises Invalid(BAD_DATA) if any is missing.
+
+    A name without an exact match is matched case-insensitively, provided that only one column fits.
+    """
     exact = {clean_text(name): values for name, values in columns.items()}
     counts = Counter(name.casefold() for name in exact)
     folded = {name.casefold(): values for name, values in exact.items() if counts[name.casefold()] == 1}

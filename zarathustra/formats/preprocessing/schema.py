@@ -38,7 +38,8 @@ class NumberColumn:
 class CategoryColumn:
     """A one-hot encoded column. Values are compared by `fold_text`. Missing and unseen values give all zeros.
 
-    `reference` is a known category that has no feature of its own: the first of exactly two.
+    A column with exactly two categories gets only one feature. Its first category is then stored in `reference`, and is
+    encoded as zero.
     """
 
     name: str
@@ -52,9 +53,10 @@ class CategoryColumn:
 
 @dataclass(frozen=True)
 class RawColumn:
-    """A column of a raw table: an unscaled number, or the index of one of `categories`. NaN if missing or unknown.
+    """A table column that a model receives unscaled, as a number or as an index into `categories`.
 
-    `index` and `date_order` are those of NumberColumn.
+    Missing values and unknown categories become NaN. `index` selects one position of an array column. `date_order` is
+    None unless the values are dates.
     """
 
     name: str

@@ -1,7 +1,7 @@
 """Deterministic activation functions, accurate to 8 digits and three times as fast as those in `functions`.
 
-That is enough, because the next matrix product rounds its inputs to 24 bits. The conventions of `functions` apply here
-too.
+Eight digits are enough, because the next matrix product rounds its inputs to 24 bits. As in the `functions` module, the
+first argument is the array namespace, and arrays are float64.
 """
 
 from zarathustra.exact.functions import EXPONENT, INTEGERS, LOG_2, LOG_2_E, ONE, sum_series

@@ -54,7 +54,8 @@ class Engine:
     """The functions that a worker needs from an inference engine.
 
     `validate` raises Invalid for an architecture that the engine does not support. `explain` maps an exception from
-    scoring to a reason code. If the model may not be the cause, it re-raises the exception, which ends the worker.
+    scoring to a reason code. If the exception might not be the model's fault, `explain` re-raises it, and the worker
+    process exits.
     """
 
     validate: Callable[[Architecture], Architecture]

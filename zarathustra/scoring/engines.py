@@ -34,7 +34,10 @@ class BoundedGraph(Float32Graph):
 
 
 def build_graph(architecture: Architecture, tensors: Tensors) -> Graph:
-    """Build a runnable graph for a model. The `exact` engine substitutes for the PyTorch engines `cpu` and `cuda`."""
+    """Build a runnable model from its architecture and weights, on a deterministic inference engine.
+
+    Architectures that name a PyTorch engine (`cpu` or `cuda`) run on the `exact` engine instead.
+    """
     if architecture.output_bounds:
         return BoundedGraph(architecture, tensors)
     if architecture.engine in FLOAT32_ENGINES:

@@ -31,11 +31,11 @@ Score = Callable[[ScoringJob], Awaitable[ModelRun]]
 
 
 async def evaluate(score: Score, request: EvaluateRequest, engine: str) -> EvaluateResult:
-    """Score the champion and then the challenger, and compute the gain in a thread (it can take 50 ms).
+    """Score the champion and then the challenger, and compute the gain in a thread (which can take 50 ms).
 
     `score` runs a job on the sandboxed workers (see `pool.py`). The result is EVALUATOR_FAILED if the champion fails,
     and INVALID if only the challenger fails. Retry errors propagate, because they say nothing about either model. If
-    the failure cannot be attributed, this raises Retry(CRASH), which ends as UNFINISHED.
+    the failure cannot be attributed, this raises Retry(CRASH), and the evaluation task ends as UNFINISHED.
     """
     champion_job, challenger_job = build_jobs(request)
     try:

@@ -61,7 +61,11 @@ def compute_lower_bound(baseline: Sequence[Micro], challenger: Sequence[Micro]) 
 
 
 def validate_baseline(pseudo_values: Sequence[Micro]) -> None:
-    """Raise Invalid(OUT_OF_RANGE) if the baseline's score is out of range, as even a worse model could then beat it."""
+    """Raise Invalid(OUT_OF_RANGE) if the baseline model's score is outside the supported range.
+
+    An out-of-range score is replaced by the lowest possible score, so even a worse model could appear to beat the
+    baseline.
+    """
     if tuple(pseudo_values) == OUT_OF_RANGE:
         raise Invalid(Reason.OUT_OF_RANGE, "a block's score is beyond ±1000: scale the target, or remove outliers")
 
@@ -138,7 +142,10 @@ def _jackknife(metric: str, measured: Columns, targets: Columns) -> tuple[Micro,
 def _score_leaving_out_blocks(
     metric: str, losses: Columns, targets: Columns, omitted: Sequence[slice]
 ) -> list[Fraction]:
-    """Return the score without each of the `omitted` slices, which together cover every row once."""
+    """Return the jackknife's leave-one-out scores: for each slice in `omitted`, the score on all other rows.
+
+    The slices must together cover every row exactly once.
+    """
     sums = [Fraction(math.fsum(losses[one].tolist())) for one in omitted]
     total = sum(sums)
     means = [(total - part) / (len(losses) - len(losses[one])) for part, one in zip(sums, omitted, strict=True)]

@@ -40,7 +40,11 @@ MAX_SHIFT = 1  # mean score shift under noise, in units of 10⁻⁶: half of the
 
 @dataclass(frozen=True)
 class Round:
-    """A model's score in one round, with per-sample losses in units of 10⁻⁹, or else a checksum of its outputs."""
+    """A model's score on one round (set of test samples) of an evaluation.
+
+    `losses` holds each sample's loss in units of 10⁻⁹. If the metric has no per-sample losses, `losses` is None and
+    `checksum` is a checksum of the model's outputs.
+    """
 
     score: Micro
     losses: Labels | None
@@ -48,7 +52,10 @@ class Round:
 
 
 def build_failed_round(losses: int) -> Round:
-    """Return the placeholder for a failed round. `losses` is the number of losses in the other rounds, or 0."""
+    """Return a placeholder result for a round (set of test samples) in which the model failed.
+
+    `losses` is how many per-sample losses each successful round has, or 0 if the metric has none.
+    """
     return Round(FAILED_ROUND, np.zeros(losses, np.int64) if losses else None)
 
 

@@ -180,7 +180,10 @@ class ScorerPool:
             self._release(scorer)
 
     async def start_idle(self) -> None:
-        """Start the idle workers, and free the models of finished evaluations. Raises Retry(SANDBOX_UNAVAILABLE)."""
+        """Make sure that each idle worker's process is running, and unload the models of finished evaluations.
+
+        Raises Retry(SANDBOX_UNAVAILABLE) if a process cannot start.
+        """
         for scorer in self._scorers:
             if scorer in self._idle:
                 self._idle.remove(scorer)

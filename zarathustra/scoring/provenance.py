@@ -33,7 +33,8 @@ def compute_checksum(values: NDArray[np.floating]) -> int:
 def digest_losses(runs: Iterable[ModelRun]) -> bytes:
     """Return SHA-256 over the models' losses on all samples, or over their checksums if they keep no losses.
 
-    Operators of all releases compare values derived from this, so its bytes must never change.
+    Operators on different software versions compare values derived from this hash, so its computation must never
+    change.
     """
     digest = hashlib.sha256()
     for run in runs:

@@ -67,7 +67,8 @@ class LoadedModel:
     def score(self, rounds: range, *, skips_failed_rounds: bool = False) -> ModelRun:
         """Score the model on `rounds`, or on the whole hidden test set if the project has one.
 
-        `ScoringJob` explains `skips_failed_rounds`.
+        With `skips_failed_rounds`, a round with non-finite model outputs is marked as failed instead of raising an
+        error, unless all rounds fail.
         """
         evaluator = self._evaluator
         if self._draw is None:

@@ -66,10 +66,10 @@ class Evaluation:
 
     @property
     def seconds_left(self) -> float:
-        """Estimated seconds of unassigned work.
+        """The estimated time, in seconds, to score the rounds that no worker has taken yet.
 
-        Before any timing is known, this is 0 so that one round runs first, then infinity so that the rest wait for its
-        timing.
+        Until a round has been timed, the estimate is 0 while nothing is running, so that one round starts promptly.
+        While that round runs, the estimate is infinite, so that the other rounds wait for the measurement.
         """
         if self.round_seconds is None:
             return math.inf if any(model.running for model in self.models) else 0.0
@@ -89,7 +89,7 @@ class Evaluation:
         return min(ready, key=lambda model: (model not in loaded, model.running), default=None)
 
     def _needs_another_worker(self, model: Model) -> bool:
-        """Whether another worker could finish loading the model before the current workers take the last round."""
+        """Whether adding a worker would help: it must load the model before the current workers run out of rounds."""
         return (self.round_seconds or math.inf) * len(model.waiting) > self.load_seconds * model.running
 
 
@@ -104,7 +104,7 @@ def choose(evaluations: Sequence[Evaluation], loaded: Container[Model], now: flo
 def rank(evaluations: Sequence[Evaluation], now: float) -> list[Evaluation]:
     """Sort evaluations into scheduling order, by estimated remaining time divided by time waited.
 
-    An evaluation counts as older than any of a lower priority.
+    An evaluation with a higher priority is treated as having waited longer than every evaluation with a lower priority.
     """
     ages: dict[Evaluation, float] = {}
     for priority in sorted({one.priority for one in evaluations}, reverse=True):

@@ -120,9 +120,9 @@ class Worker:
 class Scorer:
     """Scores one model at a time, in the sandboxed worker for its engine. Use it as an async context manager.
 
-    The parent never parses untrusted files, so it asks the exact-engine worker which engine an architecture names. The
-    PyTorch worker starts only when a project needs it. Not safe for concurrent use: `pool.ScorerPool` gives it one step
-    at a time.
+    This process never parses untrusted files. To learn which inference engine an architecture names, it asks the
+    sandboxed worker for the bit-exact engines. The PyTorch worker starts only when a project needs it. Not safe for
+    concurrent use: `pool.ScorerPool` gives each scorer one step at a time.
     """
 
     def __init__(
@@ -204,8 +204,8 @@ class Scorer:
         """Score some rounds and keep the model loaded. `spent` is the part of the time limit used by earlier slices.
 
         Raises NotDivisible if the engine cannot score only some rounds, Invalid if the job's files prevent scoring, and
-        Retry if this machine cannot finish. Only `score` gives the definitive failure reason, because it can depend on
-        other rounds.
+        Retry if this machine cannot finish. An error from this method is provisional, because another round may fail
+        differently. Call `score` to get the final reason.
         """
 
         async def score_rounds(worker: Worker) -> ScoredSlice:
@@ -235,7 +235,7 @@ class Scorer:
         return await self._run(job, join, spent=spent)
 
     async def unload_if_finished(self) -> None:
-        """Free the worker's memory if the job that it has loaded no longer exists."""
+        """Free the model in the worker's memory if the scoring job that loaded the model no longer exists."""
         if self.loaded is None:
             await self._unload()
 
@@ -291,9 +291,9 @@ class Scorer:
         await self._solver_code.stop()
 
     async def _find_worker(self, architecture: bytes) -> Worker:
-        """Return the worker for an architecture.
+        """Return the worker process that can run an architecture.
 
-        Invalid ones go to the exact-engine worker, which reports the error.
+        An invalid architecture goes to the worker for the bit-exact engines, which reports the error.
         """
         if architecture not in self._engines:
             answer = await self._worker.ask(EngineQuestion(architecture), max_bytes=MAX_ENGINE_ANSWER_BYTES)

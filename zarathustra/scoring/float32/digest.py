@@ -1,4 +1,7 @@
-"""Startup self-test of the float32 engine. Stops a CPU or compiler that rounds differently from ever voting."""
+"""Startup self-test of the float32 inference engine.
+
+An operator whose CPU or compiler rounds differently fails the test, and so never votes with wrong scores.
+"""
 
 from collections.abc import Iterator, Mapping, Sequence
 from functools import partial

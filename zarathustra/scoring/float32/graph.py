@@ -148,9 +148,10 @@ def compute_cross_entropies(kernels: Kernels, chunks: Sequence[Run], rows: Array
 
 
 def choose_batch_size(architecture: Architecture, *, holds_outputs: bool = True) -> int:
-    """Choose the batch size. Large models get batches of 32 MiB, so that each weight is reused for many samples.
+    """Choose how many samples to run through the model at once.
 
-    That is more reuse than the cost model assumes.
+    Large models get batches of 32 MiB, so that each weight that is read from memory serves many samples. These batches
+    are larger than the compute cost estimates assume.
     """
     elements = min(architecture.parameters, 2 * BATCH_ELEMENTS)
     size = max(architecture.batch_size, elements // architecture.live_elements)
@@ -170,9 +171,10 @@ def _slice_vocabulary_chunk(start: int, logits: Array) -> Array:
 
 
 def _fuse_relus(architecture: Architecture) -> tuple[tuple[Node, ...], set[str]]:
-    """Merge each ReLU into the op before it, if nothing else reads that op. This saves a pass and changes no bit.
+    """Fuse each ReLU into the preceding op, if that op supports fusion and nothing else reads its output.
 
-    Returns the remaining nodes, and the ids of those that now rectify. Such a node takes the id of its ReLU.
+    Fusing saves a pass over the data and does not change the results. Returns the remaining nodes, and the ids of the
+    fused nodes. A fused node takes over the id of its ReLU.
     """
     readers = Counter([*architecture.outputs, *(source for node in architecture.nodes for source in node.sources)])
     fusible = {node.id for node in architecture.nodes if node.op in RECTIFYING_OPS and readers[node.id] == 1}

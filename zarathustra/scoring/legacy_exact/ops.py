@@ -57,7 +57,10 @@ def _build_product(xp: Namespace, weight: Array, bias: Array | None) -> Run:
 
 
 def _add_bias(xp: Namespace, sums: Array, bias: Array | None) -> Array:
-    """Add the bias after the exact summation. The bias is not rounded like the terms, so it cannot be one of them."""
+    """Add a layer's bias after the exact summation of its products.
+
+    The bias cannot be part of that sum, because it is not rounded to the same fixed-point precision as the products.
+    """
     if bias is not None:
         sums += xp.reshape(bias, (-1, *[1] * (sums.ndim - 1)))
     return sums

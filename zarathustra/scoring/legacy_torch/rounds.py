@@ -71,9 +71,10 @@ def build_official(architecture: Architecture, tensors: Tensors) -> GraphModule:
 
 
 def load_model(architecture: Architecture, tensors: Tensors, seed: Seed) -> Compute:
-    """Return the model function for a Python evaluator, which runs once without noise and then once with noise.
+    """Return the function through which a project owner's Python evaluator calls the model.
 
-    All calls within one noisy run get the same noise.
+    The evaluator runs twice: once normally, and once with tiny noise in the model to check its numerical stability. All
+    calls within one noisy run get the same noise.
     """
     official = build_official(architecture, tensors)
     guard = Guard(official, seed)
@@ -154,7 +155,7 @@ class Guard:
 def _find_noise_free_nodes(architecture: Architecture) -> set[str]:
     """Return the nodes whose values reach the metric unchanged, and so get no noise in the stability check.
 
-    Noise there would only break ties.
+    Noise in those nodes would only make equal outputs differ.
     """
     shown = set(architecture.outputs)
     for node in reversed(architecture.nodes):

@@ -39,7 +39,7 @@ PATTERN_CATEGORIES: Final = 64  # RE2 limits the size of a compiled pattern
 
 
 def export_model(architecture: Architecture, tensors: Tensors, preprocessing: Preprocessing | None) -> bytes:
-    """Return a model as an ONNX file, with the preprocessing inside if it is that of a table or of images."""
+    """Return a model as an ONNX file, including its preprocessing steps if the inputs are a table or images."""
     if isinstance(preprocessing, Supervised):
         return export_pipeline(architecture, tensors, preprocessing)
     return export_network(architecture, tensors)

@@ -17,9 +17,10 @@ Compute = Callable[[Samples, bool], Outputs]  # `True` requests the stability ch
 
 
 class AskedModel:
-    """Serves a Python evaluator's calls to a model, with or without the noise of the stability check.
+    """Runs a model on the inputs that a project owner's Python evaluator sends, up to a budget of `samples` samples.
 
-    Each of the two variants computes at most `samples` samples, the number on which the job's cost estimate is based.
+    The job's cost estimate is based on that budget. Calls for the numerical stability check, which adds noise to the
+    model, have a separate budget of the same size.
     """
 
     def __init__(self, architecture: Architecture, compute: Compute, *, samples: int) -> None:

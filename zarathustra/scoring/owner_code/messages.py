@@ -54,10 +54,11 @@ class Deal:
 
 @dataclass(frozen=True)
 class RoundJob:
-    """One round of a Python evaluator. `loss_range` is None if it returns a score instead of per-sample losses.
+    """The inputs for running one scoring round of a project owner's Python evaluator.
 
-    `deal` is None if the model's engine is not exact. The evaluator then runs a second time with noise, as a stability
-    check.
+    `loss_range` is None if the evaluator returns a single score instead of per-sample losses. `deal` selects the
+    round's data rows, and is None if the inference engine is not bit-exact. In that case the evaluator runs a second
+    time with noise in the model, to check numerical stability.
     """
 
     key: bytes

@@ -189,7 +189,10 @@ class Conversation:
             self._last = message
 
     async def end_child(self, zygote: JailedProcess) -> int:
-        """Kill the child if it has sent its result. Otherwise wait for it, and return the signal that killed it."""
+        """End the sandboxed evaluator process, and return the signal that killed it unexpectedly, or else 0.
+
+        A process that has sent its result is killed at once. Otherwise this method waits for the process to exit.
+        """
         if not self._last:
             return await zygote.wait_for_child()
         await zygote.end_child()

@@ -21,10 +21,10 @@ class Certificates:
     ca_file: Path
 
     def follow(self, other_side: ssl.Purpose) -> Callable[[], ssl.SSLContext]:
-        """Return a factory for TLS contexts that reloads the files each time, so that renewals need no restart.
+        """Return a function that builds a TLS context from the current certificate files, so renewals need no restart.
 
-        If the files are invalid, as during a renewal, it returns the last good context. Raises Invalid(BAD_SETTING) if
-        they are invalid now.
+        If the files are temporarily invalid, as during a renewal, that function returns the last valid context. This
+        method raises Invalid(BAD_SETTING) if the files are invalid from the start.
         """
         last = [self._build_context(other_side)]
 

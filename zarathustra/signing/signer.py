@@ -127,7 +127,10 @@ class LocalSigner:
         return self._vote_log.find(task_id, attempt, input_hash) is not None
 
     async def learn_votes(self, votes: Sequence[tuple[Vote, bytes]]) -> None:
-        """Import (vote, input hash) pairs that other processes signed with this key, so as never to contradict them."""
+        """Add votes that other processes signed with this key to the slashing-protection database.
+
+        This signer then never signs a vote that conflicts with them. Each item is a (vote, input hash) pair.
+        """
         await asyncio.to_thread(self._vote_log.learn, votes)
 
     def sign_evaluation(self, evaluation: Evaluation) -> EcdsaSignature:

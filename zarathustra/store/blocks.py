@@ -111,7 +111,10 @@ class DirectoryBlocks:
         return self.get(block_id)
 
     def pin(self, block_id: BlockId, name: str = "") -> None:
-        """Pin the file with root `block_id`, or rename its pin. Read the whole file with `get_again` first."""
+        """Pin the file whose root block is `block_id`, or rename the existing pin.
+
+        The caller must first read all of the file's blocks with `get_again`, so that garbage collection keeps them.
+        """
         unfinished = self._incoming / secrets.token_hex(16)
         with noticing_no_room():
             write_new(unfinished, name.encode(), mode=SHARED)
@@ -149,9 +152,9 @@ class DirectoryBlocks:
                     yield StoredBlock(bytes.fromhex(entry.name), status.st_size, status.st_mtime)
 
     def count(self) -> int:
-        """Count the stored blocks.
+        """Return the number of stored IPFS blocks.
 
-        This only lists directories, as it runs before each evaluation result is published.
+        This must be fast, because it runs before each evaluation result is published, so it only lists directories.
         """
         return sum(len(os.listdir(shard)) for shard in self._blocks.iterdir())
 
@@ -180,7 +183,8 @@ class DirectoryBlocks:
     def publish(self, unfinished: Path, digest: bytes, size: int) -> None:
         """Move a fully written temporary file into the store.
 
-        Its `size` bytes must already be reserved. If it replaces a block, the space of that block is released.
+        Its `size` bytes must already be reserved. If the file replaces a stored block, the old block's space is freed
+        in the quota.
         """
         path = self._path(digest)
         with self._names:

@@ -34,7 +34,10 @@ Keep = Callable[[BlockId, bytes], Awaitable[bool]]
 
 
 class Failure(StrEnum):
-    """Why an endpoint did not return a block. The first two mean it is missing; the rest blame the endpoint."""
+    """The reason why an IPFS node or gateway did not return a block.
+
+    NOT_FOUND and NOT_IN_TIME mean that the block is missing. The other values mean that the node or gateway is faulty.
+    """
 
     NOT_FOUND = "not_found"
     NOT_IN_TIME = "not_in_time"  # timeout on a healthy endpoint: Kubo searches forever for a missing block
@@ -68,7 +71,7 @@ class _NoBlockError(Exception):
 
 
 class _TimeBudget:
-    """A timeout shared by several `async with` blocks. The block that exhausts it raises TimeoutError."""
+    """A time limit shared by several `async with` statements. TimeoutError is raised once their total exceeds it."""
 
     def __init__(self, seconds: float) -> None:
         self._left = seconds
@@ -193,7 +196,10 @@ class Fetcher:
 
     @asynccontextmanager
     async def _acquire_slow_slot(self, root: BlockId, waiting: _TimeBudget) -> AsyncIterator[None]:
-        """Hold one of the slots for slow downloads. A timeout while waiting does not mean the file is absent."""
+        """Limit the number of concurrent slow downloads, by holding a semaphore slot during the `async with` block.
+
+        If the wait for a slot times out, this raises Retry(UNAVAILABLE) without reporting the file as missing.
+        """
         try:
             async with waiting.spend():
                 await self._slow_files.acquire()

@@ -1,4 +1,4 @@
-"""Total size of an IPFS node's pinned files. The node itself only reports a size that includes garbage."""
+"""Measures the total size of an IPFS node's pinned files. The node's own figure includes unpinned data too."""
 
 import threading
 import time
@@ -19,7 +19,10 @@ class PinnedSize:
         self._lock = threading.Lock()
 
     def measure(self, list_pins: Callable[[], Iterable[str]], fetch_size: Callable[[str], int]) -> int:
-        """Return the total size of pinned files. Pins not measured within the time limit are counted by later calls."""
+        """Return the total size of the node's pinned files, in bytes.
+
+        Files that could not be measured within the time limit are left out, and are counted by later calls.
+        """
         with self._lock:
             if (began := time.monotonic()) >= self._listed_until:
                 self._sizes = {cid: self._sizes.get(cid) for cid in list_pins()}

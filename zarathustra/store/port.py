@@ -39,9 +39,9 @@ class ArtefactWriter(Protocol):
 
         Raises Invalid if the file itself is invalid or too large, and Retry if it cannot be fetched or stored.
 
-        Afterwards our node can serve the whole file by itself. `release` removes the pin at the latest `end` it was
-        given. The pin is permanent if it has no `end`, if another program pinned the file, or if the node does not
-        report pin names.
+        Afterwards our node can serve the whole file by itself. `end` is the pin's expiry. If a file is pinned several
+        times, the latest expiry applies, after which `release` removes the pin. The pin is permanent if it has no
+        `end`, if another program pinned the file, or if the node does not report pin names.
         """
         ...
 

@@ -122,7 +122,7 @@ class Position:
 
 @dataclass(frozen=True)
 class Opened:
-    """A verified block's content: the bytes at its own offset, followed by the positions of its children."""
+    """The content of a verified IPFS block: the file bytes that it holds, and the byte ranges of its child blocks."""
 
     data: bytes
     size: int

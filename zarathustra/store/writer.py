@@ -108,7 +108,10 @@ class Writer:
             raise Retry(Reason.STORE_FULL, "node has no room", node=self._address, length=length, free=free)
 
     def _fetch_free_space(self, client: "ipfshttpclient.Client", length: int, is_pinned: bool) -> int | None:
-        """Return the node's remaining quota in bytes, or None for unpinned files on Kubo, which may exceed it."""
+        """Return how many bytes are left in the IPFS node's storage quota, or None if the quota does not apply.
+
+        The quota does not apply to unpinned files on a Kubo node.
+        """
         is_kubo = client.version().get("System") != CONTENT_STORE
         if is_kubo and not is_pinned:
             return None
@@ -188,9 +191,9 @@ def _pin(client: "ipfshttpclient.Client", cid: str, end: PinEnd | None) -> None:
 
 
 def _pin_until(client: "ipfshttpclient.Client", cid: str, end: PinEnd) -> bool:
-    """Pin a file until at least `end`.
+    """Pin a file on the IPFS node until at least `end`, by storing the expiry in the pin's name.
 
-    Returns False if the node does not report pin names (Kubo before 0.38), because the expiry could then never be
+    Returns False if the node does not report pin names (Kubo before 0.38). The expiry could then never be read back and
     extended.
     """
     held = _list_pin_names(client, cid).get(cid)

@@ -141,8 +141,9 @@ def _decode_ballot(task_id: TaskId, message: pb.AggregationBallot) -> tuple[Vote
 
 
 def _read_enum_member(kind: type[T], number: int) -> T:
-    """Return the enum member for `number`, or the first member if only a newer release knows the number.
+    """Return the enum member with the value `number`, or the member with the value 0 if `number` is unknown.
 
-    The fallback makes the aggregator read the task, or verify the signature, again.
+    A newer software version may have stored an unknown value. The fallback is safe, because it makes the aggregator
+    read the task from the chain again, or verify the signature again.
     """
     return kind(number) if number in set(kind) else kind(0)

@@ -37,7 +37,7 @@ def decode_key(key: bytes) -> tuple[TaskId, Attempt, bytes]:
 
 
 def decode_vote(key: bytes, choice: bytes) -> tuple[Vote, bytes]:
-    """Decode a vote and its input hash, ignoring bytes that a newer release appended. Raises Invalid(UNPARSABLE)."""
+    """Decode a vote and its input hash, ignoring bytes that a newer version appended. Raises Invalid(UNPARSABLE)."""
     task_id, attempt, input_hash = decode_key(key)
     approved = _APPROVED.get(choice[32:CHOICE_BYTES])
     if approved is None:  # also when the choice is too short

@@ -56,7 +56,8 @@ def main() -> int:
 async def audit(rpc_url: str, access: BusAccess, deployment_file: Path) -> dict[str, bool]:
     """Compare the contract events with the Kafka records, and return whether each named check passes.
 
-    Unlike in a chaos run, every evaluation task must settle in its first attempt.
+    The checks are stricter than those of the fault-injection test (`devnet chaos`): operators must agree on every
+    evaluation at the first attempt.
     """
     async with HttpRpc([rpc_url]) as rpc:
         events = await fetch_events(rpc, load_record(deployment_file).deployment)
@@ -67,7 +68,7 @@ async def audit(rpc_url: str, access: BusAccess, deployment_file: Path) -> dict[
 async def read_records(access: BusAccess, events: Sequence[ChainEvent]) -> list[object]:
     """Read and decode the records of the Kafka topics that all operators share.
 
-    Gives the indexer a minute to publish all `events`.
+    The indexer service copies contract events to Kafka. This waits up to a minute for all of `events` to arrive there.
     """
     for _ in range(CATCH_UP_READS):
         deliveries = [delivery for topic in TOPICS for delivery in await read_topic(access, topic)]

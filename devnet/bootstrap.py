@@ -64,7 +64,8 @@ async def deploy_contracts(
 ) -> DeploymentRecord:
     """Deploy all contracts, with open registration and a short timelock as their administrator.
 
-    `period_s` is the length of a competition's claim period and of each turn.
+    In a competition, `period_s` is the number of seconds in which entrants can claim the prize, and also the time that
+    each claimant gets to reveal a model.
     """
     deployer = EcdsaSecretKey.generate()
     for address in (compute_address(deployer), administrator.address):
@@ -93,7 +94,7 @@ async def deploy_contracts(
 async def offer_token(
     chain: DevelopmentChain, rpc: Rpc, file: NetworkFile, administrator: AdministratorKey
 ) -> DevelopmentToken:
-    """Deploy the development token from a new account, and have the administrator allow it for projects."""
+    """Deploy a worthless ERC-20 token from a new account, and add it to the tokens that projects may pay in."""
     faucet = EcdsaSecretKey.generate()
     await chain.fund(rpc, compute_address(faucet), FAUCET)
     sender = Sender(rpc, faucet.reveal(), chain_id=chain.chain_id, on_intent=log_intent, poll_s=HURRY_SECONDS)

@@ -70,7 +70,10 @@ class Plan:
 
 @dataclass(frozen=True)
 class Standing:
-    """An entrant's scores and result. `is_private` means that its model was never uploaded."""
+    """One entrant's scores and result in the demo's competition.
+
+    `is_private` is true if the entrant's model was never uploaded.
+    """
 
     training_score: Micro
     scores: Scores
@@ -171,7 +174,7 @@ async def _fetch_standings(reader: Reader, plan: Plan, stages: Mapping[str, Stag
 
 
 async def _is_stored(reader: Reader, model: bytes) -> bool:
-    """Return whether the network's store has the file. The upload service writes to that store, too."""
+    """Return whether a model file has been uploaded, directly or through the upload service, to the content store."""
     try:
         await reader.artefacts.fetch(compute_cid(model), max_bytes=len(model))
     except Retry as error:

@@ -254,9 +254,10 @@ async def fetch_reports(reader: Reader, events: Sequence[ChainEvent]) -> dict[st
 
 
 def expect_liars_failed(devnet: Devnet, outcomes: Outcomes) -> None:
-    """Return the demo's checks that its dishonest operators had no effect on the result.
+    """Add checks to the demo's `outcomes` that the dishonest operators had no effect on the result.
 
-    The false vote must have been outvoted, the false score rejected, and the task settled in a later attempt.
+    The lying validator must have been outvoted. The lying performer's false score must have been rejected, and a later
+    attempt must have completed that evaluation.
     """
     task_id = outcomes.submissions[WORSE].task_id
     rejected = [event.fact for event in outcomes.events if isinstance(event.fact, TaskRejected)]

@@ -128,8 +128,8 @@ async def run_devnet(
 ) -> AsyncIterator[Devnet]:
     """Start a network in the existing, empty `directory`, yield it once it is ready, and stop it on exit.
 
-    `choose_specs` returns the services to run, by default `build_specs`. `period_s` is the length of a competition's
-    claim period and of each turn.
+    `choose_specs` returns the services to run, by default `build_specs`. In a competition, `period_s` is the number of
+    seconds in which entrants can claim the prize, and also the time that each claimant gets to reveal a model.
     """
     async with AsyncExitStack() as stack:
         with progress.step(f"Chain ({chain_name}), Apache Kafka and content store; contracts, operators"):

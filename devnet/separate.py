@@ -12,7 +12,10 @@ from zarathustra.runtime.settings import PREFIX
 
 
 def separate_evaluators(build_specs: Callable[[Devnet], list[ProcessSpec]], devnet: Devnet) -> list[ProcessSpec]:
-    """Return the network's services with an evaluator for each operator. The first operator keeps the shared one."""
+    """Return the specifications of the network's services, changed so that each operator has its own evaluator.
+
+    The first operator uses the default evaluator service, and a new one is added for every other operator.
+    """
     specs = {spec.name: spec for spec in build_specs(devnet)}
     for keys in devnet.operators[1:]:
         evaluator = SpecBuilder(devnet).service(f"evaluator-{keys.number}", "services.evaluator", LARGE="true")

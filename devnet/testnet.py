@@ -72,7 +72,10 @@ def main() -> int:
 
 
 async def run(parts: Parts, directory: Path, release: str | None) -> None:
-    """Bootstrap the network if necessary. With a `release`, store the resulting files in the cluster."""
+    """Bootstrap the test network, unless an earlier run did.
+
+    If `release` names a Helm release, the keys and the deployment file are also stored in the Kubernetes cluster.
+    """
     async with AsyncExitStack() as stack:
         cluster = None if release is None else await stack.enter_async_context(in_cluster(release))
         if cluster is not None and (files := await cluster.fetch_config("deployment")):

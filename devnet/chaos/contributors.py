@@ -32,7 +32,7 @@ WORSE_SCALE: Final = 3.0  # the scale of random weights, far from any useful mod
 
 @dataclass(frozen=True)
 class Entry:
-    """A submission with its expected outcome, actual outcome and duration."""
+    """A model submitted during a fault-injection test, with its expected outcome, actual outcome and duration."""
 
     project_id: ProjectId
     index: SubmissionIndex

@@ -26,7 +26,10 @@ BACK_S: Final = 600.0  # the time limit for recovery, which usually takes 10 s
 
 @dataclass(frozen=True)
 class Fault:
-    """An injected fault. `back_s` is the time from its end until all affected services were ready again."""
+    """A record of one injected fault, such as a killed service.
+
+    `back_s` is the recovery time: the seconds from the end of the fault until all affected services were ready again.
+    """
 
     kind: str
     target: str
@@ -36,7 +39,10 @@ class Fault:
 
 @dataclass(frozen=True)
 class _PlannedFault:
-    """A planned fault. `strike` injects it, waits for its end, and returns the services that must recover."""
+    """A fault that the chaos test will inject.
+
+    Calling `strike` injects the fault, waits until the fault ends, and returns the names of the affected services.
+    """
 
     kind: str
     target: str

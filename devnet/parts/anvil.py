@@ -67,7 +67,7 @@ class Anvil(DevelopmentChain):
         await rpc.call("anvil_mine", hex(1), hex(self._mined_s))
 
     async def end_setup(self, rpc: Rpc) -> None:
-        """Set the chain's clock to the current time. If it is already ahead, it stays ahead."""
+        """Set the chain's clock to the system time, unless the chain's clock is already ahead."""
         await rpc.call("evm_setTime", int(time.time()))
         self._mined_s = 0
 

@@ -55,15 +55,15 @@ class DevelopmentChain(Program, ABC):
     async def mine(self, rpc: Rpc) -> None:
         """Mine a block now.
 
-        Until `end_setup`, each block advances the timestamp, so that timelock delays pass quickly.
+        Until `end_setup` is called, each block advances the timestamp, so that timelock delays pass quickly.
         """
 
     @abstractmethod
     async def end_setup(self, rpc: Rpc) -> None:
-        """Synchronize the chain's clock with the system's, if the node allows it. Services compare the two."""
+        """Synchronize the chain's clock with the system clock, if the node allows that. Services compare the clocks."""
 
     async def _wait_for_port(self, line: re.Pattern[bytes]) -> int:
-        """Wait until the node's log matches `line`, and return the port that it captures."""
+        """Wait until the node's log matches the regular expression `line`, and return the port in its first group."""
         while (found := line.search(self.log_file.read_bytes())) is None:
             if self.pid is None:
                 raise ChainError(f"{self.name} ended while starting:\n{self.read_log_tail()}")

@@ -159,7 +159,7 @@ class KafkaBroker(Program):
             raise KafkaSetupError(f"cannot format the broker's log:\n{self.read_log_tail()}")
 
     async def _wait_until_ready(self) -> None:
-        """Return once the broker lists itself as alive, which is later than its port opens."""
+        """Wait until the Kafka broker lists itself as alive. The broker opens its port before it is ready."""
         while True:
             if self.pid is None:
                 raise KafkaSetupError(f"the broker ended while starting:\n{self.read_log_tail()}")

@@ -52,9 +52,10 @@ class Program:
     async def _starting(
         self, command: Sequence[str], *, deadline_s: float, environment: Mapping[str, str] | None = None
     ) -> AsyncIterator[None]:
-        """Start the process.
+        """Async context manager that starts the child process.
 
-        The context's body waits for readiness; if it fails or times out, the process is killed.
+        The caller waits inside the `with` block for the process to become ready. If that block raises or exceeds
+        `deadline_s`, the process is killed.
         """
         self._child = await spawn_child(command, self.log_file, environment=environment)
         try:

@@ -96,7 +96,7 @@ class Supervisor:
                     await asyncio.sleep(READY_POLL_S)
 
     async def stop(self) -> None:
-        """Send SIGTERM to all, then SIGKILL to those that still run after the deadline. Idempotent."""
+        """Send SIGTERM to all services, then SIGKILL to those that still run after the deadline. Idempotent."""
         self._is_stopping = True
         for keeper in self._keepers:
             keeper.cancel()

@@ -20,7 +20,7 @@ def find_status(error: ZarathustraError) -> int:
 
 
 def describe_error(error: ZarathustraError) -> str:
-    """Format an error for the terminal, with the explanations of its reason and revert, and any notes."""
+    """Format an error for the terminal, with any notes and the explanations of its reason code and contract revert."""
     return "\n".join((f"zarathustra: {error}", *_list_explanations(error)))
 
 

@@ -56,7 +56,10 @@ SILENT: Final = frozenset({"completion", "devnet", "reason", "run"})  # skip the
 
 
 class Messages(FileIO):
-    """Standard error that ignores write failures, so that a closed pipe cannot stop a command and cost a bond."""
+    """A stream for stderr that ignores write failures.
+
+    Otherwise a closed pipe could stop a command halfway through a submission, and the user would lose the bond.
+    """
 
     def write(self, text: Any, /) -> int:
         with suppress(OSError):

@@ -20,7 +20,10 @@ NOTHING: Final = "nothing was sent"
 
 
 def open_payment(deployment: Deployment, account: Address, about: str, *terms: object) -> Payment:
-    """Open the on-disk journal of a payment, or the unfinished one with the same terms."""
+    """Open the file that records a payment's transactions, so that a repeated command does not pay twice.
+
+    If an interrupted command began a payment with the same arguments, its file is reused.
+    """
     return PaymentFolder(find_folder() / "payments").open(deployment, account, about, *terms)
 
 

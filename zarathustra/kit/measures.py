@@ -43,11 +43,14 @@ TARGET_POWERS: Final = {"rmse": 1, "mae": 1, "mse": 2}  # the power of the targe
 class Measure:
     """A project's metric.
 
-    `words` describes the on-chain score. `best` is the highest possible score in millionths, or null if only the
-    owner's code knows it. Each round has `samples` samples, which are generated or come from the public data set
-    `data_cid` with its `rows`. `test_rows` is the size of the hidden test set, if the project has one.
+    `words` is a description of the on-chain score. `best` is the highest possible score in millionths, or None if the
+    owner's Python code computes the score.
 
-    The metric's usual value, called `name`, is the on-chain score in whole units times `factor`.
+    An evaluation consists of rounds of `samples` samples each. The samples are generated, or come from the public data
+    set whose CID is `data_cid` and whose row count is `rows`. `test_rows` is the size of the hidden test set, if the
+    project has one.
+
+    `name` is the familiar name of the metric, such as RMSE. The metric's value is score / 1,000,000 × `factor`.
     """
 
     kind: str

@@ -39,9 +39,10 @@ def deploy_adapter(parameters: Path, network: NetworkFile, account: Account, as_
 def install_adapter(
     network: NetworkFile, key: EcdsaSecretKey, chosen: AdapterParameters
 ) -> tuple[dict[str, object], dict[str, object]]:
-    """Deploy the adapter, and set or schedule it as the stake source if the key has the role to do so.
+    """Deploy the contract that lets operators use EigenLayer stake (the adapter), and activate it if permitted.
 
-    Returns the result as a JSON document and as output rows.
+    Depending on the role of `key`, the adapter becomes the network's stake source at once, is scheduled in the
+    timelock, or is only deployed. Returns the result twice: as a JSON document, and as rows for the terminal.
     """
 
     async def install(administrator: Administrator) -> tuple[Address, bool, Result | None]:

@@ -31,7 +31,10 @@ Write = Callable[[DeploymentRecord], None]
 
 @dataclass(frozen=True)
 class Outputs:
-    """The output files of `admin deploy`. The optional network file adds the node URLs, for use with --network."""
+    """The files that `admin deploy` writes: a deployment file and, optionally, a network file.
+
+    The deployment file has the contract addresses. The network file also has the node URLs, for use with --network.
+    """
 
     deployment: Path
     network: Path | None

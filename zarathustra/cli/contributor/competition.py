@@ -37,10 +37,10 @@ async def register_model(
 async def compete(
     client: Client, tickets: TicketFolder, project_id: ProjectId, steps: Steps, wait: float | None
 ) -> None:
-    """Take all due steps for the account's entries in one competition, and print each stage once.
+    """Advance the account's entries in one competition, such as by claiming the prize, and print each new stage.
 
-    This blocks while a bond is at risk. With `wait`, it blocks until the outcome is final, for at most that many
-    seconds.
+    This blocks as long as leaving could cost the account its bond. If `wait` is given, this blocks until the outcome is
+    final, for at most `wait` seconds.
     """
     seconds, market = inf if wait is None else wait, client.reader.market
     project = await retry(

@@ -45,7 +45,7 @@ def dry_run(network: Network, project_id: int, parameters: Path, save: Path | No
 
 
 def describe_trial(trial: Trial) -> dict[str, str]:
-    """Return the labelled lines that `dry-run` prints for a result."""
+    """Format the result of a local trial evaluation as the labelled lines that `submission dry-run` prints."""
     if trial.measure and trial.outcome is Outcome.NONE:
         return _describe_training_rows(trial, trial.measure)
     if trial.measure and trial.outcome in SCORED and trial.scored_on is ScoredOn.TEST_SET:

@@ -105,9 +105,9 @@ class Session:
 
 
 def is_interruption(error: ZarathustraError) -> bool:
-    """Return whether the user must resume after this error: a paid bond is at risk, or the error is transient.
+    """Return whether the user should be told to run `submission resume` after this error.
 
-    A `--wait` that timed out does not count.
+    That is so if a paid bond is at risk, or if the error is temporary. A timeout of `--wait` alone does not count.
     """
     is_paid = error.details.get("reveal_until") is not None
     return is_paid or (isinstance(error, Retry) and error.reason is not Reason.STILL_RUNNING)

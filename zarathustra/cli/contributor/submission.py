@@ -208,9 +208,9 @@ def resume(
 
 @dataclass(frozen=True)
 class Run:
-    """One unfinished submission that `resume` is continuing.
+    """An unfinished submission that the command `submission resume` is continuing.
 
-    `is_entered` is set once its model is revealed or the attempt has failed.
+    The event `is_entered` is set once the model has been revealed, or once revealing it has failed.
     """
 
     path: Path
@@ -282,7 +282,7 @@ async def _follow_submission(
 ) -> bool:
     """Print a submission's progress for up to `wait` seconds, and return whether it is final.
 
-    If operators give no verdict in time, this pays for up to `extensions` further evaluations.
+    If the operators' evaluation is about to time out, this pays a fee for another one, at most `extensions` times.
     """
     project_id, index, notify = entered.ticket.project_id, entered.index, partial(print_notice, steps)
     await print_reveal(client.reader, project_id, index, steps)

@@ -138,7 +138,9 @@ class Setup:
         return self.platform.keys
 
     def check(self, *, is_waiting: bool) -> tuple[Costs, str | None]:
-        """Check the prerequisites, and return the setup's costs and the cluster location that would receive the keys.
+        """Check the prerequisites of `operator init`, and return the costs and the destination of the keys.
+
+        The destination is the Kubernetes Secret that the keys would be copied to, or None if no copy is needed.
 
         Raises Invalid listing all missing prerequisites.
         """

@@ -75,7 +75,10 @@ def _reserve_output_file(path: Path, force: bool) -> AbstractContextManager[Writ
 
 
 def _open_model(network: Network | None, project: str) -> Predictor:
-    """Load the model and print its description. A number is always an id; write a folder named 7 as ./7."""
+    """Load the model of a project, given by its id or its local folder, and print the model's description.
+
+    An argument of only digits is always read as a project id. To pass a folder named 7, write ./7.
+    """
     if not project.isdigit():
         if not Path(project).is_dir():
             raise click.BadParameter(f"{project!r} is neither a project id nor a folder", param_hint="PROJECT")

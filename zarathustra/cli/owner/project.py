@@ -172,7 +172,7 @@ def _describe(found: Listing, measure: "Measure") -> dict[str, Any]:
 
 
 def _describe_test_data(found: Listing, measure: "Measure") -> dict[str, str]:
-    """Return the rows that describe the test data and the champion's score."""
+    """Return the output lines of `project show` that describe the test data and the best model's score, by label."""
     project, index = found.project, found.project.champion_index
     if found.competition is None:
         champion = {"champion": f"submission {index}, score {format_score(project.champion_score)}"}

@@ -90,7 +90,10 @@ def _reject_unused_tensors(checkpoint: "Checkpoint", architecture: Architecture,
     is_wrapped = len(roots) == 1 and not any(node.id.lstrip("_").startswith(min(roots)) for node in architecture.nodes)
 
     def is_harmless(name: str) -> bool:
-        """Return whether a leftover tensor can be ignored: it is known to be unused, or belongs to a wrapper."""
+        """Return whether a checkpoint tensor that has no place in the architecture can safely be ignored.
+
+        That is so if the tensor is known to be unused, or belongs to a module that only wraps the model.
+        """
         if name.endswith(".weight") and checkpoint.arrays[name].ndim > 1:
             return False
         return _UNUSED.search(name) is not None or (is_wrapped and name.partition(".")[0] not in roots)
@@ -198,7 +201,11 @@ def _normalize_name(name: str) -> str:
 
 
 def _find_closest_name(key: str, keys: Iterable[tuple[str, str]]) -> str | None:
-    """Return the tensor name whose key equals `key` except for the shortest extra prefix; None if absent or tied."""
+    """Find the checkpoint tensor whose lookup key matches `key` best, and return the tensor's name.
+
+    `keys` holds (name, lookup key) pairs. Two keys match if one ends with the other, and the smallest difference in
+    length wins. Returns None if there is no match, or a tie.
+    """
     gaps = {name: abs(len(other) - len(key)) for name, other in keys if key.endswith(other) or other.endswith(key)}
     closest = [name for name, gap in gaps.items() if gap == min(gaps.values())]
     return closest[0] if len(closest) == 1 else None

@@ -47,8 +47,8 @@ class Reader:
 class Client:
     """Connection to a network with an account that signs transactions.
 
-    `writer` uploads to the user's own IPFS node, if there is one. `pinning` copies revealed models from that node to a
-    pinning service.
+    `writer` uploads files to the user's own IPFS node, and is None without such a node. `pinning` is an optional IPFS
+    pinning service, which keeps a copy of each model that the account makes public.
     """
 
     reader: Reader

@@ -18,7 +18,7 @@ from zarathustra.store.unixfs import compute_cid
 
 
 def compute_seal(test_set: bytes) -> bytes:
-    """Return the hash that binds an owner to a test set without revealing its CID."""
+    """Return the hash commitment to a hidden test set, which fixes the test set on chain without revealing its CID."""
     return keccak(parse_cid(compute_cid(test_set)).digest)
 
 

@@ -83,9 +83,10 @@ def _read_path(path: Path) -> bytes:
 
 
 def _get_state_dict(model: Module) -> Mapping[str, Any]:
-    """Return a module's state dict.
+    """Return a torch module's state dict.
 
-    If it contains a module from `build_module`, return only that one's trainable tensors.
+    If the module is or wraps a single network that `build_module` created from a project's architecture, only that
+    network's trainable tensors are returned.
     """
     parts = getattr(model, "modules", lambda: ())()
     graphs = [part for part in parts if isinstance(getattr(part, "architecture", None), Architecture)]

@@ -68,7 +68,7 @@ class Network:
 class NetworkFile:
     """The full content of a network file. Most programs need only `network`.
 
-    `added` preserves the keys that a later release wrote.
+    `added` preserves unknown JSON keys, which a newer version of this package may have written.
     """
 
     rpc_urls: tuple[str, ...]
@@ -160,7 +160,10 @@ def _parse_deployment(value: Any, folder: Path) -> DeploymentRecord:
 
 
 def _parse_engines(value: Any) -> tuple[str, ...]:
-    """Parse the list of engines, and reject likely typos. Other unknown names are kept, for later releases."""
+    """Parse a network file's list of scoring engines, and reject likely typos.
+
+    Other unknown names are kept, because a newer version of this package may support them.
+    """
     if not isinstance(value, list) or not value or not all(isinstance(name, str) and name for name in value):
         raise ValueError(f"engines is not a list of names, such as {' and '.join(PROCESSOR_ENGINES)}")
     absent = set(ENGINES).difference(value)
@@ -171,7 +174,7 @@ def _parse_engines(value: Any) -> tuple[str, ...]:
 
 
 def _parse_formats(value: Any) -> tuple[str, ...]:
-    """Parse the enabled formats. Unknown ones are kept: a later release may have them."""
+    """Parse a network file's list of enabled file formats. Unknown names are kept, as newer versions may use them."""
     if not isinstance(value, list) or not all(isinstance(name, str) and name for name in value):
         raise ValueError('formats is not a list of names, such as ["evaluator/2"]')
     return tuple(value)

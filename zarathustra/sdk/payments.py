@@ -55,7 +55,7 @@ async def prepare_payment(
 
 
 async def validate_token(client: Client, token: Address) -> None:
-    """Raise Invalid(REVERTED), as the market would, when new projects may not use the token."""
+    """Raise Invalid(REVERTED), as the contract would, if new projects may not pay in this ERC-20 token."""
     if await client.reader.market.fetch_min_fee(token) == 0:
         raise Invalid(
             Reason.REVERTED,

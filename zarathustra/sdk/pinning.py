@@ -99,7 +99,7 @@ class PinningService:
         return parse_object(body, max_bytes=MAX_ANSWER_BYTES)
 
     def _sanitize_error_text(self, reason: object) -> str:
-        """Shorten the service's error text for display, and redact the token, which some services echo."""
+        """Shorten a pinning service's error text for display, and redact the API token, which some services echo."""
         text = ": ".join(map(str, reason.values())) if isinstance(reason, dict) else str(reason)
         if len(token := self.token.reveal()) >= MIN_TOKEN_LENGTH:
             text = text.replace(token, "***")
@@ -116,11 +116,10 @@ def _parse_error_body(body: bytes) -> object:
 
 
 def find_pinning_service(ipfs_api_url: str = "") -> PinningService | None:
-    """Return the pinning service set in the environment, or None.
+    """Return the IPFS pinning service that environment variables configure, or None.
 
-    Raises Invalid(BAD_SETTING) if its token is missing.
-
-    `ipfs_api_url` is the user's own IPFS node, from which the service copies.
+    `ipfs_api_url` is the user's own IPFS node, from which the service copies files. Raises Invalid(BAD_SETTING) if the
+    service's API token is missing.
     """
     url, token_file = os.environ.get(URL_VARIABLE), os.environ.get(TOKEN_VARIABLE)
     if not url:

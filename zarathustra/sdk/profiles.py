@@ -47,7 +47,8 @@ _NAME: Final = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]{0,63}")
 class Profile:
     """Paths of the network file, the keystore and its password file. Each is None if it is not set.
 
-    `shared_password_file` is never stored. It holds another key's password, and is used only if it unlocks this key.
+    `shared_password_file` is set when the user overrides the profile's key: it is the password file of the replaced
+    key, and is used only if it also unlocks the new key. It is never saved to the configuration file.
     """
 
     network: Path | None = None
@@ -70,7 +71,10 @@ class Profile:
 
 @dataclass(frozen=True)
 class Config:
-    """All profiles, and the name of the active one. `added` preserves the keys that a later release wrote."""
+    """The content of `config.toml`: all profiles, and the name of the active profile.
+
+    `added` preserves unknown keys, which a newer version of this package may have written.
+    """
 
     use: str = DEFAULT_NAME
     profiles: Mapping[str, Profile] = field(default_factory=dict)

@@ -129,7 +129,8 @@ class DropBox:
 def find_upload_service(reader: Reader, project_id: ProjectId) -> DropBox:
     """Return the operators' upload service, from the network file. Raises Invalid(NO_DROP_BOX) if that names none.
 
-    Competitions use this one instead of the owner's, who could read the winning model and keep it from the operators.
+    Competitions never use an upload service of the project's owner, because the owner could then read the winning model
+    and withhold it from the operators.
     """
     if not reader.network.upload_url:
         raise Invalid(Reason.NO_DROP_BOX, "the network file has no upload_url, which competitions need")

@@ -10,7 +10,7 @@ from zarathustra.sdk.client import Client, Reader
 
 
 async def fetch_disputable(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> tuple[TaskId, Wei]:
-    """Return the id of the evaluation task behind a verdict, and the bond that disputing the verdict costs.
+    """Return the id of the evaluation task that scored a submission, and the bond needed to dispute the result.
 
     Raises Invalid(NOT_DISPUTABLE) unless the verdict made a new champion whose reward is still withheld.
     """

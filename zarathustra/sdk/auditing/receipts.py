@@ -58,7 +58,10 @@ def parse_receipt(raw: bytes) -> Mapping[str, object]:
 
 
 def find_changes(claimed: Mapping[str, object], evidence: Evidence) -> list[str]:
-    """Return the paths of the receipt's values that differ from the chain. Unknown fields are ignored."""
+    """Compare a saved receipt of an evaluation result with the chain, and return the names of fields that differ.
+
+    Names are dotted paths, such as `votes.bitmap`. Fields that this version does not know are ignored.
+    """
     found = parse_receipt(build_receipt(evidence))
     # Compare by `repr`, because True == 1 in Python.
     return sorted(name for name in found if repr(claimed.get(name)) != repr(found[name]))

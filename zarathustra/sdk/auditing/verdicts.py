@@ -53,7 +53,10 @@ NO_REPORTS: Final[Mapping[Cid, bytes]] = {}
 
 @dataclass(frozen=True)
 class ClaimEvidence:
-    """The on-chain records needed to verify a claim on a competition's prize. `reward` is the amount granted."""
+    """The on-chain records needed to verify an entrant's claim to have won a competition.
+
+    `reward` is the amount that the contract granted.
+    """
 
     project: StoredProject
     competition: Competition
@@ -64,7 +67,7 @@ class ClaimEvidence:
 
 @dataclass(frozen=True)
 class Evidence:
-    """Everything that is needed to verify a verdict. `ours` holds the scores recomputed on this machine."""
+    """The data needed to verify the operators' result for a submission. `ours` holds locally recomputed scores."""
 
     deployment: Deployment
     task: Task

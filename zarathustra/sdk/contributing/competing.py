@@ -98,7 +98,7 @@ async def register(client: Client, tickets: TicketFolder, project_id: ProjectId,
     """Register a model's hash in a competition, which costs only gas. The model stays in a private local file.
 
     Registering the same model again sends nothing. Raises Invalid if the model does not fit the project, the deadline
-    has passed, or the project's terms could make an honest claim fail.
+    has passed, or the project's terms could keep a model that really is better from getting the prize.
     """
     parameters = await fit_to_project(client.reader, project_id, parameters)
     cid = compute_cid(parameters)
@@ -196,12 +196,16 @@ def _get_ticket(position: Position) -> Ticket:
 
 
 class Entrant:
-    """Drives one account's entries in a competition from registration to the outcome. It claims only the best model."""
+    """Takes one account through a competition, from its registered models to the final outcome.
+
+    If the account registered several models, only the best one is used to claim the prize.
+    """
 
     def __init__(self, client: Client, tickets: TicketFolder, project_id: ProjectId, tell: Tell = tell_nobody) -> None:
-        """Load the account's entries. `tell` receives each new position, and each temporary error that will be retried.
+        """Load the local records (tickets) of the models that the account has registered in a competition.
 
-        Raises Invalid(BAD_TICKET) if the account has no open ticket for the project.
+        The callback `tell` receives each update of the account's `Position`, and each temporary error that will be
+        retried. Raises Invalid(BAD_TICKET) if the account has no unfinished entry in the project.
         """
         self._client = client
         self._folder = tickets
@@ -217,10 +221,11 @@ class Entrant:
             raise Invalid(Reason.BAD_TICKET, "this account has no open ticket for the project", project_id=project_id)
 
     async def resume(self, *, until_final: bool = False, seconds: float = float("inf")) -> Position:
-        """Take every due step of the competition, and keep waiting while the bond is at risk or `until_final` is set.
+        """Take the account's next steps in the competition, such as claiming the prize or revealing the model.
 
-        Outages are retried while waiting. After `seconds`, this returns as soon as no step is due. The tickets are
-        archived once the stage is final.
+        This keeps waiting for further steps while the account's bond is at risk, or to the end if `until_final` is set.
+        Outages are retried while waiting. After `seconds`, it returns as soon as there is nothing to do right away.
+        Once the outcome is final, the local records (tickets) of the entries are archived.
         """
         clock = asyncio.get_running_loop().time
         end, is_waiting = clock() + seconds, True  # until the chain has answered, a bond may be at stake
@@ -303,7 +308,10 @@ class Entrant:
         return max(pairs, key=lambda pair: (pair[1].code is Code.VALID, pair[1].gain_lower_bound))
 
     async def _claim(self, position: Position) -> None:
-        """Claim the prize with the bond, after checking that the operators' upload service accepts the test set."""
+        """Pay the bond and claim a competition's prize on chain.
+
+        First this sends the test set to the operators' upload service, because they need it to verify the claim.
+        """
         ticket, scores = self._scored or await self._score(position.competition)
         reader = self._client.reader
         await self._upload_test_set(position.competition)

@@ -99,8 +99,9 @@ async def keep_ticket(
     """Save or reuse a model's ticket, the local file with the salt for its reveal. Return its path and the ticket.
 
     Reusing an interrupted submission's ticket prevents a second bond when a command is repeated, or run twice at the
-    same time. A ticket that is not in `known` (by default, those that exist now) belongs to such a concurrent command.
-    If `parameters` is not empty, the model is saved with the ticket until the command ends.
+    same time. `known` lists the ticket files that existed when the command started, by default those that exist now.
+    Any other ticket for the same model was saved by a concurrent command, and is reused. If `parameters` is not empty,
+    the model is saved with the ticket until the command ends.
 
     A new ticket is saved only if the market would accept the commit now, because a later `submission resume` would
     commit it. For an ERC-20 bond, the allowance is set first. Raises Invalid(LOW_BALANCE | REVERTED | DROP_BOX_FAILED)
@@ -169,7 +170,9 @@ async def is_unfinished(reader: Reader, ticket: Ticket) -> bool:
 
 
 async def commit(client: Client, ticket: Ticket, payment: Payment | None = None) -> SubmissionIndex:
-    """Pay the bond and commit to the ticket's model. Return the submission's index. A repeated call pays nothing.
+    """Pay the bond and send the hash commitment to a model on chain. Return the submission's index.
+
+    `ticket` is the local record of the model's CID and salt. A repeated call with the same ticket pays nothing.
 
     For an ERC-20 bond, the allowance is set first. `payment` records the requests made to an external wallet for this
     ticket. Raises Invalid if the balance is too low or the token approval fails, and Invalid(RPC_TIMEOUT) while the
@@ -232,12 +235,14 @@ async def show(
     *,
     signature: EcdsaSignature | None = None,
 ) -> None:
-    """Wait until the submission may be revealed, then upload and reveal its model. Does nothing if it is final.
+    """Wait until a committed submission may be revealed, then upload its model and publish the CID on chain.
 
-    `parameters` is the model file that was saved with the ticket, or its content. It is uploaded only if an evaluation
-    is running or the reveal would start one, because otherwise the model would become public without a chance of a
-    reward. With the contributor's `signature`, any account can reveal. This is a single attempt; `entering.py` retries
-    it.
+    Does nothing if the submission is already final. `parameters` is the model file, as a path or as bytes. The model is
+    uploaded only if its evaluation is running or would start with the reveal, because otherwise the model would become
+    public without a chance of a reward.
+
+    With the contributor's `signature`, any account can reveal. This function makes a single attempt, and `entering.py`
+    adds the retries.
     """
     if signature is None:
         _require_own_ticket(client, ticket)
@@ -277,10 +282,10 @@ async def _require_test_data(reader: Reader, project_id: ProjectId, index: Submi
 async def handing_in(
     client: Client, ticket: Ticket, index: SubmissionIndex, parameters: Path | bytes | None
 ) -> AsyncIterator[None]:
-    """Context manager that uploads the model before the `with` block reveals it. The caller has simulated the reveal.
+    """Context manager that uploads a model before the `with` block sends its reveal transaction.
 
-    Close to the deadline the reveal goes first: a missed reveal costs the whole bond, and a late upload at most the
-    fee.
+    The caller must already have simulated that transaction. Close to the deadline, the block runs without waiting for
+    the upload: a missed reveal costs the whole bond, while a late upload costs at most the evaluation fee.
     """
     if (await fetch_turn(client.reader, ticket, index)).must_reveal_first:
         yield
@@ -324,9 +329,9 @@ async def _can_wait_for_upload(reader: Reader, ticket: Ticket, index: Submission
 async def hand_in(client: Client, ticket: Ticket, parameters: Path | bytes | None) -> None:
     """Upload a model to the account's IPFS node, or else to the project's upload service, and pin it.
 
-    This does not check on chain that uploading is safe; `show` does. In a competition, the operators' upload service is
-    used instead of the owner's, and always gets a copy. If `parameters` is None, only a model that was passed to
-    `prepare_parameters` is uploaded.
+    Uploading makes the model public, and this does not check that its evaluation is due; the function `show` does. In a
+    competition, the operators' upload service is used instead of the owner's, and always gets a copy. If `parameters`
+    is None, only a model that was passed to `prepare_parameters` is uploaded.
     """
     content = read_kept_parameters(ticket, parameters) if isinstance(parameters, Path) else parameters
     content = content or _PREPARED.get(ticket.parameters_cid)
@@ -352,7 +357,7 @@ def read_kept_parameters(ticket: Ticket, path: Path) -> bytes:
 
 
 async def is_revealed(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> bool:
-    """Return whether a submission has been revealed, which puts its model's CID on the chain."""
+    """Return whether a submission has been revealed, that is, whether its model's CID has been published on chain."""
     return bool((await reader.market.fetch_submission(project_id, index)).parameters_cid)
 
 
@@ -375,5 +380,5 @@ def _require_own_ticket(client: Client, ticket: Ticket) -> None:
 
 
 async def withdraw(client: Client, *, token: Address = ZERO_ADDRESS, to: Address | None = None) -> Wei:
-    """Withdraw the account's whole credit in `token`, and return the amount."""
+    """Withdraw all that the contracts owe the account in one currency (ETH or ERC-20), and return the amount."""
     return await withdraw_credit(client, token, to or client.address)

@@ -33,11 +33,14 @@ async def fetch_architecture(reader: Reader, project_id: ProjectId) -> AnyArchit
 
 
 async def convert_model(reader: Reader, project_id: ProjectId, model: Any) -> tuple[bytes, Usage | None]:
-    """Return the file to submit and, in an open-architecture project, its size and compute relative to the limits.
+    """Convert a contributor's model to the file that a project accepts. Return the file and its resource usage.
 
-    Such a project accepts any model that `import_model` supports, and the conversion is verified on the project's own
-    rows. A fixed architecture accepts weights, as `encode_model` reads them. Raises Invalid if the model is unsupported
-    or does not fit the project.
+    If the project accepts any architecture, the model may be anything that `import_model` supports, and the conversion
+    is verified on the project's own rows. The usage is then the model's size and compute cost relative to the project's
+    limits. If the architecture is fixed, the model is a set of weights, as `encode_model` reads them, and the usage is
+    None.
+
+    Raises Invalid if the model is unsupported or does not fit the project.
     """
     architecture = await fetch_architecture(reader, project_id)
     content = await asyncio.to_thread(_read_if_file, model)

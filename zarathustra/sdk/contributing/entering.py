@@ -66,9 +66,10 @@ class Entered:
     index: SubmissionIndex
 
     def end(self, tickets: TicketFolder, *, is_final: bool) -> None:
-        """Delete the saved copy of the model, and archive the ticket if the submission is final.
+        """Delete the saved copy of the model and, if `is_final`, archive the submission's local record (ticket).
 
-        Call this only after the user has seen the result: submitting the same model again then pays a new bond.
+        Call this only after the user has seen the result. Afterwards, submitting the same model starts a new submission
+        and pays a new bond.
         """
         if is_final:
             tickets.finish(self.path)
@@ -111,8 +112,9 @@ async def enter(
 ) -> Entered:
     """Submit a model: validate it, pay the bond, and return once it is revealed, forfeited or final.
 
-    A second call before `Entered.end`, even from another process, continues the same submission. Raises Invalid
-    before anything is saved or paid if operators or the contracts would reject the model.
+    Until the caller calls `end` on the result, submitting the same model again continues the same submission, even from
+    another process. Raises Invalid before anything is saved or paid if operators or the contracts would reject the
+    model.
     """
     path, ticket = await _validate_and_save_model(client, tickets, project_id, parameters, notify)
     return await go_on(client, tickets, path, ticket, tell, notify=notify, score=score)
@@ -162,11 +164,16 @@ async def go_on(
     notify: Notify = log_notice,
     score: TryModel = try_model,
 ) -> Entered:
-    """Resume a saved submission: commit it if necessary, and return once it is revealed, forfeited or final.
+    """Resume a submission that is saved on disk, and return once it is revealed, forfeited or final.
 
-    Outages are retried. `tell` is called before and after the commit, and `notify` with every other update.
-    `score` compares the model with a new champion. Errors have the details `ticket`, `index` and `reveal_until`. Raises
-    Invalid(BAD_TICKET) instead of paying for a model that nobody could upload.
+    The commitment and the bond are sent first if they are not on chain yet. Outages are retried.
+
+    The callback `tell` gets the submission's state before and after the commit, and `notify` gets all other progress
+    messages. If another model becomes the project's best meanwhile, `score` is called to test whether this model can
+    still win.
+
+    Errors have the details `ticket`, `index` and `reveal_until`. If the model's file is missing and could not be
+    uploaded, this raises Invalid(BAD_TICKET) before paying.
     """
     standing = await retry(lambda: fetch_standing(client.reader, ticket), notify)
     tell(path, standing)

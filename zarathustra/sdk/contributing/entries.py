@@ -40,7 +40,8 @@ COMMITMENT_LENGTH: Final = 32
 class SignedEntry:
     """An author's signed permission for `payer` to submit the author's commitment and pay the bond.
 
-    `signature` is an ECDSA or ERC-1271 signature. `drawn_at` is the block from which to search for the submission.
+    `signature` is an ECDSA or ERC-1271 signature. `drawn_at` is the block number at which the author created the
+    commitment; searches for the submission start near that block.
     """
 
     chain_id: int
@@ -61,8 +62,8 @@ class SignedEntry:
 async def prepare_entry(client: Client, tickets: TicketFolder, project_id: ProjectId, parameters: bytes) -> Ticket:
     """Save a submission whose bond a sponsor will pay, and return its local record (ticket). This needs no ETH.
 
-    An open ticket for the same model is reused. `submission resume` will not pay this ticket's bond. Raises Invalid if
-    operators would reject the model.
+    If an unfinished submission of the same model exists, its ticket is reused. `submission resume` will not pay this
+    ticket's bond. Raises Invalid if operators would reject the model.
     """
     parameters = await check_parameters(client, project_id, parameters)
     cid = compute_cid(parameters)
@@ -98,7 +99,9 @@ def build_entry(ticket: Ticket, payer: Address, *, signature: bytes = b"") -> Si
 
 
 async def pay_entry(client: Client, entry: SignedEntry) -> SubmissionIndex:
-    """Pay the bond for an author's signed entry, and return the submission's index. A repeated call pays nothing.
+    """Submit another author's model commitment and pay its bond, as a sponsor. Return the submission's index.
+
+    `entry` is the author's signed permission. A repeated call pays nothing.
 
     Raises Invalid(BAD_TICKET) if the entry names another payer or network, and Invalid if the balance is too low or the
     token approval fails.

@@ -57,9 +57,10 @@ class Extender:
             await asyncio.sleep(POLL_SECONDS)
 
     async def extend_if_due(self) -> None:
-        """Prepay one more evaluation if the last available one has begun.
+        """Pay for one more evaluation of the submission, if its last free or prepaid evaluation has begun.
 
-        A failure is reported instead of raised, because the next call retries.
+        This keeps the submission first in the queue in case operators time out. A failure is reported as a warning
+        instead of raised, because the next call retries.
         """
         try:
             if not self._is_exhausted and await self._client.reader.market.fetch_is_extension_due(*self._place):

@@ -128,7 +128,7 @@ def _add_competition(brief: Brief, project: StoredProject, measure: Measure, com
 
 
 def _explain_closed_registration(competition: Competition) -> str:
-    """Return why a new model cannot be registered, or an empty string if it can."""
+    """Return why a competition accepts no new models, or an empty string if it still accepts them."""
     if competition.phase is Phase.NONE:
         return "the owner has not opened the competition"
     if competition.phase.is_over:

@@ -40,7 +40,11 @@ TryModel = Callable[[Reader, ProjectId, bytes], Awaitable[Trial]]
 
 
 class Revealer:
-    """Reveals one committed model when it is first in the queue, or forfeits if it cannot beat a new champion."""
+    """Waits until a committed submission is first in the queue, and then reveals its model.
+
+    If another model has become the project's best meanwhile and this one cannot beat it, the submission is forfeited
+    instead, and the model stays private.
+    """
 
     def __init__(self, client: Client, tickets: TicketFolder, ticket: Ticket, notify: Notify, score: TryModel) -> None:
         self._client = client
@@ -100,9 +104,10 @@ class Revealer:
         return self._reader.deployment.get_release(self._project_id).protects_contributors
 
     async def _choose_reveal_or_forfeit(self, index: SubmissionIndex, model: Path | None) -> Plan:
-        """Decide whether to reveal or forfeit if the champion has changed.
+        """Decide whether to reveal the model or to forfeit the submission.
 
-        A model that cannot be scored is revealed.
+        If the project's best model has changed since the commit, the submitted model is scored against it locally. If
+        it has not changed, or local scoring fails, the decision is to reveal.
         """
         if model is None or not await self._has_champion_changed(index):
             return Plan.REVEAL

@@ -57,7 +57,10 @@ class SignedReveal:
 def sign_reveal(
     key: EcdsaSecretKey, ticket: Ticket, index: SubmissionIndex, parameters: bytes | None = None
 ) -> SignedReveal:
-    """Sign a submission's reveal with the contributor's key. The sender will upload the model in `parameters`."""
+    """Sign, with the contributor's key, a permission for any account to reveal a committed submission.
+
+    `parameters` is the model file, which the account that sends the reveal will upload.
+    """
     return SignedReveal(ticket, index, sign_digest(key, _compute_digest(ticket, index)), parameters)
 
 

@@ -147,7 +147,7 @@ class TicketFolder:
         return path
 
     def create_once(self, ticket: Ticket, parameters: bytes | None, *, known: Collection[Path]) -> tuple[Path, Ticket]:
-        """Save a new ticket like `create`, unless a concurrent process has just saved one for the same model.
+        """Save a new submission record (ticket), unless a concurrent process has just saved one for the same model.
 
         `known` lists the tickets that existed when the caller started. Returns the ticket to use, with its path.
         """

@@ -91,7 +91,10 @@ class Problem:
 
 
 def find_scale(architecture: bytes) -> float:
-    """Return the divisor for regression errors: the output's scale in an open architecture, and otherwise 1."""
+    """Return the number by which regression errors are divided before scoring.
+
+    A project that accepts any architecture declares this scale with its output. For a fixed architecture it is 1.
+    """
     return parse_open_architecture(architecture).output_specs[0].scale if is_open_architecture(architecture) else 1.0
 
 

@@ -38,8 +38,11 @@ def describe_open_architecture(inputs: Sequence[Input], outputs: Sequence[Output
 def import_for_generated_data(model: Any, architecture: bytes) -> tuple[bytes, bytes]:
     """Convert the owner's model for a project with generated test data. Return the architecture and the model file.
 
-    An open `architecture` is kept as it is. A fixed one supplies the inputs and outputs. If `architecture` is empty,
-    they are taken from the model. Raises Invalid if the model is unsupported or does not fit.
+    `architecture` is the content of the owner's architecture file. If that file accepts any model (is "open"), it is
+    returned unchanged. If it describes a fixed network, only its inputs and outputs are used. If it is empty, the
+    inputs and outputs are taken from the model.
+
+    Raises Invalid if the model is unsupported or does not fit.
     """
     if is_open_architecture(architecture):
         return architecture, import_model(model, parse_open_architecture(architecture))

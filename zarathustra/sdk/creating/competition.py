@@ -235,7 +235,10 @@ def _build_architecture_and_own_model(features: Features, options: Options) -> t
 
 
 def _measure_target_scale(targets: Array) -> float:
-    """Return the unit for regression errors: the target's standard deviation, or more if clipping would cut it off."""
+    """Return the scale by which regression errors are divided: normally the target's standard deviation.
+
+    The scale is at least 1/100,000 of the largest absolute target, so that no scaled target is clipped.
+    """
     scale = float(f"{max(targets.std(dtype=np.float64), np.abs(targets).max() / 1e5):.3g}")
     if not MIN_SCALE <= scale <= MAX_SCALE:
         raise Invalid(Reason.BAD_DATA, f"the target's standard deviation, {scale:g}, is too extreme: change its unit")
@@ -247,7 +250,7 @@ def split_rows(
 ) -> Split:
     """Split rows into training and test sets at random, by group or by time. The test set has at most `most` rows.
 
-    In a split by group or time, rows without that value are left out.
+    In a split by group or time, rows whose group or time is missing are left out.
     """
     known = rows if keys is None else rows[is_present(keys[rows])]
     count = count_hidden_rows(len(known), options.holdout, most=most, spare=MIN_TRAINING_ROWS if is_first else 0)

@@ -52,12 +52,14 @@ PseudoValues = Sequence[Micro]
 class Options:
     """The options of `project init` for a competition. `deadline` is in Unix seconds.
 
-    `holdout` is the fraction of rows to hide; 1 is allowed only in a follow-up round. `metric` is a key of METRICS, and
-    is chosen from the target by default. `baseline` is "best" or "linear". `block_seconds` is the chain's block time.
+    `holdout` is the fraction of rows to hide as the test set. It may be 1 only in a follow-up competition, which
+    inherits its training data. `metric` is a key of METRICS, and is chosen from the target by default. `baseline` is
+    "best" or "linear". `block_seconds` is the chain's block time.
 
-    A table gets an open architecture, unless `is_fixed` is set. `model` is the owner's own baseline for a table or
-    images, in any form that `import_model` accepts; it makes the architecture open. `engines` lists the network's
-    scoring engines. A fixed architecture uses `float32` if it is listed.
+    A competition on a table accepts models of any architecture, unless `is_fixed` is set. `model` is the owner's own
+    baseline for a table or images, in any form that `import_model` accepts; with it, any architecture is accepted.
+
+    `engines` lists the network's scoring engines. A fixed architecture uses the engine `float32` if that is listed.
     """
 
     deadline: int
@@ -196,7 +198,10 @@ def describe_scoring(name: str, data: Mapping[str, Any], goal: Mapping[str, Any]
 
 
 def count_scorable_rows(architecture: bytes, evaluator: Mapping[str, Any], *, rows: int, row_bytes: int) -> int:
-    """Return the largest test set, in rows, that the size and compute limits allow with `rows` training rows."""
+    """Return the maximum number of test rows that a competition's size and compute limits allow.
+
+    `rows` is the number of training rows, and `row_bytes` is the size of one row.
+    """
     described = {**evaluator, "data": {**evaluator["data"], "rows": max(rows, MIN_ROWS)}}
     return count_max_rows(architecture, encode_document(described), row_bytes=row_bytes)
 
@@ -251,10 +256,11 @@ def build_draft(parts: Parts, options: Options) -> Draft:
 
 
 def _estimate_rewards(validation: Validation, prize: Prize, hidden_rows: int) -> tuple[list[Estimate], Micro]:
-    """Estimate each reference model's reward, and the smallest gain that the test set can prove.
+    """Estimate the reward that each reference model would earn, and the smallest statistically significant gain.
 
-    The margin between a gain and its lower confidence bound shrinks with the square root of the number of rows. The
-    best model other than the baseline stands in for a serious contributor.
+    Rewards depend on the lower confidence bound of the gain over the baseline. The margin between the gain and that
+    bound is measured on the validation rows, and scaled to the size of the test set by the square-root law. The
+    smallest significant gain is the margin of the best model other than the baseline.
     """
     baseline = validation.runs[validation.baseline]
     estimates, margins = [], {}

@@ -70,8 +70,8 @@ def create_project(
     `block_seconds` is the chain's block time.
 
     With a custom `architecture`, the initial weights are random, and the owner must adapt the evaluator. With a
-    `model`, in any form that `import_model` accepts, the architecture is open. Its inputs and outputs are those of
-    `architecture`, or else those of the model.
+    `model`, in any form that `import_model` accepts, the project accepts submissions of any architecture. Their inputs
+    and outputs must match `architecture` if that is given, and otherwise `model`.
 
     Raises Invalid(FILE_EXISTS) if the folder is not empty, Invalid(UNREADABLE) if it cannot be written, and Invalid
     with the cause if the architecture or the model is rejected.
@@ -118,8 +118,8 @@ def create_from_data(
 ) -> list[Path]:
     """Write the files of a project with public test rows, and return their paths.
 
-    A gain of `headroom` earns the largest reward. `block_seconds` is the chain's block time. Raises Invalid if the
-    folder is not empty or cannot be written.
+    `headroom` is the score improvement that earns the maximum reward. `block_seconds` is the chain's block time. Raises
+    Invalid if the folder is not empty or cannot be written.
     """
     require_empty(folder)
     samples = parse_evaluator(artefacts.evaluator, EXACT, rounds=rounds).samples
@@ -178,9 +178,9 @@ def _list_files(artefacts: Artefacts, terms: bytes) -> dict[str, bytes]:
 
 
 def _choose_engine(files: Mapping[str, bytes], engines: Sequence[str]) -> dict[str, bytes]:
-    """Set a project's scoring engine to the best one that the network supports.
+    """Return a project's files, changed to use the best scoring engine that the network supports.
 
-    A model with causal attention keeps its engine.
+    The files are unchanged if the model has causal attention, which the `exact` engine would score incorrectly.
     """
     if find_leak(parse_architecture(_set_engine(files[ARCHITECTURE], EXACT)), b""):
         return dict(files)

@@ -82,7 +82,10 @@ REMARK: Final = "The validation rows are the last round's test set."
 
 @dataclass(frozen=True)
 class FinishedRound:
-    """A finished competition. `artefacts.parameters` is its winner, or its baseline if nobody won."""
+    """The files and test set of a finished competition, from which a follow-up competition is built.
+
+    `artefacts.parameters` holds the winning model, or the baseline model if nobody won.
+    """
 
     artefacts: Artefacts
     test_set: bytes
@@ -110,9 +113,10 @@ async def fetch_finished_round(reader: Reader, project_id: ProjectId) -> Finishe
 def init_next_round(folder: Path, last: FinishedRound, data: Path, options: Options) -> Draft:
     """Write a follow-up competition into a new folder, and its test set beside it. This is `project init --after`.
 
-    The architecture, preprocessing and metric stay the same, but `float32` replaces `exact` if `options.engines` has
-    it. `options.holdout` is the share of the new data to hide, and the rest is added to the training data. In a raw
-    table, the new categories of those rows get the next free codes.
+    The architecture, preprocessing and metric stay the same, but the scoring engine `exact` is upgraded to `float32` if
+    `options.engines` lists that. `options.holdout` is the share of the new data to hide, and the rest is added to the
+    training data. If the project stores categories as integer codes, new categories in the added training rows get the
+    next free codes.
 
     Raises Invalid if the data or the options are unusable, or if the folder is not empty or cannot be written.
     """

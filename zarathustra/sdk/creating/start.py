@@ -44,9 +44,10 @@ Layer = tuple[str, Mapping[str, int]]
 
 @dataclass(frozen=True)
 class Start:
-    """A new project with public test rows, the number of evaluation rounds that they allow, and notes for the owner.
+    """The files of a new project whose test rows are public, with notes for its owner.
 
-    `headroom` is the gain of a perfect model over the initial one.
+    `rounds` is the number of test batches per evaluation that the data is large enough for. `headroom` is the score
+    improvement of a perfect model over the initial model.
     """
 
     artefacts: Artefacts
@@ -56,7 +57,7 @@ class Start:
 
 
 def build_start(features: Features, title: str) -> Start:
-    """Build a project whose test rows are public.
+    """Build a project whose test rows are public, with enough noise in scoring that memorizing rows earns nothing.
 
     Its evaluator adds enough noise that memorizing them earns nothing.
 

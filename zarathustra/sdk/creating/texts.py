@@ -149,7 +149,7 @@ def encode_text(fitted: TextPreprocessing, tokens: Array, tokenizer: bytes = b""
 
 
 def _choose_sequence_length(text: Corpus, share: float, *, sequences: int) -> TextPreprocessing:
-    """Choose the longest sequence length at which a fraction `share` of the text still has `sequences` sequences."""
+    """Choose the longest sequence length that cuts the fraction `share` of a text into at least `sequences` pieces."""
     longest = min(LENGTH, BATCH_ELEMENTS // 2 // text.vocabulary)
     if longest < SHORTEST:
         limit = BATCH_ELEMENTS // 2 // SHORTEST

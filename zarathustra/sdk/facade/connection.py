@@ -32,10 +32,10 @@ class Connection:
         ask: Callable[[str], str],
         door: "Web3Door | None" = None,
     ) -> None:
-        """Store the settings without connecting.
+        """Store the connection settings without connecting.
 
-        `ask` prompts for the keystore's password. `door` is a user's own web3.py connection, which replaces the RPC
-        nodes and the key.
+        `ask` prompts for the keystore's password. `door` wraps a user's own web3.py connection; if it is given, it is
+        used instead of the network's RPC nodes and the profile's key.
         """
         self.settings = network
         self._profile = profile

@@ -220,7 +220,9 @@ class ProjectHandle:
         self.network.act(lambda client, _tickets: client.market.close_project(self.project_id))
 
     def reclaim_escrow(self) -> None:
-        """Credit what is left of the reward pool and the budget to the owner. `Zarathustra.withdraw` pays it out.
+        """Return the unspent reward pool and evaluation budget to the owner's balance in the contract.
+
+        Call `Zarathustra.withdraw` afterwards to transfer that balance to your account.
 
         Raises:
             Invalid: The project is not closed, or submissions are still pending.

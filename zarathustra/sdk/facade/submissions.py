@@ -93,7 +93,11 @@ class SubmissionHandle:
         return self.network.act(lambda client, tickets: asyncio.wait_for(reveal_and_wait(client, tickets), timeout))
 
     async def _reveal(self, client: Client, tickets: TicketFolder) -> Entered | None:
-        """Reveal the model from this machine's saved copy. Return None if this machine has nothing to do for it."""
+        """Reveal the submission's model, using the copy that was saved on this machine when it was committed.
+
+        Returns None if no reveal by this account is pending. Raises Invalid(BAD_TICKET) if a reveal is pending but
+        this machine has no record of the submission, or the submission belongs to a competition.
+        """
         submission = await client.reader.market.fetch_submission(self.project_id, self.index)
         is_claim = await is_in_competition(client.reader, self.project_id)
         if not is_claim and (found := await find_ticket(client, tickets, self.project_id, self.index)):

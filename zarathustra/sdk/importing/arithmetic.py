@@ -44,7 +44,8 @@ def combine(op: str, *operands: Operand) -> Value:
 def to_value(operand: Operand, like: Value) -> Value:
     """Turn a constant into a symbolic graph tensor.
 
-    Every graph node needs an input, so the result is connected to `like`, but does not depend on its value.
+    Every graph node needs an input, so the result is connected to the tensor `like`. The result does not depend on the
+    values in `like`.
     """
     if isinstance(operand, Value):
         return operand

@@ -42,9 +42,10 @@ class Node:
 
 @dataclass(frozen=True, eq=False)
 class Value:
-    """A symbolic tensor that depends on the model's input: the output of `node`, in any shape of the same size.
+    """A symbolic tensor in the graph of a converted model: the output of `node`, viewed with the shape `shape`.
 
-    The engine holds everything in float32. `dtype` is for converters whose source format has types.
+    The scoring engine computes everything in float32. `dtype` only records the tensor's type in the source format, for
+    converters that need it.
     """
 
     node: Node

@@ -63,7 +63,11 @@ class Columns:
         return feature.source is self.x
 
     def get_labels(self, feature: Feature) -> tuple[str, ...]:
-        """Return the category names of a categorical input column; empty for other features, or after an encoder."""
+        """Return the category names of the project's column behind a feature.
+
+        The result is empty if the column is not categorical, or if the feature is computed or has passed through an
+        encoder.
+        """
         is_raw = self.described and self.is_input(feature) and not feature.is_encoded and feature.index != IGNORED
         return self.described[feature.index].categories if is_raw else ()
 
@@ -71,9 +75,10 @@ class Columns:
         return f"column {self.described[feature.index].label!r}" if self.described else f"column {feature.index}"
 
     def discretize(self, feature: Feature, known: Iterable[Any], *, is_dtype: bool = False) -> Feature:
-        """Mark a feature as categorical, and spell its values like the `known` categories that the model was fitted on.
+        """Return a categorical version of a feature, with its values written as the model saw them in training.
 
-        `is_dtype` means that the model needs a pandas Categorical with these categories.
+        `known` lists the categories that the model was fitted on, which may be strings or numbers. `is_dtype` means
+        that the model needs a pandas Categorical with these categories.
         """
         if feature.is_encoded:
             return feature

@@ -50,9 +50,9 @@ WIDEN: Final = Function("widen", lambda x, _: x, lambda x, _: x)  # the cast to 
 class Feature:
     """One input column of an estimator: element `index` of `source`, passed through the preprocessing `steps`.
 
-    A discrete feature starts with a lookup table: `values` has one entry for each of `keys`, then one for any other
-    number, and one for NaN. `is_encoded` means that the values are an encoder's output, not the column's own
-    categories.
+    A categorical feature first passes through a lookup table. `values` holds the result for each number in `keys`,
+    followed by the result for any other number and the result for NaN. `is_encoded` means that the values are an
+    encoder's output, not the column's own categories.
     """
 
     source: Value
@@ -120,7 +120,10 @@ def join(frames: Sequence[Frame], *, is_sparse: bool = False) -> Frame:
 
 
 def map_values(feature: Feature, rows: Array) -> Value:
-    """Add a table lookup that maps each category of a feature to a vector in `rows`, ordered like `Feature.values`."""
+    """Add a graph node that maps each category of a feature to a vector, like an embedding lookup.
+
+    `rows` has one vector for each entry of `feature.values`, in the same order.
+    """
     if np.array_equal(rows[-2], rows[-1]):
         return lookup(feature.value, feature.keys, rows[:-2], default=rows[-2]).reshape((rows[0].size,))
     keys, x = [*feature.keys, MISSING_KEY], fill_nan(feature.value, MISSING_KEY)
@@ -128,7 +131,10 @@ def map_values(feature: Feature, rows: Array) -> Value:
 
 
 def project(frame: Frame, weight: ArrayLike, bias: ArrayLike = 0.0) -> Value:
-    """Return features · weightᵀ + bias. All features of a categorical column together cost one table lookup."""
+    """Add graph nodes that compute the linear map features · weightᵀ + bias, and return the result.
+
+    Features that derive from one categorical column, such as its one-hot encoding, share a single table lookup.
+    """
     matrix, features = np.atleast_2d(np.asarray(weight, np.float64)), frame.features
     numeric, discrete = _group_by_shared_nodes(features)
     terms = []

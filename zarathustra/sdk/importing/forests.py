@@ -21,10 +21,11 @@ Tensors = dict[str, NDArray[Any]]
 
 @dataclass(frozen=True)
 class Tree:
-    """A decision tree as arrays by node, like scikit-learn's. Node 0 is the root, and a leaf has `left` < 0.
+    """A decision tree stored as parallel arrays with one entry per node, as in scikit-learn.
 
-    A row goes right if its feature exceeds the threshold, or is NaN and `missing_right` is set. At a node that is in
-    `categories`, the listed codes go right and all other numbers go left. `value` is nodes × width.
+    Node 0 is the root, and a leaf has `left` < 0. A row goes right if its feature exceeds the threshold, or is NaN and
+    `missing_right` is set. `categories` maps each categorical split node to the category codes that go right; all other
+    numbers go left. `value` has a row of outputs for each node.
     """
 
     left: ArrayLike

@@ -55,9 +55,10 @@ class Prediction:
 
 @dataclass(frozen=True)
 class Adapted:
-    """A model output adapted to the project. `expect` maps the original model's output to the expected result.
+    """A converted model's output in the form that the project requires, such as logits in its class order.
 
-    Verification compares that with `value`, or with its softmax if `has_classes` is set.
+    `value` is the symbolic output. The function `expect` turns the original model's output into the reference for
+    verification. The reference is compared with `value`, or with the softmax of `value` if `has_classes` is set.
     """
 
     value: Value

@@ -53,8 +53,11 @@ READINGS: Final[tuple[Reading, ...]] = (read_as_float32, read_as_float64, read_a
 class Evidence:
     """Statistics on a tree model's thresholds, used to infer the floating-point precision of its training data.
 
-    Both arrays have one entry for each precision in READINGS. `short` counts the thresholds that a short decimal number
-    maps to. Of the `at_values` thresholds that must be data values, `attained` counts those that some float32 maps to.
+    `short` and `attained` have one count for each candidate precision in READINGS. `short` counts the thresholds that
+    equal a decimal number with few digits at that precision.
+
+    Some libraries split exactly at values of the training data, and `at_values` is the number of such thresholds.
+    `attained` counts how many of those equal some float32 number read at that precision.
     """
 
     total: int = 0

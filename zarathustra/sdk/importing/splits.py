@@ -125,9 +125,10 @@ class _Splits:
         return affine(sum_trees(feature.value, [signed]), FAR)
 
     def _treat_flagged_as_missing(self, feature: Feature, at: Array, goes_right: Array, flag: Value) -> None:
-        """Make the splits `at` treat flagged values as missing.
+        """Make tree splits send the values that `flag` marks down the same branch as missing values.
 
-        They read a copy of the feature in which flagged values are shifted far to the side that missing values take.
+        `at` holds the indices of the splits. Each is changed to read a copy of the feature in which marked values are
+        shifted by a huge constant: up if missing values go right, and otherwise down.
         """
         for nodes, sign in ((at[goes_right], 1), (at[~goes_right], -1)):
             if len(nodes):
@@ -152,7 +153,10 @@ class _Splits:
                 self.categories[node] = right.tolist()
 
     def _locate_rank_column(self, feature: Feature, order: Array) -> tuple[int, Array]:
-        """Return the input column that holds a categorical feature's rank in `order`, and the possible ranks."""
+        """Find or add an input column of the `Trees` node that holds each category's position in the ordering `order`.
+
+        Returns the column's index, and the positions that can occur in it.
+        """
         is_sorted = np.array_equal(order, np.arange(len(order)))
         if is_sorted and self._columns.get_labels(replace(feature, is_encoded=False)):
             return self._get_input_offset(feature.source) + feature.index, order[

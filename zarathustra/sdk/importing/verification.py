@@ -33,10 +33,11 @@ Run = Callable[[Sequence[Array]], list[Array]]
 
 @dataclass(frozen=True)
 class Original:
-    """The unconverted model, as the reference for verification. A row may match the output of any of `runs`.
+    """The model before conversion, which is the reference for verifying the converted model.
 
-    `precision` is its relative rounding error. `is_exact` is false if a tree splits on a computed feature, whose last
-    bits may differ after the conversion.
+    `runs` holds one or more functions that run the original model, and a converted row is correct if it matches any of
+    their outputs. `precision` is the original's relative rounding error. `is_exact` is false if a tree splits on a
+    computed feature, whose last bits may differ after the conversion.
     """
 
     runs: Sequence[Run]
@@ -46,9 +47,10 @@ class Original:
 
 
 def verify(graph: Architecture, tensors: Tensors, original: Original, outputs: Sequence[Adapted], real: Batch) -> None:
-    """Raise Invalid(BAD_SHAPE) unless the graph computes what the original does.
+    """Raise Invalid(BAD_SHAPE) unless the converted graph gives the same outputs as the original model.
 
-    The original must accept the first batch, which holds real rows if there are any. It may reject the others.
+    The two are compared on several batches. The first holds real rows if there are any, and the original model must run
+    on it. A later batch is skipped if the original model fails on it.
     """
     engine = Graph(graph, tensors)
     count = int(np.clip(BATCH_FLOPS // max(graph.flops, 1), MIN_ROWS, MAX_ROWS))

@@ -39,8 +39,9 @@ async def deploy_contracts(
     """Deploy all contracts and verify them on chain. Raises Invalid if a deployment or its verification fails.
 
     Before sending anything, it raises Invalid(BAD_SETTING) if the node is not on `chain_id`, and Invalid(UNFIT_CHAIN)
-    if the chain cannot supply randomness for evaluation seeds. A new chain with too few blocks is tested again at the
-    end. `eigenlayer` is only validated here, also up front; `provide_adapter` deploys the adapter.
+    if the chain cannot supply randomness for evaluation seeds. If the chain is too new to have enough blocks for the
+    randomness check, that check is repeated after the deployment. The `eigenlayer` parameters are validated before
+    anything is sent, but the EigenLayer adapter is deployed separately, by `provide_adapter`.
     """
     async with HttpRpc(rpc_urls, chain_id=chain_id) as rpc:
         await validate_chain_id(rpc, chain_id)
@@ -55,10 +56,11 @@ async def deploy_contracts(
 
 
 async def provide_adapter(administrator: Administrator, chosen: AdapterParameters) -> tuple[Address, bool]:
-    """Find or deploy an EigenLayer adapter with these parameters. Returns it, and whether it is the stake source.
+    """Find or deploy the adapter contract that lets operators use stake from EigenLayer.
 
-    An adapter that is already in use or scheduled is reused. Raises Invalid(BAD_SETTING) if the network has a different
-    stake source.
+    Returns the adapter's address, and whether the network already uses it as its source of restaked stake. An adapter
+    with the same parameters is reused if it is in use or scheduled in the timelock. Raises Invalid(BAD_SETTING) if the
+    network uses a different source.
     """
     rpc, record = administrator.rpc, administrator.record
     set_stake_source(ZERO_ADDRESS).to_timelock_call(record)  # raises for the contracts of 0.1.0

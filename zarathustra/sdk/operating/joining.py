@@ -32,7 +32,11 @@ CENT: Final = WEI_PER_ETHER // 100
 
 @dataclass(frozen=True)
 class Costs:
-    """What the owner still has to pay: the `stake` (0 once registered), gas money by account, and transaction fees."""
+    """The amounts that remain to be paid to set up an operator.
+
+    `stake` is 0 once the operator is registered. `transfers` is the ETH to send to each of the operator's accounts for
+    gas. `max_fees` is the most that the setup's own transactions can cost.
+    """
 
     stake: Wei
     transfers: Mapping[Address, Wei]

@@ -81,7 +81,10 @@ async def top_up_stake(
 async def rotate_signing_key(
     client: Client, signing_address: OperatorId, new_key: EcdsaSecretKey, *, bls_key_eip2537: bytes
 ) -> Receipt:
-    """Replace an operator's signing key with `new_key`, from the next sealed set on. Only its owner can do this."""
+    """Replace an operator's signing key with `new_key`. Only the account that owns the operator can do this.
+
+    The change takes effect with the next on-chain snapshot of the operator set.
+    """
     reader = client.reader
     standing = await fetch_standing(reader.rpc, reader.deployment, signing_address)
     consent = consent_to_owner(reader.deployment, new_key, owner=client.address, bls_key_eip2537=bls_key_eip2537)
@@ -93,7 +96,8 @@ async def rotate_signing_key(
 async def fetch_seat(reader: Reader, standing: Standing) -> Operator | None:
     """Return the operator's entry in the newest snapshot of the operator set, or None if it is not in it.
 
-    The entry is found by slot, which survives a key rotation. A slot is not reused until its stake is withdrawn.
+    The entry is found by the operator's slot number, which stays the same when its keys are rotated. No other operator
+    gets that number until the stake has been withdrawn.
     """
     if standing.set_version == 0 or standing.record.status in {OperatorStatus.NONE, OperatorStatus.EXITED}:
         return None
@@ -107,5 +111,8 @@ async def seal_operator_set(client: Client) -> SetVersion:
 
 
 async def claim_fees(client: Client, operator: OperatorId) -> Receipt:
-    """Credit the operator's unclaimed attester fees to its rewards receiver. Any account can do this."""
+    """Credit the fees that an operator has earned by voting on evaluations to its payout address.
+
+    Any account can send this transaction.
+    """
     return await client.center.claim(operator, await client.reader.market.fetch_settlement_count())

@@ -122,7 +122,11 @@ async def restake(client: Client, signing_address: OperatorId, plan: RestakePlan
 
 @dataclass(frozen=True)
 class Restaking:
-    """An operator's restaked stake. `allocation` is None if the source is not EigenLayer, or if it reverts."""
+    """The state of the stake that an operator has restaked through an external contract, such as EigenLayer.
+
+    `allocation` is the operator's allocation in EigenLayer. It is None if the stake comes from another source, or if
+    the call that reads it reverts.
+    """
 
     block: BlockNumber
     backed: BackedOperator | None  # None once it has exited
@@ -188,7 +192,7 @@ async def fetch_restaking(reader: Reader, operator: OperatorId) -> Restaking | N
 async def read_stale_backings(client: Client) -> None:
     """Update on chain the restaked stake of every operator whose amount has changed. Reverted updates are skipped.
 
-    Keepers do the same before they seal an operator set.
+    Operators' maintenance jobs (keepers) make the same updates before they take a new snapshot of the operator set.
     """
     backings = await BackingTracker(client.reader.rpc, client.reader.deployment).fetch()
     for operator in backings.list_stale(is_sealing=True):

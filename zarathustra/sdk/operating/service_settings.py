@@ -28,7 +28,10 @@ class ServiceSettings:
     engines: tuple[str, ...]
 
     def get_evaluator_repository(self, repository: str) -> str:
-        """Return the evaluator's image repository. It differs from the other services' only if torch is needed."""
+        """Return the Docker image repository for the evaluator service.
+
+        This is `repository`, as for the other services, with the suffix `-evaluator` if a scoring engine needs torch.
+        """
         return f"{repository}-evaluator" if {CPU, CUDA}.intersection(self.engines) else repository
 
     def find_unreachable(self) -> dict[str, str]:

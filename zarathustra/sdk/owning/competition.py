@@ -70,7 +70,7 @@ def get_newest_holdout(reader: Reader) -> Address:
 
 
 async def count_open_blocks(reader: Reader, deadline: int) -> int:
-    """Return how many blocks a project must stay open to last 45 days past its deadline.
+    """Return the lifetime in blocks that keeps a competition's project on chain active 45 days past its deadline.
 
     The block time is rounded down, since closing late is harmless and closing early is not. Raises Invalid(BAD_TERMS)
     if the deadline has passed or is too far away.
@@ -109,11 +109,13 @@ def keep_test_set(test_set: bytes) -> Path:
 async def release_test_set(
     client: Client, project_id: ProjectId, test_set: bytes | None = None, *, wait: bool = False
 ) -> Competition:
-    """Publish the test set after the deadline, and start the claim period. It is safe to call this more than once.
+    """Publish a competition's test set after the deadline, which starts the period for claiming the prize.
 
-    By default the file is the copy that `keep_test_set` saved. Nothing is uploaded until the contract would accept the
-    release. With `wait`, an early call sleeps until then. Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and
-    Retry(DROP_BOX_FAILED).
+    It is safe to call this more than once. By default the file is the copy that `keep_test_set` saved. Nothing is
+    uploaded until the contract would accept the publication. With `wait`, a call that comes too early sleeps until
+    then.
+
+    Raises Invalid(WRONG_PHASE | WRONG_TEST_SET), and Retry(DROP_BOX_FAILED) if the upload fails.
     """
     competition = await client.reader.holdout.fetch_competition(project_id)
     test_set = _require_committed_test_set(competition, test_set)

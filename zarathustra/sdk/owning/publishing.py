@@ -85,7 +85,7 @@ async def publish_folder(client: Client, folder: Path, *, test_set: Path | None 
 
 
 def load_project(folder: Path, test_set: Path | None = None) -> LocalProject:
-    """Read a project's files, and raise Invalid if no network would accept them."""
+    """Read a project's files from its folder, and run the checks that need no network. Raises Invalid on failure."""
     artefacts, terms = load_artefacts(folder), load_terms(folder, ANY_LIMITS)
     validate_terms(terms, ANY_LIMITS, ANY_LIMITS.coin_min_fee)
     if is_competition(artefacts, terms):
@@ -136,9 +136,10 @@ class _UnquotedString(str):
 def open_project_payment(deployment: Deployment, account: Address, project: LocalProject) -> Payment:
     """Open the on-disk journal that makes a project's payment idempotent.
 
-    The journal's name is derived from the `repr` of what is published. For a project that release 0.2.0 could publish,
-    the name must equal that release's, or a command that was interrupted before an upgrade would pay twice. Newer terms
-    are therefore included only if they are set. The preprocessing file is covered by its link in the metadata.
+    The journal's file name is a hash of the project's CIDs and the `repr` of its terms. That name must be the same as
+    in version 0.2.0 of this package, or a command that was interrupted before an upgrade would pay twice. Terms that
+    were added after 0.2.0 are therefore hashed only if they are set. The preprocessing file is not hashed separately,
+    because the metadata contains its CID.
     """
     artefacts, terms = project.artefacts, project.terms
     files = (artefacts.architecture, artefacts.parameters, artefacts.evaluator, artefacts.metadata)

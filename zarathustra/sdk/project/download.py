@@ -37,9 +37,10 @@ async def fetch_files(reader: Reader, project_id: ProjectId) -> Mapping[str, byt
 
 
 async def fetch_named(reader: Reader, artefact: bytes, *, data: bytes = b"") -> bytes:
-    """Download the base model or data set that an architecture or evaluator refers to. It is empty if there is none.
+    """Download the base model or data set that an architecture or evaluator file refers to by CID.
 
-    `data` is the digest of the test data that the project's gate contract supplied for this evaluation.
+    Returns empty bytes if `artefact` refers to no file. Some projects have a contract (a gate) that chooses the test
+    data for each evaluation; `data` is then the digest of the chosen data set.
     """
     is_hidden = data and find_holdout(artefact)  # the test set's CID may use another codec
     cid = find_test_set_cid(artefact, data) if is_hidden else choose_data(find_named_cid(artefact), data)

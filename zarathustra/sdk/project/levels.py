@@ -13,7 +13,7 @@ from zarathustra.sdk.project.definition import Terms
 
 
 def add_level(evaluator: bytes) -> bytes:
-    """Upgrade a generated evaluator to the format `evaluator/3`, which adds the default significance level."""
+    """Upgrade a generated evaluator file to the format `evaluator/3`, and set the default significance level in it."""
     if not is_python(evaluator):
         return evaluator.replace(f'"{EVALUATOR_1}",'.encode(), f'"{EVALUATOR_3}",\n "level": {LEVEL},'.encode(), 1)
     lines = f"{DECLARATION}  # declares the format: keep this line\n\nLEVEL = {LEVEL}\n"
@@ -23,7 +23,8 @@ def add_level(evaluator: bytes) -> bytes:
 def validate_level(evaluator: bytes, terms: Terms) -> None:
     """Raise Invalid(BAD_TERMS) if resubmitting the champion until it wins by chance would be profitable.
 
-    Each try costs a fee and wins with a probability of at most the level. A lucky win earns about the lowest reward.
+    The champion is the project's best model so far. Each resubmission costs one evaluation fee, and wins with a
+    probability of at most the evaluator's significance level. A lucky win earns about the smallest possible reward.
     """
     level = find_level(evaluator)
     if level is None:

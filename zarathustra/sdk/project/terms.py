@@ -67,7 +67,8 @@ def set_terms(text: bytes, **values: int | str) -> bytes:
 def _require_units(document: Mapping[str, object], terms: Terms, limits: MarketLimits) -> None:
     """Raise Invalid(BAD_TERMS) for an amount that lacks its unit: `pool = 6` would mean 6 wei.
 
-    A plain number is accepted if it is at least the minimum fee. A rate is accepted if some gain would earn that much.
+    An amount without a unit is accepted if, read as wei, it is at least the minimum evaluation fee. `reward_rate` is
+    accepted without a unit if the largest possible score improvement would earn at least that fee.
     """
     for name in PAYMENTS:
         amount = getattr(terms, name) * (MAX_GAIN if name == "reward_rate" else 1)
@@ -79,8 +80,9 @@ def _require_units(document: Mapping[str, object], terms: Terms, limits: MarketL
 def find_problems(terms: Terms, limits: MarketLimits, min_fee: Wei) -> list[str]:
     """List the reasons why the contracts would reject the terms. This mirrors `ProjectRules.sol`.
 
-    The minimum number of rounds is the operators', which is stricter than the contracts'. `min_fee` is the minimum fee
-    in the terms' token, or zero if the token is not allowed.
+    One check is stricter than the contracts: the minimum number of test batches (`rounds`), which operators require.
+    `min_fee` is the minimum evaluation fee in the project's currency, or zero if the network does not allow that
+    currency.
     """
     life = terms.seed_delay + terms.max_attempts * terms.attempt_blocks
     rules = (

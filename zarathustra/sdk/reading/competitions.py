@@ -37,7 +37,7 @@ async def fetch_measure(reader: Reader, project_id: ProjectId) -> Measure:
 async def fetch_test_set(reader: Reader, project_id: ProjectId) -> bytes:
     """Download a competition's test set.
 
-    Raises Invalid(WRONG_PHASE) before the release, and Retry(UNAVAILABLE) when no node serves the file.
+    Raises Invalid(WRONG_PHASE) if the owner has not published it yet, and Retry(UNAVAILABLE) if no IPFS node serves it.
     """
     competition = await reader.holdout.fetch_competition(project_id)
     if not competition.is_released:

@@ -12,12 +12,15 @@ NONE: Final = Wei(0)
 
 
 async def fetch_credit(reader: Reader, account: Address, token: Address) -> Wei:
-    """Return the amount of a token that an account can withdraw."""
+    """Return the amount of ETH or an ERC-20 token that an account can withdraw from the contracts."""
     return Wei(await reader.market.fetch_credit(account, token) + await _fetch_stake_credit(reader, account, token))
 
 
 async def withdraw_credit(client: Client, token: Address, to: Address) -> Wei:
-    """Pay the account's whole credit in a token to `to`; return the amount. Raises Invalid(REVERTED) if it has none."""
+    """Transfer all that the contracts owe the account in ETH or one ERC-20 token to `to`, and return the amount.
+
+    Raises Invalid(REVERTED) if the account is owed nothing.
+    """
     stake = await _fetch_stake_credit(client.reader, client.address, token)
     if stake == 0:
         return await client.market.withdraw(token, to)

@@ -31,9 +31,9 @@ class Entry:
 class Listing:
     """A project with the details that the CLI displays. `metadata` is None if it is unavailable or malformed.
 
-    `gate` is the contract that supplies the test data. `covered` is the number of further submissions that the pool and
-    budget can pay for. `list_projects` leaves both as None. `competition` is None unless the project has a hidden test
-    set.
+    `gate` is the optional contract that supplies the test data. `covered` is the number of further submissions that the
+    project's funds can pay for. In the results of `list_projects`, `gate` and `covered` are always None. `competition`
+    is None unless the project has a hidden test set.
     """
 
     project_id: ProjectId
@@ -45,7 +45,7 @@ class Listing:
     competition: Competition | None = None
 
     def format_amount(self, amount: Wei) -> str:
-        """Format an amount of the project's token."""
+        """Format an amount in the currency that the project pays in: ETH or an ERC-20 token."""
         return format_payment(self.project.params.token, amount)
 
 

@@ -20,7 +20,10 @@ T = TypeVar("T")
 
 
 async def wait_for_project_open(reader: Reader, project_id: ProjectId) -> Project:
-    """Wait until the project's baseline is final, and return the project. It may be CANCELLED instead of OPEN."""
+    """Wait until operators have finished scoring a new project's baseline model, and return the project.
+
+    The caller must check the project's status, which may be CANCELLED instead of OPEN.
+    """
     return await _poll_until(
         lambda: reader.market.fetch_project(project_id),
         lambda project: project.status not in (ProjectStatus.NONE, ProjectStatus.BASELINE),
@@ -42,7 +45,10 @@ async def wait_for_turn(reader: Reader, project_id: ProjectId, index: Submission
 
 
 async def wait_for_outcome(reader: Reader, project_id: ProjectId, index: SubmissionIndex) -> Submission:
-    """Wait until the submission is final, and return it. Every state times out as long as keepers are running."""
+    """Wait until a submission has its final outcome, and return the submission.
+
+    The wait ends eventually, because operators' maintenance jobs (keepers) expire any submission that is stuck.
+    """
     return await _poll_until(
         lambda: reader.market.fetch_submission(project_id, index),
         lambda submission: submission.status is SubmissionStatus.FINAL,

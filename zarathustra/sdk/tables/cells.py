@@ -43,10 +43,10 @@ def is_number(text: str) -> bool:
 
 
 def find_decimal_mark(cells: Iterable[Cell], default: str | None) -> str:
-    """Return the decimal mark of a file.
+    """Return the decimal mark that a file's numbers use: "." or ",".
 
-    "1,234" is about a thousand in one country and about one in another. Any unambiguous number in the file decides;
-    without one, `default` does. Raises Invalid(BAD_DATA) with the line if nothing decides, or if numbers disagree.
+    A cell such as "1,234" is ambiguous, so the mark is taken from any cell that is not, or else from `default`. Raises
+    Invalid(BAD_DATA) with the line number if cells use different marks, or if the mark remains ambiguous.
     """
     found: dict[str, Cell] = {}
     ambiguous: Cell | None = None

@@ -54,7 +54,10 @@ Notes = dict[str, list[str]]  # the columns that each note applies to
 
 
 def build_table(raw: RawTable, target: str, *, decimal: str | None, texts: Sequence[str] = ()) -> Table:
-    """Parse the rows that have a target, inferring each column's type. Raises Invalid(BAD_DATA) with the line."""
+    """Parse a raw table's columns, inferring their types, and leave out the rows that have no target value.
+
+    Raises Invalid(BAD_DATA) with the line number of a cell that cannot be parsed.
+    """
     names = raw.cells.column_names
     target = find_column(target, names)
     has_target = raw.cells[target].is_valid().to_numpy()

@@ -120,11 +120,12 @@ def drop_columns(table: Table, names: Sequence[str]) -> Table:
 def fit_features(
     table: Table, rows: Rows, *, has_classes: bool, is_competition: bool = False, is_raw: bool = False
 ) -> Features:
-    """Fit the preprocessing on the given rows only, and encode them. If there are too many, the last ones are used.
+    """Fit the preprocessing on the given rows only, and encode them. If they exceed the size limit, the last are used.
 
     For a competition, a column with many categories keeps its frequent ones, and extreme inputs are clipped: one typo
-    in a hidden row could otherwise decide the score. With `is_raw`, a table's preprocessing is left to the models.
-    Raises Invalid(BAD_DATA) if nothing can be learned from the rows.
+    in a hidden row could otherwise decide the score. With `is_raw`, columns are not scaled, imputed or one-hot encoded,
+    because submitted models do their own preprocessing. Raises Invalid(BAD_DATA) if nothing can be learned from the
+    rows.
     """
     notes = dict(table.notes)
     if unlabelled := int((~is_present(table.columns[table.target])).sum()):

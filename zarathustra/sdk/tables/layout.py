@@ -18,9 +18,10 @@ Row = tuple[int, list[str]]  # line number and cells
 
 
 def find_header(rows: Sequence[Row], needed: Sequence[str]) -> int:
-    """Return the position of the header: the first row that is more than half full.
+    """Return the index of a table's header row: normally the first row in which more than half the cells are filled.
 
-    A row that has one of the `needed` names is preferred, if it is fuller than all rows above it.
+    A row that contains one of the column names in `needed` is preferred, if it has more filled cells than every row
+    above it.
     """
     filled = [sum(map(bool, cells)) for _, cells in rows]
     width = sorted(filled)[len(filled) * 3 // 4] if rows else 0

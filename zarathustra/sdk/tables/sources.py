@@ -45,9 +45,9 @@ def load_table(
 
     In place of a path, this also takes a mapping of columns, a pandas DataFrame or an Arrow table.
 
-    `dropped` columns are left out before they are parsed. `texts` are read as text whatever they hold. `kept` columns
-    are read even if they are the index of pandas. Raises Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE |
-    OVERSIZE) if the file cannot be read.
+    The columns named in `dropped` are left out before parsing. Those in `texts` are read as text, even if they look
+    like numbers. Those in `kept` are read even if they are a pandas index, which is normally ignored. Raises
+    Invalid(BAD_DATA) for unusable data, and Invalid(UNREADABLE | OVERSIZE) if the file cannot be read.
     """
     if isinstance(path, Path) and is_image_folder(path):
         if dropped:

@@ -21,7 +21,10 @@ ENOUGH_VALIDATION_ROWS: Final = 4_000
 
 @dataclass(frozen=True)
 class Split:
-    """Row indices of the training set (`public`) and the test set (`hidden`). The last public rows suit validation."""
+    """Row indices of the training set (`public`) and the test set (`hidden`).
+
+    `public` is ordered so that its last rows can serve as a validation set.
+    """
 
     public: Rows
     hidden: Rows
@@ -29,9 +32,10 @@ class Split:
 
 
 def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, spare: int = MIN_TRAINING_ROWS) -> int:
-    """Return the number of test rows for a holdout fraction. Too small a fraction is increased, to at most one half.
+    """Return the number of test rows for the holdout fraction `share`, at most `most`.
 
-    Raises Invalid(BAD_DATA) if too few rows would be hidden, or fewer than `spare` would stay public.
+    If the fraction gives fewer than MIN_ROWS, it is increased, but not beyond half of the rows. Raises
+    Invalid(BAD_DATA) if the test set would still be too small, or fewer than `spare` rows would remain for training.
     """
     if most < MIN_ROWS:
         raise _bad_data_error(f"the rows are too large: only {most:,} fit into a test set, which needs {MIN_ROWS}")
@@ -53,7 +57,10 @@ def count_hidden_rows(rows: int, share: float, *, most: int = MAX_HIDDEN_ROWS, s
 
 
 def split_at_random(rows: Rows, classes: Array | None, count: int) -> Split:
-    """Hide `count` shuffled rows. With the rows' `classes`, the split is stratified and every class stays public."""
+    """Split rows at random into a public training set and a hidden test set of `count` rows.
+
+    If `classes` gives each row's class, the split is stratified, and every class keeps rows in the training set.
+    """
     order = np.random.default_rng(0).permutation(len(rows))
     is_hidden = np.arange(len(rows)) < count
     if classes is not None:
@@ -67,11 +74,13 @@ def split_at_random(rows: Rows, classes: Array | None, count: int) -> Split:
 
 
 def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
-    """Hide whole groups, up to `count` rows or the minimum for a test set. A group's rows stay adjacent.
+    """Split rows into training and test sets so that no group is in both. Each group's rows stay adjacent.
 
-    The confidence bound treats BLOCKS consecutive blocks of the test set as independent. It therefore needs that many
-    groups, and a group that would fill more than two blocks stays public. Raises Invalid(BAD_DATA) if too few groups
-    remain.
+    The test set gets up to `count` rows, or more if it would otherwise be below the minimum size. Scoring cuts the test
+    set into BLOCKS consecutive blocks and treats them as independent. So the test set needs at least BLOCKS groups, and
+    a group that is larger than two blocks stays in the training set.
+
+    Raises Invalid(BAD_DATA) if too few groups qualify.
     """
     _, numbers, sizes = np.unique(groups, return_inverse=True, return_counts=True)
     order = np.random.default_rng(0).permutation(len(sizes))
@@ -94,9 +103,9 @@ def split_by_group(rows: Rows, groups: Array, count: int) -> Split:
 
 
 def split_by_time(rows: Rows, times: Array, count: int, *, most: int) -> Split:
-    """Hide the latest rows, about `count` and at most `most`, in order. Rows with the same time stay on one side.
+    """Split rows by time: the latest rows, about `count` and at most `most`, become the test set, in time order.
 
-    Raises Invalid(BAD_DATA) if ties leave no such cut.
+    Rows with the same time are never separated. Raises Invalid(BAD_DATA) if that makes such a split impossible.
     """
     order = np.argsort(times, kind="stable")
     counts = len(rows) - np.append(0, _find_boundaries(times[order]))

@@ -71,10 +71,11 @@ class Request:
 
 @dataclass(frozen=True)
 class RawTable:
-    """The requested columns as the file stores them. `lines` has each row's line number, or its number from 1.
+    """The requested columns of a table file, before their cells are parsed.
 
-    `is_typed`: the format declares column types, so strings of digits stay text. `decimal`: the decimal mark that the
-    format suggests, if any.
+    `lines` has each row's line number in the file, or its position from 1 if the format has no lines. `is_typed` is
+    true if the format declares column types, in which case strings of digits stay text. `decimal` is the decimal mark
+    that the format suggests, if any.
     """
 
     cells: pa.Table

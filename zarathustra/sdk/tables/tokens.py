@@ -105,8 +105,8 @@ def _disable_lossy_settings(encoder: Any) -> list[str]:
 def _encode(encoder: Any, text: str) -> Iterator[list[int]]:
     """Yield the tokens of the whole text, window by window.
 
-    Encoding separate pieces would add a prefix space to each, and split tokens at their edges. So windows overlap, and
-    each begins at a token of the one before.
+    Encoding separate pieces would add a prefix space to each, and split tokens at their edges. So the windows overlap,
+    and each window starts at a token boundary that was found in the previous window.
     """
     encoder = load_tokenizer(encoder.to_str().encode())
     encoder.post_processor = None  # it moves the offsets of tokens that begin with a space

@@ -142,7 +142,10 @@ def _update_moving_average(average: Layers, layers: Layers) -> Layers:
 
 
 def _expand_to_all_classes(weight: Array, bias: Array, classes: Array, outputs: int) -> tuple[Array, Array]:
-    """Expand a scikit-learn output layer to one logit per class. It has one for two classes, and omits absent ones."""
+    """Expand a scikit-learn classifier's output layer to one logit for each of the project's classes.
+
+    scikit-learn uses a single logit for two classes, and has no logit for a class that was absent from training.
+    """
     if len(bias) == outputs:
         return weight, bias
     weights, biases = np.zeros((outputs, weight.shape[1]), weight.dtype), np.full(outputs, ABSENT_LOGIT, bias.dtype)

@@ -68,7 +68,10 @@ def _add_self_attention(draft: Draft, query: Value, key: Value, value: Value, ca
 
 
 def add_projection(draft: Draft, value: Value, weight: Tensor, bias: Tensor | None) -> str | None:
-    """Fuse a linear layer into the SelfAttention node that produced `value`. Return None if there is no such node."""
+    """Fuse a linear layer, as the output projection, into the SelfAttention node that produced `value`.
+
+    Returns the id of the fused node, or None if `value` does not come from a node that can take this layer.
+    """
     attention, places = draft.trace(value, "SelfAttention")
     columns = _find_columns(places, len(weight))
     if attention is None or columns is None:

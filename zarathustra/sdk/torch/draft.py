@@ -121,7 +121,10 @@ class Draft:
 
 
 def build_id(name: str, limit: int) -> str:
-    """Turn a submodule's path into a valid node id. A long path keeps its end, which checkpoints are matched by."""
+    """Turn a torch submodule's dotted path into a valid node id of at most `limit` characters.
+
+    A long path is shortened from the front, because checkpoint tensors are later matched by the end of their names.
+    """
     text = re.sub(r"[^A-Za-z0-9_]", "_", name)
     if len(text) > limit:
         text = text[-limit:].partition("_")[2] or text[-limit + 1 :]

@@ -101,8 +101,9 @@ def _find_rotary_base(tables: Tensor, slowest: float) -> float | None:
 def _add_rotation_matrices(draft: Draft, sequence: str, length: int, frequencies: list[float], gain: float) -> str:
     """Append a 2 × 2 rotation matrix for each position and frequency. Return the id of (length, pairs, 2, 2).
 
-    Stored tables would be trainable parameters. So each frequency is generated, by a Rotary of two unit vectors whose
-    base gives its last pair that frequency.
+    Constant cos/sin tables would count as trainable parameters, so the graph computes the matrices instead. For each
+    frequency, a Rotary node rotates two unit vectors, with its base chosen so that its last feature pair turns at that
+    frequency. The rotated pairs form the matrix.
     """
     column = draft.add("Slice", [sequence], {"dim": 2, "stop": 1}, {})
     zero = draft.add("Sub", [column, column], {}, {})

@@ -26,12 +26,16 @@ COMMON: Final = 0.999  # the quantile of the losses that `loss_range` should cov
 
 @dataclass(frozen=True)
 class Advice:
-    """Suggested terms, estimated from the baseline's per-round scores. A field is None if no value fits.
+    """Suggested evaluation settings for a new project, from a power analysis of its baseline model's scores.
 
-    `found_gain` is the smallest gain that evaluations usually accept under the owner's terms. `min_gain` is a minimum
-    improvement such that twice that gain is usually accepted. Alternatively, `rounds` and `samples` achieve the same
-    for the owner's own minimum. `skew` is the skewness of the per-round scores, and `loss_range` covers nearly all
-    losses.
+    An evaluation scores a model on several test batches, called rounds. `found_gain` is the smallest score improvement
+    that evaluations usually detect with the owner's current settings.
+
+    `min_gain` is a suggested threshold for winning, chosen so that a model which improves by twice as much usually
+    wins. Alternatively, the owner can keep the current threshold, and use `rounds` rounds of `samples` samples each.
+
+    `skew` is the skewness of the per-round scores, and `loss_range` is an upper limit for nearly all per-sample losses.
+    A field is None if no suitable value exists.
     """
 
     found_gain: Micro | None
@@ -45,10 +49,11 @@ class Advice:
 def advise(
     evaluator: bytes, drawn: Pool, champion: Pool, neighbour: ModelRun | None, rule: Rule, *, engine: str = CPU
 ) -> Advice:
-    """Estimate the smallest improvement that evaluations detect, and suggest a minimum improvement or more rounds.
+    """Estimate the smallest score improvement that a project's evaluations detect, and suggest better settings.
 
-    `neighbour` is a model with errors similar to the champion's, on the same rounds. `engine` is the architecture's
-    scoring engine. More rounds are not suggested if the rounds divide up a fixed data set.
+    The suggestions are a different threshold for winning, or more test batches (rounds). More rounds are not suggested
+    if the rounds divide up a fixed data set. `neighbour` holds the scores, on the same rounds, of a model that makes
+    errors similar to those of `champion`. `engine` is the architecture's scoring engine.
     """
     samples, best, has_more = _read_evaluator(evaluator, engine, rule.rounds)
     other = champion if neighbour is None else Pool.of([neighbour])
@@ -90,7 +95,7 @@ def _find_rounds(detects_gain: Callable[[Micro, Rule], bool], rule: Rule, sample
 
 
 def measure_skew(drawn: Pool) -> float:
-    """Return the skewness of a model's per-round scores."""
+    """Return the skewness of a model's scores across an evaluation's test batches (rounds)."""
     distances = drawn.scores - drawn.scores.mean()
     spread = float(np.std(distances))
     return float(np.mean((distances / spread) ** 3)) if spread else 0.0

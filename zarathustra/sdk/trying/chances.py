@@ -22,10 +22,10 @@ Integers = NDArray[np.int64]
 
 @dataclass(frozen=True)
 class Rule:
-    """The statistical test that a challenger must pass to become a project's champion.
+    """The statistical test that a submitted model must pass to replace a project's best model.
 
-    The significance level is `level` if that is set. Otherwise it follows from `alpha_ppm` and `k`, the number of
-    earlier evaluations.
+    The significance level is `level` if that is set. Otherwise it is computed from `alpha_ppm`, the project's alpha in
+    parts per million, and `k`, the number of earlier evaluations.
     """
 
     rounds: int
@@ -53,7 +53,7 @@ class Pool:
         return cls(scores, joined, runs[0].quantum, runs[0].largest_loss, runs[0].largest_difference)
 
     def choose(self, rounds: Integers) -> ModelRun:
-        """Return a simulated run that consists of the rounds with these indices."""
+        """Return a bootstrap resample of this model's scores, made of the test batches (rounds) with these indices."""
         losses = None if self.losses is None else self.losses[rounds].ravel()
         scores = tuple(map(Micro, self.scores[rounds].tolist()))
         return ModelRun(scores, losses, self.quantum, self.largest_loss, self.largest_difference)

@@ -29,10 +29,13 @@ from zarathustra.store.unixfs import compute_cid
 
 
 async def score_test_set(artefacts: Artefacts, test_set: bytes, challengers: Sequence[bytes] = ()) -> list[Scores]:
-    """Score the baseline, `artefacts.parameters`, against each challenger, or against itself if there is none.
+    """Score each model in `challengers` against a competition's baseline model on the test set, locally.
 
-    A challenger that cannot be scored gets the code INVALID. Raises Invalid if the file is not what the evaluator
-    declares or the baseline fails on it, and Retry(SANDBOX_UNAVAILABLE) if this machine fails the engine's self-test.
+    The baseline is `artefacts.parameters`. Without challengers, it is compared with itself. A challenger that cannot be
+    scored gets the result code INVALID.
+
+    Raises Invalid if `test_set` is not the file that the evaluator declares or the baseline fails on it, and
+    Retry(SANDBOX_UNAVAILABLE) if this machine fails the scoring engine's self-test.
     """
     return await asyncio.to_thread(_score_all, artefacts, test_set, challengers)
 
@@ -69,7 +72,11 @@ def _score_all(artefacts: Artefacts, test_set: bytes, challengers: Sequence[byte
 
 
 def _load_evaluator_with_test_set(architecture: AnyArchitecture, raw: bytes, test_set: bytes) -> Evaluator:
-    """Load a competition's evaluator with its test set. Raises Invalid for any other file, even the training set."""
+    """Load a competition's evaluator with its hidden test set.
+
+    Raises Invalid if the given file is not the test set that the evaluator declares, for example if it is the training
+    set.
+    """
     evaluator = parse_evaluator(raw, architecture.engine)
     if evaluator.holdout is None or evaluator.data is None:
         raise Invalid(Reason.BAD_EVALUATOR, "the evaluator declares no hidden test set")

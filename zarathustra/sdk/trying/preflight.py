@@ -61,11 +61,13 @@ OpenScorer = Callable[[], AbstractAsyncContextManager[Score]]
 class Preflight:
     """The results of testing a project's evaluator locally before publishing.
 
-    `drawings` is the number of seeds tried. `seconds` is the time to score one model; for an open architecture, the
-    slowest allowed one. `untrained` maps each untrained probe model to its score, or None if it has none, and
-    `paid_for_nothing` lists those that would become the champion.
+    `drawings` is the number of random seeds tried. `seconds` is the time to score one model. If the project accepts any
+    architecture, it is the time for the slowest allowed model.
 
-    For a slow model, only one seed and one probe are tried, and determinism is not checked.
+    A few untrained models are scored as a sanity check. `untrained` maps the name of each to its score, or to None if
+    it got no score. `paid_for_nothing` names those that would beat the baseline and earn a reward.
+
+    If scoring is slow, only one seed and one untrained model are tried, and determinism is not checked.
     """
 
     drawings: int
@@ -231,9 +233,10 @@ async def _score_on_many_seeds(score: Score, job: ScoringJob) -> tuple[list[Mode
 
 
 async def _score_initial(score: Score, job: ScoringJob) -> ModelRun:
-    """Score the initial model. A failure would suspend the project, so the error names the seed.
+    """Score a new project's initial model on one random seed. Raises Invalid, naming the seed, if that fails.
 
-    A timeout or a memory error is final, because operators apply the same limits.
+    A timeout or a memory error is not retried, because operators apply the same limits. On the network, such a failure
+    would suspend the project.
     """
     try:
         return await score(job)

@@ -39,7 +39,11 @@ Rows = tuple[Columns, Columns]  # inputs, and targets: numbers, or one-hot class
 
 @dataclass(frozen=True)
 class Reversal:
-    """Evidence that the evaluator prefers a worse model: one wins by `paid_gain` but loses on held-out rows."""
+    """Evidence that a project's evaluator ranks a worse model above a better one.
+
+    The worse model leads by `paid_gain` on the evaluator's augmented samples, but trails by `real_loss` on held-out
+    rows.
+    """
 
     metric: str  # "accuracy" or "R²"
     paid_gain: Micro

@@ -91,13 +91,13 @@ def _measure_output_memorization(architecture: Architecture, evaluator: Evaluato
 
 
 def _take_half(data: DataSet, start: int) -> DataSet:
-    """Return the data set with every second of its rows."""
+    """Return a data set that has only every other row of the given one."""
     tensors = {name: values[start::2] for name, values in data.tensors.items()}
     return replace(data, rows=len(range(start, data.rows, 2)), tensors=tensors)
 
 
 def _sample_round(architecture: Architecture, evaluator: Evaluator, number: int) -> tuple[Columns, Columns]:
-    """Sample one evaluation round, and return its inputs and targets as samples × columns."""
+    """Sample one test batch as the evaluator would, and return its inputs and targets as samples × columns."""
     samples = evaluator.draw(architecture.inputs, sub_seed(SEED, number))
     inputs = [samples[item.id].reshape(evaluator.samples, -1).astype(np.float64) for item in architecture.inputs]
     (targets,) = evaluator.compute_targets(samples)

@@ -177,7 +177,8 @@ def _build_request(project: Project, files: Mapping[str, bytes], parameters: byt
 async def draw_often(score: Score, request: EvaluateRequest, engine: str) -> tuple[EvaluateResult, Pairs]:
     """Repeat a local evaluation with new random seeds while time allows. Stop early if one gives no scores.
 
-    Return the last result, and the runs of champion and challenger for each seed that gave scores.
+    Returns the last evaluation's result, and a pair of score records for each seed: those of the project's best model,
+    and those of the submitted model. The list of pairs is empty if an evaluation gave no scores.
     """
     pairs: list[tuple[ModelRun, ModelRun]] = []
     end = time.monotonic() + DRAWING_SECONDS
@@ -218,7 +219,10 @@ def require_torch(architecture: bytes | None = None) -> None:
 
 
 def count_earlier_tasks(project: Project) -> int:
-    """Return how many submissions are evaluated before a model submitted now (`k` in the significance test)."""
+    """Return how many evaluations a project will have run before that of a model submitted now.
+
+    The significance level for that model can depend on this count, which `Rule` calls `k`.
+    """
     return project.evaluated + project.submission_count - project.head
 
 

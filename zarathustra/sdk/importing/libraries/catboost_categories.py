@@ -127,10 +127,11 @@ def _read_ctr_table(dump: Dump, ctr: Dump) -> tuple[Array, Array]:
 
 @dataclass(frozen=True)
 class _Combination:
-    """The target statistics (CTRs) of one feature combination, as a table indexed by a mixed-radix key.
+    """A lookup table of CatBoost's target statistics (CTRs) for one combination of categorical features.
 
-    The key is `strides` · digits, and is less than `size`. `bins` has each CTR's bin for each of the `present` keys,
-    and a last row for unseen keys.
+    Each feature's value is numbered from 0. The table's key is the dot product of those numbers with `strides`, and is
+    less than `size`. `present` lists the keys that occurred in training. `bins` has a row for each of these keys with
+    the bin index of every statistic, and a last row for unseen keys.
     """
 
     ctrs: Sequence[Dump]
@@ -207,9 +208,10 @@ def _look_up_ctr_bins(pack: Sequence[_Combination], digits: Frame) -> Value:
 def _convert_key_digits(
     dump: Dump, elements: Sequence[Dump], frame: Frame, hashed: Sequence[Feature], columns: Columns
 ) -> Iterator[tuple[Feature, Array]]:
-    """Convert each member of a CatBoost feature combination to a small integer feature, a digit of the lookup key.
+    """Number the values of each feature in a CatBoost feature combination, for building the key of a lookup table.
 
-    Yields that feature, and the value that CatBoost hashes for each of its integers.
+    Yields a pair for each feature: a new feature that holds the numbers, and an array with the value that CatBoost
+    hashes for each number.
     """
     floats = dump["features_info"].get("float_features", ())
     stumps = [

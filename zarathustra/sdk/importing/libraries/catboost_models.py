@@ -70,10 +70,10 @@ def convert(model: Any, frame: Frame, columns: Columns) -> Prediction:
 
 
 def _dump(model: Any, spellings: set[str]) -> Dump:
-    """Return the model's JSON dump.
+    """Return a CatBoost model's JSON dump, including the hash of each category string in `spellings`.
 
-    CatBoost stores categories only as hashes. Passing the strings in `spellings` as a Pool adds their hashes to the
-    dump.
+    CatBoost stores categories only as hashes. It adds a string-to-hash table to the dump if it is given a
+    `catboost.Pool` that contains the strings.
     """
     import catboost
 

@@ -93,7 +93,11 @@ def _list_zero_as_missing(dump: Mapping[str, str]) -> list[int]:
 
 
 def _list_categorical(header: Mapping[str, str], text: str) -> set[int]:
-    """Return the features that LightGBM treats as categorical. A constant one is listed only in the parameters."""
+    """Return the indices of the features that a LightGBM model treats as categorical.
+
+    A categorical feature that was constant in training appears only in the dump's `categorical_feature` parameter, so
+    that is read too.
+    """
     infos, listed = header["feature_infos"].split(" "), re.search(r"\[categorical_feature: ([\d,]+)\]", text)
     found = {index for index, info in enumerate(infos) if info != "none" and not info.startswith("[")}
     return found | set(map(int, listed[1].split(",") if listed else ()))

@@ -100,9 +100,10 @@ def _indicate_missing(feature: Feature) -> Feature:
 
 
 def _standardize(step: Any, frame: Frame, _: Columns) -> Frame:
-    """Convert a StandardScaler.
+    """Convert a scikit-learn StandardScaler.
 
-    Newer versions round its mean and scale to the input's dtype, which is detected here.
+    Newer versions of scikit-learn round the mean and scale to the input's dtype. This tests whether the installed
+    version does so, and follows it.
     """
     probe = copy.deepcopy(step).set_params(with_mean=True, with_std=False).set_output(transform="default")
     probe.mean_ = np.full(step.n_features_in_, 1 + 2.0**-30)
@@ -128,9 +129,10 @@ def _convert_robust_or_max_abs(step: Any, frame: Frame, _: Columns) -> Frame:
 
 
 def _transform_power(step: Any, frame: Frame, _: Columns) -> Frame:
-    """Convert a PowerTransformer.
+    """Convert a scikit-learn PowerTransformer.
 
-    Its mean is subtracted in the same step, to avoid cancellation for negative powers.
+    The power transform and the subtraction of the mean become one step, which avoids floating-point cancellation for
+    negative powers.
     """
     from scipy import special, stats
 

@@ -56,7 +56,11 @@ def convert_adaboost(model: Any, frame: Frame, columns: Columns) -> Prediction:
 
 
 def convert_histogram_boosting(model: Any, frame: Frame, columns: Columns) -> Prediction:
-    """Convert a HistGradientBoosting. It moves its categorical columns to the front, and gives them its own codes."""
+    """Convert a scikit-learn HistGradientBoosting classifier or regressor.
+
+    These estimators internally move categorical columns to the front and renumber their categories, so the conversion
+    does the same.
+    """
     if model.is_categorical_ is not None:
         categories = model._preprocessor.named_transformers_["encoder"].categories_
         pairs = zip(frame.select(np.flatnonzero(model.is_categorical_)).features, categories, strict=True)

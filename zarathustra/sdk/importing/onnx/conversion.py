@@ -99,7 +99,7 @@ def convert_onnx(
 
 @_translate_malformed_errors()
 def describe_onnx(source: Source) -> tuple[tuple[Input, ...], dict[str, Shape], bool]:
-    """Return the inputs and output shapes of a project for this model, and whether it is a classifier."""
+    """Return an ONNX model's inputs, the shapes of its outputs, and whether it is a classifier."""
     model = load_model(source)
     inputs = _describe_inputs(model)
     _, results = _convert_graph(model, inputs, ())

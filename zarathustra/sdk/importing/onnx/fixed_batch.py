@@ -49,7 +49,11 @@ def _shrink_rows(constant: Array, like: Value, batch_size: int) -> Array:
 
 
 def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
-    """Divide one size of a Reshape's target by the batch size, if the target holds a whole batch."""
+    """Adapt the target shape of an ONNX Reshape from a fixed batch size to a batch of one sample.
+
+    The axis that most likely contains the batch is divided by `batch_size`. The shape is returned unchanged if its
+    element count is not that of a whole batch.
+    """
     given = [size or x.shape[axis] for axis, size in enumerate(shape.tolist())]
     sizes = [batch_size * x.size // -prod(given) if size == -1 else size for size in given]
     axes = [axis for axis, size in enumerate(sizes) if size % batch_size == 0]

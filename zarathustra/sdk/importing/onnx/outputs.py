@@ -25,7 +25,11 @@ def list_predictions(graph: GraphProto) -> list[str]:
 
 
 def choose_outputs(results: Mapping[str, Result], architecture: OpenArchitecture) -> list[str]:
-    """Return the model's output for each of the project's: by name, by position, or as the only one that fits."""
+    """Return the name of the ONNX model's output that supplies each output of the project.
+
+    Outputs are matched by name, or else by position. Failing that, a project with one output takes an output with a
+    usual name for predictions, or the only one of the right size. Raises Invalid(BAD_SHAPE) if the match is ambiguous.
+    """
     names, wanted = list(results), list(architecture.outputs)
     if set(wanted) <= set(names):
         return wanted
@@ -51,7 +55,10 @@ def require_value(name: str, result: Result) -> Value:
 
 
 def find_classes(graph: GraphProto, size: int) -> tuple[object, ...]:
-    """Return a classifier's class labels. The graph's last list is used, because inner models have their own."""
+    """Return the class labels of an ONNX classifier, or an empty tuple if the graph has none.
+
+    The last list of labels in the graph is used, because an ensemble's members have lists of their own.
+    """
     stored = {tensor.name: tensor for tensor in graph.initializer}
     winners = {name for node in graph.node if node.op_type == "ArgMax" for name in node.output}
     for node in reversed(graph.node):

@@ -146,7 +146,10 @@ def _run_forest(x: Value, nodes: Nodes, roots: Sequence[Hashable], *, outputs: i
 
 
 def _adapt_split_to_float32(split: Split) -> Split:
-    """Adapt a float64 threshold to float32 inputs, read as their shortest decimals: 1.2f must satisfy x ≤ 1.2."""
+    """Round a tree split's float64 threshold to float32, so that decimal inputs still take the same branch.
+
+    For example, float32(1.2) is slightly above 1.2, but must still satisfy the split x ≤ 1.2.
+    """
     nearest = np.float32(np.clip(split.threshold, -MAX_FLOAT32, MAX_FLOAT32))
     return split._replace(threshold=float(nearest if float(str(nearest)) <= split.threshold else below(nearest)))
 

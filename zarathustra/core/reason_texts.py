@@ -112,7 +112,7 @@ EXPLANATIONS: Final[Mapping[str, str]] = {
     "database_unreachable": "The portal's database does not respond. The request will be retried.",
     "projection_differs": "The portal's data does not match its RPC node. The log shows the values. Run `python -m "
     "services.portal.rebuild` to rebuild the database.",
-    "not_found": "There is no such page, project, submission, task or operator.",
+    "not_found": "Check the address or number. Something new can take a few blocks to appear.",
     "too_many_requests": "This address sent too many requests or too much data. Wait and try again.",
     "webhook_failed": "The receiver rejected the webhook or message, or did not respond.",
     "no_drop_box": "The network file has no IPFS node, and the project's metadata has no upload service. Add "

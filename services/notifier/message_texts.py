@@ -18,7 +18,7 @@ from zarathustra.core.texts.dates import format_date
 from zarathustra.core.texts.explanations import explain_outcome
 from zarathustra.core.types import Address, Micro, Wei
 
-RESUME: Final = "`zarathustra submission resume`"
+RESUME: Final = "`zarathustra submission resume --wait`"
 
 EXTENSION_DUE: Final = (
     "If that task expires too, the model is public and loses its place in the queue. Contributor: since contracts"

@@ -165,7 +165,7 @@ of the model in your configuration folder. Do not delete them: you cannot claim 
 ## 6. Come back after the deadline
 
 ```sh
-zarathustra submission resume
+zarathustra submission resume --wait
 ```
 
 **Run this {claim_period}, or you cannot win.** The owner can release the test set

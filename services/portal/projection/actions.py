@@ -26,7 +26,7 @@ from zarathustra.core.facts.events import TaskOpened
 from zarathustra.core.project import FREE_TASKS, ProjectStatus, SubmissionStatus
 from zarathustra.core.types import ZERO_ADDRESS
 
-RESUME: Final = "zarathustra submission resume"
+RESUME: Final = "zarathustra submission resume --wait"
 UNBLOCK: Final = "Operators normally record that within minutes, but you can also do it yourself."
 
 
@@ -93,9 +93,7 @@ def list_pending_actions(project: Project, submission: Submission, queue: QueueS
         text = "Operators gave no verdict in time. Prepay another evaluation, or your public model may expire unpaid."
         deadline = queue.task.deadline if queue.task and submission.status == SubmissionStatus.EVALUATING.name else None
         is_possible = submission.claim_number is None and project.status != ProjectStatus.SUSPENDED.name
-        found = (
-            [_build_action(ActionKind.EXTEND, project, text, f"{RESUME} --wait", block=deadline)] if is_possible else []
-        )
+        found = [_build_action(ActionKind.EXTEND, project, text, RESUME, block=deadline)] if is_possible else []
     else:
         found = []
     return [replace(one, submission_index=submission.index, claim_number=submission.claim_number) for one in found]

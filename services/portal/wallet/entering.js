@@ -53,7 +53,7 @@ export async function register(session, options) {
     text:
       `${registeredAt ? "This model was already registered" : "Your model is registered"}. Check that your downloads ` +
       "have both the ticket (.json) and the model (.safetensors). Once the test set is released, run:",
-    command: "zarathustra submission resume --tickets ~/Downloads",
+    command: "zarathustra submission resume --wait --tickets ~/Downloads",
     link: ["Go to my account", `/accounts/${entry.ticket.contributor}`],
   };
 }

@@ -154,7 +154,7 @@ export async function releaseReward(session, options) {
   const { id, market, currency } = await session.wallet.fetchProject(options.project);
   const { reward } = await market.read("withheldReward", id, Number(options.index));
   const rows = { Reward: currency.format(BigInt(reward)) };
-  await send(session, "Release the reward", market.call("release", id, Number(options.index)), { rows });
+  await send(session, "Unlock the reward", market.call("release", id, Number(options.index)), { rows });
   return { text: "The reward is ready to withdraw." };
 }
 

@@ -29,7 +29,7 @@ def test_check__no_network__scores_the_baseline_and_says_what_it_could_not_check
     text = " ".join(out.split())
     assert baseline["test_score"] != baseline["training_score"]
     assert f"RMSE {-baseline['test_score'] / 1e6:.3f} on the hidden test set" in text
-    assert "a proven gain of 0.01000 in RMSE earns 0.01 ETH, rising linearly to 2 ETH at 2.000" in text
+    assert "a proven gain of 0.01000 in RMSE earns 0.01 ETH, rising linearly to 2 ETH for a gain of 2.000" in text
     assert "deadline 2100-01-01 00:00 UTC" in text
     assert "no network is configured" in text
     assert shlex.split(out.splitlines()[-1])[-3:] == [str(folder), "--test-set", str(moved)]

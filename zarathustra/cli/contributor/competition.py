@@ -50,7 +50,7 @@ async def compete(
     entrant = Entrant(client, tickets, project_id, printer.tell)
     position = await entrant.resume(until_final=wait is not None, seconds=seconds)
     if wait is not None and not position.stage.is_final:
-        message = f"the competition is not over; continue with `{GO_ON}`"
+        message = f"the competition is not over; continue with `{GO_ON} --wait`"
         raise Retry(Reason.STILL_RUNNING, message, project_id=project_id, stage=position.stage.value)
 
 

@@ -88,7 +88,8 @@ def _describe_test_set(trial: Trial, measure: Measure) -> dict[str, str]:
         "your model": measure.format_score(trial.challenger_score),
         "gain": f"{measure.format_gain(trial.challenger_score - trial.champion_score)}, "
         f"with a lower bound of {bound}; the bound must reach {needed}",
-        "reward": f"{reward}, if it was registered before the deadline, is claimed in time (`submission resume`), "
+        "reward": f"{reward}, if it was registered before the deadline, is claimed in time "
+        "(`submission resume --wait`), "
         "and no better claim is verified"
         if trial.is_promoted
         else "none",

@@ -102,7 +102,7 @@ def submit(
     against the original. A project with a fixed architecture accepts weights, as safetensors or a torch checkpoint.
 
     In a competition, this registers the model's hash. That costs only gas, and the model stays on your machine. Run
-    `zarathustra submission resume` once the test set is released.
+    `zarathustra submission resume --wait` once the test set is released.
 
     In a continuous project, this pays the bond, waits for the submission's turn, and reveals the model. If the model
     cannot beat a new champion by then, it is forfeited for one fee and stays private. Once the bond is paid, the
@@ -152,8 +152,9 @@ def resume(
     """Continue all of this account's unfinished submissions. It is safe to run this more than once.
 
     In a competition whose test set is released, this scores your models locally. If the best one beats the baseline, it
-    pays the bond and claims the prize. It then keeps running until it has revealed the model at your turn, or got the
-    bond back. Use `--wait 0` to do only what is due now, for example from cron.
+    pays the bond and claims the prize. At your turn, it reveals the model. Use `--wait`, and leave the command running
+    until the result is final. Without `--wait`, it exits if the test set is not released yet, and also after the
+    reveal, although you may get another turn. `--wait 0` does only what is due now, for example from cron.
 
     In a continuous project, this commits and reveals your submissions, the most urgent first. It never pays a bond that
     you asked another account to pay with `sign-entry`.

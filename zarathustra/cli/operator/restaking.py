@@ -6,6 +6,7 @@ from zarathustra.chain.deployments.addresses import format_address
 from zarathustra.chain.deployments.deploy_parameters import DeploymentParameters
 from zarathustra.cli.context import WholeRange
 from zarathustra.core.texts.amounts import format_payment
+from zarathustra.core.types import Wei
 from zarathustra.sdk.operating.restaking import Restaking
 
 restake_option = click.option(
@@ -24,11 +25,13 @@ def describe_restaking(restaking: Restaking | None, parameters: DeploymentParame
     backed, allocation, token = restaking.backed, restaking.allocation, parameters.stake_token
     stake = "unknown" if backed.stake is None else format_payment(token, backed.stake)
     if allocation is not None and allocation.pending_change > 0:
-        stake += f", more from block {allocation.effect_block}"
+        pending = Wei(allocation.delegated * allocation.pending_change // allocation.max_magnitude)
+        stake += f" now, and {format_payment(token, pending)} more from block {allocation.effect_block}"
     votes = format_payment(token, backed.backing.votes)
     if (block := restaking.find_votes_block(parameters.activation_delay)) is not None:
-        votes += f"; the rest from the first operator set sealed after block {block}"
-    return {"restaked": f"{stake}, by {format_address(backed.backing.account)}", "restaked votes": votes}
+        votes += f" now; new stake counts from the first operator set sealed after block {block}"
+    account = format_address(backed.backing.account)
+    return {"restaked": f"{stake} (EigenLayer account {account})", "restaked votes": votes}
 
 
 def build_document(restaking: Restaking | None, parameters: DeploymentParameters) -> dict[str, object] | None:

@@ -36,12 +36,12 @@ def gate(project_id: int, address: Address, blocks: int, **options: Any) -> None
 @click.command()
 @call_options
 @click.argument("address", type=ADDRESS)
-@click.argument("places", type=WholeRange(0, MAX_PLACES))
+@click.argument("places", metavar="COUNT", type=WholeRange(0, MAX_PLACES))
 def sponsor(project_id: int, address: Address, places: int, **options: Any) -> None:
-    """Let the account ADDRESS pay the bonds of up to PLACES pending submissions, by any contributors.
+    """Let the account ADDRESS pay the bonds of up to COUNT pending submissions, by any contributors.
 
     A project has one sponsor, so this replaces the previous one. The network's limit for every account still applies if
-    it is higher than PLACES.
+    it is higher than COUNT.
     """
     send_call(
         "sponsor named", project_id, lambda client, one: client.market.set_sponsor(one, address, places), **options

@@ -275,13 +275,14 @@ def _echo_estimates(draft: Draft) -> None:
         for one in draft.estimates
     ]
     echo_plain(f"Validation on {validation.rows:,} public rows:")
-    echo_table(("model", measure.name, "an equal entry would earn"), rows)
+    echo_table(("model", measure.name, "prize for this score"), rows)
     click.echo()
     _echo_text(draft.describe_gains())
 
 
 def _echo_notes(notes: Mapping[str, str]) -> None:
     if notes:
+        notes = {"warning" if name == "careful" else name: text for name, text in notes.items()}  # a key of --json
         echo_rows({name: wrap(text, indent=max(map(len, notes)) + 2) for name, text in notes.items()})
         click.echo()
 

@@ -44,7 +44,7 @@ def verify(network: Network, subject: str, submission: int | None, save: Path | 
             write_file(save, build_receipt(evidence))
         named = {"project_id": project_id, "submission": submission}
         problems = check_evidence(evidence)
-    rows = {name: problem or "holds" for name, problem in problems.items()}
+    rows = {name: problem or "ok" for name, problem in problems.items()}
     echo_answer({**named, "checks": problems}, rows, as_json=as_json)
     if any(problems.values()):
         sys.exit(REFUSED)

@@ -32,26 +32,26 @@ _STAGES: Final[Mapping[Stage, str]] = MappingProxyType(
         Stage.UNREGISTERED: "Your model is not registered in project {project} yet. The deadline is {deadline}.",
         Stage.REGISTERED: (
             "Your model is registered in project {project} and stays on this machine. The owner can release the test "
-            "set from {release_from}. Run `zarathustra submission resume` soon after that: claims are only open for a "
-            "limited time."
+            "set from {release_from}. Run `zarathustra submission resume --wait` by then: claims are only open for "
+            "a limited time."
         ),
         Stage.CLAIMABLE: "The test set of project {project} is released. Claims are open until {claims_until}.",
         Stage.CLAIMED: (
             "Your bond is staked in project {project}. Claims are verified best first, from {claims_until}. Keep "
-            "`zarathustra submission resume` running, or run it at least twice a day from then on: if you miss your "
-            "turn, you lose the bond."
+            "`zarathustra submission resume --wait` running, or run it with `--wait 0` at least twice a day: if you "
+            "miss your turn, you lose the bond."
         ),
         Stage.YOUR_TURN: (
-            "Yours is the best claim in project {project}. `zarathustra submission resume` must enter it by "
+            "Yours is the best claim in project {project}. `zarathustra submission resume --wait` must enter it by "
             "{turn_until}, or you lose the bond."
         ),
         Stage.REVEALING: (
-            "Your claim is submission {index} of project {project}. `zarathustra submission resume` must reveal the "
-            "model now, or you lose the bond."
+            "Your claim is submission {index} of project {project}. `zarathustra submission resume --wait` must reveal "
+            "the model now, or you lose the bond."
         ),
         Stage.VERIFYING: (
-            "Operators are verifying submission {index} of project {project}. Run `zarathustra submission resume` "
-            "again within a day to see the result: if they do not finish, it enters your model again."
+            "Operators are verifying submission {index} of project {project}. If they do not finish, you get another "
+            "turn, and lose the bond if you miss it. Keep `zarathustra submission resume --wait` running."
         ),
         Stage.REFUNDABLE: "Your bond in project {project} can be refunded.",
         Stage.WON: (

@@ -51,7 +51,7 @@ MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
 )
 
 _FALSE_CLAIM: Final = "The claim loses its bond, and the next best claim gets its turn."
-_NO_VERDICT: Final = "The claim keeps its bond and its place; `zarathustra submission resume` enters it again."
+_NO_VERDICT: Final = "The claim keeps its bond and its place; `zarathustra submission resume --wait` enters it again."
 CLAIM_MEANINGS: Final[Mapping[Outcome, str]] = MappingProxyType(
     {
         **MEANINGS,

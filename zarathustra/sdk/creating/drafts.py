@@ -148,12 +148,13 @@ class Draft:
     def describe_gains(self) -> str:
         """Return a paragraph on how much better than the baseline a model must be to get paid."""
         measure, prize = self.measure, self.prize
-        provable, paid, full = (
+        margin, paid, full = (
             measure.format_gain(self.provable_gain + gain) for gain in (0, prize.min_gain, prize.full_gain)
         )
         text = (
-            f"The smallest provable gain in {measure.name} is about {provable}. A model must beat the baseline by "
-            f"about {paid} to be paid, and by {full} to earn the whole {format_ether(MAX_REWARD)}."
+            f"A safety margin for luck, about {margin} in {measure.name}, is subtracted from every improvement. A "
+            f"model must beat the baseline by about {paid} to be paid, and by {full} to earn the whole "
+            f"{format_ether(MAX_REWARD)}."
         )
         if (measure.test_rows or 0) < FEW_ROWS and measure.metric != NEXT_TOKEN:  # a sequence has many tokens
             rows = f"{measure.test_rows:,} rows"

@@ -89,12 +89,10 @@ def _to_document(report: CheckReport) -> dict[str, object]:
 
 def _describe(report: CheckReport) -> dict[str, str]:
     project, terms, tried = report.project, report.project.terms, report.tried
-    rows = {
-        **_describe_artefacts(project),
-        "test data": project.test_data,
-        **_describe_scoring(project, tried, report.block_seconds),
-        **_describe_public_rows(report),
-    }
+    scoring, public_rows = _describe_scoring(project, tried, report.block_seconds), _describe_public_rows(report)
+    rows = {**_describe_artefacts(project), "test data": project.test_data, **scoring, **public_rows}
+    if "warning" in scoring and "warning" in public_rows:
+        rows["warning"] = f"{scoring['warning']}. Also, {public_rows['warning']}"
     if warning := warn_of_engine(project.artefacts):
         rows["engine"] = warning
     if project.test_set:
@@ -147,7 +145,7 @@ def _describe_scoring(
         return {"evaluator": f"accepted, not tried: {tried.long}"}
     if isinstance(tried, CompetitionPreflight):
         test, training = map(project.measure.format_score, (tried.test_score, tried.training_score))
-        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows (the public score)"}
+        rows = {"baseline": f"{test} on the hidden test set, and {training} on training rows"}
     else:
         rows = _describe_preflight(tried)
     blocks = (
@@ -183,7 +181,7 @@ def describe_rewards(terms: Terms, measure: Measure) -> str:
         return f"{least} or more earns {format_payment(terms.token, reward)}"
     enough = measure.format_gain(Micro(-(-terms.max_reward // terms.reward_rate)))
     most = format_payment(terms.token, terms.max_reward)
-    return f"{least} earns {format_payment(terms.token, reward)}, rising linearly to {most} at {enough}"
+    return f"{least} earns {format_payment(terms.token, reward)}, rising linearly to {most} for a gain of {enough}"
 
 
 def _describe_preflight(tried: Preflight) -> dict[str, str]:
@@ -198,7 +196,7 @@ def _describe_preflight(tried: Preflight) -> dict[str, str]:
         "untrained": ", ".join(untrained),
     }
     if tried.paid_for_nothing:
-        rows["careful"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
+        rows["warning"] = f"untrained models ({', '.join(tried.paid_for_nothing)}) would win: train the baseline first"
     return rows | _describe_advice(tried.advice)
 
 

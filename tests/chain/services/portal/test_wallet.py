@@ -186,8 +186,8 @@ async def test_enter__project_in_a_token__takes_and_pays_only_that(
         await mine(market.rpc, terms.dispute_blocks)
         await user.open_todo("The dispute period is over")
         await user.inspect("Rewards on hold")
-        await user.press("Release")
-        await user.finish("Release the reward", result="ready to withdraw")
+        await user.press("Unlock")
+        await user.finish("Unlock the reward", result="ready to withdraw")
         await user.press("Withdraw")
         await user.finish("Withdraw", result="2.2 RESET is now in your wallet")
         assert await held.fetch_balance(scene.client.address) == TERMS.bond + TERMS.max_reward

@@ -133,7 +133,7 @@ def test_remind__claim_period__tells_all_entrants_then_those_who_have_not_claime
         site.open_competition()
         site.hear(RELEASED, at=RELEASE_FROM)
         assert site.take(RELEASE_FROM) == [(name, "HoldoutReleased") for name in ("alice", "bob", "carol")]
-        assert "run `zarathustra submission resume` by 2027-02-04 01:00 UTC" in site.texts[0]
+        assert "run `zarathustra submission resume --wait` by 2027-02-04 01:00 UTC" in site.texts[0]
         site.claim(1, ALICE, 5)
         assert site.take(CLAIMS_UNTIL - DAY_S - 1) == []
         assert site.take(CLAIMS_UNTIL - DAY_S) == [("bob", "ClaimDue"), ("carol", "ClaimDue")]

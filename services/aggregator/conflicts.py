@@ -39,7 +39,10 @@ class FilerPorts:
 
 
 class ConflictFiler:
-    """Submits proofs of conflicting votes on chain. It handles only conflicts that our own aggregator verified."""
+    """Submits on-chain proofs that an operator signed two conflicting votes.
+
+    Only conflicts that our own aggregator has verified are submitted.
+    """
 
     def __init__(self, ports: FilerPorts, metrics: Metrics, *, takeover_blocks: int) -> None:
         self._ports = ports
@@ -63,7 +66,10 @@ class ConflictFiler:
         self._report_outcome(found, "not_needed" if receipt is None else "filed")
 
     async def _wait_for_turn(self, task_id: TaskId) -> Task:
-        """Wait until this operator is next to send, or the others have had their time, and return the task."""
+        """Wait until this operator should send the conflict proof, and return the task's current state.
+
+        Operators take turns sending. After `takeover_blocks` blocks, this operator sends even if it is not its turn.
+        """
         clock, reader = self._ports.clock, self._ports.reader
         head = first = await clock.wait_for(0)
         while True:

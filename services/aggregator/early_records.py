@@ -35,9 +35,10 @@ class EarlyRecordPolicy:
         self._deferred = PerBlockLimiter()
 
     async def is_far_behind(self, delivery: Delivery) -> bool:
-        """Return whether our node's head is more than a minute older than the record.
+        """Return whether our RPC node's latest block is more than a minute older than a Kafka record.
 
-        The sender sets the timestamp, so one in the future counts as now. Otherwise the record would wait until then.
+        The sender chooses the record's timestamp, so a future timestamp is replaced with the current time. Otherwise a
+        sender could keep its record deferred for as long as it likes.
         """
         sent_ms = min(delivery.timestamp_ms, self._now_ms())
         return 1_000 * await self._view.fetch_head_time() < sent_ms - FAR_BEHIND_MS

@@ -74,7 +74,10 @@ class GuardedConsumer(Consumer):
 
 class _GuardedRecovery(Recovery):
     async def on_recovery_completed(self, generation_id: int = 0) -> None:
-        """Stop the flow until partitions are resumed *and* sought. The base method's last step resumes the flow."""
+        """Hold back records after a table recovery, until Faust has resumed the partitions and reset their offsets.
+
+        The base class's method restarts the delivery of records as its last step.
+        """
         self.app.consumer.stop_flow()
         await super().on_recovery_completed(generation_id)
 

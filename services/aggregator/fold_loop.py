@@ -51,7 +51,10 @@ OnFolded = Callable[[], None]
 
 @dataclass(frozen=True)
 class Performed:
-    """The result of an effect: changes to feed back into the reducer, and records to publish."""
+    """The result of an action that the vote-counting state machine requested, such as verifying signatures.
+
+    `changes` are fed back into the state machine, and `records` are published to Kafka.
+    """
 
     changes: tuple[Change, ...] = ()
     records: tuple[Record, ...] = ()
@@ -104,10 +107,10 @@ class FoldLoop:
         )
 
     async def handle(self, delivery: Delivery, on_folded: OnFolded = lambda: None) -> None:
-        """Process a record, and call `on_folded` once its effects are acknowledged and its state is in the table.
+        """Process a Kafka record, and call `on_folded` once its output is published and the task's state is updated.
 
-        Temporary failures are retried forever, because dropping a record would lose a vote. A record that our node
-        cannot verify yet is deferred, and is then processed after this call has returned.
+        Temporary failures are retried forever, because dropping a record would lose a vote. A record that our RPC node
+        cannot verify yet is deferred, and is processed after this call has returned.
         """
         delay_s = FIRST_DELAY_S
         while True:
@@ -139,10 +142,11 @@ class FoldLoop:
                 await self.tick(clock.head)
 
     async def tick(self, head: BlockNumber) -> None:
-        """Do the per-block work: retry deferred records, and reread the open tasks and any finished ones that are due.
+        """Do the work for a new block: retry deferred records, and reread the tasks that are due from the chain.
 
-        This ends the wait for extra votes, repeats lost effects and evicts final tasks. Raises Invalid(BAD_SETTING) if
-        a newer release wrote a stored state, so that this shows at the first block rather than at the next vote.
+        Rereading a task ends its wait for extra votes, repeats actions that a crash interrupted, and removes the task
+        once it is final. Raises Invalid(BAD_SETTING) if a newer software release wrote a stored state, so that the
+        problem shows at the first block rather than at the next vote.
         """
         await self._retry_deferred()
         # Other keys are from a newer release.
@@ -200,7 +204,11 @@ class FoldLoop:
             return TaskRead(replace(state.task, status=TaskStatus.NONE), state.operators, head)
 
     async def _apply_changes(self, task_id: TaskId, changes: Sequence[Change]) -> None:
-        """Apply changes and the follow-up changes from their effects, then publish the records and save the state."""
+        """Feed changes into a task's state machine, then publish the resulting records and save the new state.
+
+        The state machine can request actions, such as verifying signatures. Their results are fed in as further
+        changes.
+        """
         before = self._table.get(task_id)
         state = before
         records: list[Record] = []
@@ -229,7 +237,8 @@ class FoldLoop:
 def _is_worth_saving(before: TaskState | None, after: TaskState | None) -> bool:
     """Return whether a task's state changed in a way that must be stored. Its block number and operators don't count.
 
-    A write per block and task would flood the changelog.
+    Changes to only the block number or the operator list are not stored, because one write per block and task would
+    flood the Kafka changelog topic.
     """
     if before is None or after is None:
         return before is not after

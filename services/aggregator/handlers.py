@@ -25,7 +25,10 @@ from zarathustra.telemetry.metrics import Metrics
 
 @dataclass(frozen=True)
 class EffectPorts:
-    """The dependencies of the effect `Interpreter`. `domain` is that of AttestationCenter."""
+    """The dependencies for verifying votes and publishing certificates: BLS backend, signer and clock.
+
+    `domain` is the signing domain of the AttestationCenter contract.
+    """
 
     backend: BlsBackend
     signer: EnvelopeSigner
@@ -34,7 +37,10 @@ class EffectPorts:
 
 
 class Interpreter:
-    """Performs the aggregation reducer's effects. Idempotent: the same effect gives records with the same ids."""
+    """Performs the actions (effects) that the vote-counting state machine requests, such as verifying signatures.
+
+    Repeating an action is safe, because it produces Kafka records with the same ids.
+    """
 
     def __init__(self, ports: EffectPorts, metrics: Metrics) -> None:
         self._ports = ports

@@ -105,9 +105,10 @@ class Intake:
     def _choose_rate_limit_key(
         self, sender: bytes | None, record: Record, head: BlockNumber
     ) -> tuple[Hashable, Hashable]:
-        """Return the key and item under which a record counts against the rate limit.
+        """Return the rate-limit counter that a Kafka record is charged to, and the item to count there.
 
-        A sender's first few distinct records about a task count per task. All others count against the sender.
+        A sender's first few distinct records about a task are charged to a counter for that sender and task. Any
+        further records are charged to the sender's overall counter.
         """
         on_task, content = (sender, record.key), hash(record.value)
         is_new = self.shares.has_place(on_task, content, head, share=MAX_ON_TASK)
@@ -151,7 +152,10 @@ class Intake:
             raise Invalid(Reason.WRONG_INPUT, "input hash differs from ours", sent=evaluation.input_hash.hex())
 
     async def _derive_seed(self, task: Task, delivery: Delivery, sender: OperatorId) -> Seed:
-        """Derive the seed from our node's current chain. The contract checks it when the certificate is posted."""
+        """Derive a task's random seed from the chain as our RPC node sees it now.
+
+        The contract checks the seed again when the operators' votes are posted.
+        """
         if self.seeds.is_due(task):
             return await self.tasks.view.derive_seed(task)
         if await self.patience.is_ahead(delivery, sender):

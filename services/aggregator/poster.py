@@ -55,7 +55,10 @@ FileConflict = Callable[[ConflictFound], Awaitable[None]]
 
 
 class Poster:
-    """Posts certificates on chain. It handles only those that our own aggregator issued, and therefore verified."""
+    """Posts certificates, which are the operators' aggregated votes on a task, on chain.
+
+    Only certificates from our own aggregator are posted, because their signatures are already verified.
+    """
 
     def __init__(
         self, ports: PosterPorts, metrics: Metrics, *, takeover_blocks: int, file_conflict: FileConflict
@@ -94,7 +97,8 @@ class Poster:
     def _is_duplicate(self, name: Hashable, place: object) -> bool:
         """Return whether a duplicate of this message is being handled, or was handled recently.
 
-        Otherwise replayed copies of a waiting certificate could fill all in-flight slots and block the others.
+        Without this check, replayed copies of one waiting certificate could use up the consumer's concurrency limit and
+        block all other certificates.
         """
         seen_place, ended = self._seen.get(name, (place, None))
         return place != seen_place and (ended is None or self._ports.clock.head < ended + self._takeover_blocks)
@@ -107,9 +111,10 @@ class Poster:
         return await self._report_if_already_posted(message) if task is None else await self._post(message, task)
 
     async def _wait_for_turn(self, certificate: CertificateIssued) -> Task | None:
-        """Wait until this operator is next to post, or the others have had their time.
+        """Wait until this operator should post a certificate (the aggregated votes), and return the task.
 
-        Returns the task, or None if it no longer accepts the certificate.
+        Operators take turns posting. After `takeover_blocks` blocks, this operator posts even if it is not its turn.
+        Returns None if the task no longer accepts the certificate.
         """
         clock = self._ports.clock
         head = first = await clock.wait_for(0)
@@ -147,7 +152,10 @@ class Poster:
         return [self._report_posted(certificate, receipt)]
 
     async def _fetch_slot(self, task: Task) -> Slot:
-        """Return our index in the task's operator set. Raises Invalid if we are not in it: only members may post."""
+        """Return this operator's index in the task's operator set.
+
+        Raises Invalid if this operator is not a member, because only members may post the task's result.
+        """
         operators = await self._ports.reader.fetch_operator_set(task.set_version)
         operator = operators.find(self._ports.sender.operator_id)
         if operator is None:

@@ -20,7 +20,10 @@ class Progress:
         self._folded = defaultdict[Partition, dict[int, Acknowledge]](dict)
 
     def note_fetched(self, partition: Partition, offsets: Sequence[int]) -> None:
-        """Register the offsets of newly fetched records. If the consumer rewound, they replace the later entries."""
+        """Register the offsets of newly fetched Kafka records.
+
+        If the consumer has rewound, everything that was tracked from the first of these offsets on is discarded.
+        """
         first = offsets[0]
         self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset < first} | {*offsets}
         self._folded[partition] = {offset: ack for offset, ack in self._folded[partition].items() if offset < first}
@@ -36,7 +39,10 @@ class Progress:
             self._folded[partition][offset] = acknowledge
 
     def note_committed(self, partition: Partition, committed: int) -> None:
-        """Stop waiting for records below the group's offset: a commit from before the rebalance can arrive late."""
+        """Stop waiting for records below the consumer group's committed offset.
+
+        Such records can still be tracked here if a commit from before a rebalance reached the broker late.
+        """
         self._unfolded[partition] = {offset for offset in self._unfolded[partition] if offset >= committed}
 
     def take_acknowledgements(self) -> list[Acknowledge]:

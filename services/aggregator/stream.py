@@ -83,8 +83,8 @@ STORE_OPTIONS: Final = {
 class StreamSettings:
     """Settings of the aggregator's Faust app.
 
-    `partitions` is that of the source topics. A key must map to the same partition in both of them and in the
-    changelog.
+    `partitions` is the partition count of the two source topics. A key must map to the same partition number in both
+    source topics and in the changelog topic.
     """
 
     access: BusAccess
@@ -153,7 +153,10 @@ class FaustFold:
                 raise result
 
     async def _stop(self) -> None:
-        """Stop Faust and abandon work that it cannot finish in time: an unacknowledged record is delivered again."""
+        """Save the task states and stop Faust, within a timeout.
+
+        Unfinished work is safe to abandon, because Kafka delivers unacknowledged records again.
+        """
         await self._save()
         stores = self._table.list_stores()
         try:
@@ -182,9 +185,10 @@ class FaustFold:
         return bool(self.app.started and is_complete and not self.app.rebalancing)
 
     async def check_progress(self) -> bool:
-        """Update the lag metric, and return False if the table is recovering or no waiting record was attempted.
+        """Update the consumer lag metric, and return whether the aggregator is making progress.
 
-        Waiting for Kafka or the RPC node counts as progress, because a restart would not help.
+        Returns False while the table is recovering, or if records are waiting and none was attempted since the last
+        check. Waiting for Kafka or the RPC node counts as progress, because a restart would not help.
         """
         if not self.is_recovered:
             return False

@@ -8,7 +8,7 @@ from zarathustra.core.types import BlockNumber, OperatorId
 
 
 async def is_turn_of(operator: OperatorId, reader: TaskReader, task: Task, head: BlockNumber) -> bool:
-    """Return whether the rotation among operators makes this one the designated sender for the next block."""
+    """Return whether it is an operator's turn to send a task's transactions in the next block."""
     operators, turn_blocks = await asyncio.gather(
         reader.fetch_operator_set(task.set_version), reader.fetch_turn_blocks()
     )

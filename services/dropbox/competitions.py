@@ -28,7 +28,11 @@ class Competitions:
         self._artefacts = artefacts
 
     async def fetch_test_set_cid(self, project_id: ProjectId, project: Project) -> Cid:
-        """Return the CID of the released test set. Raises Invalid(NOT_FOUND | WRONG_PHASE) if none is released."""
+        """Return the CID of a competition's test set, once the owner has published it on chain.
+
+        Raises Invalid(NOT_FOUND) if the project has no competition, and Invalid(WRONG_PHASE) if the set is still
+        hidden.
+        """
         competition = await self._holdout.fetch_competition(project_id)
         if competition.phase is Phase.NONE:
             raise Invalid(Reason.NOT_FOUND, "the project has no hidden test set", project_id=project_id)
@@ -38,14 +42,14 @@ class Competitions:
         return find_test_set_cid(evaluator, competition.data)
 
     def name_pin_end(self, project: Project) -> PinEnd:
-        """Return when the IPFS pin of a project's test set expires, which is the same as for its revealed models."""
+        """Return when the IPFS pin of a competition's test set expires. The project's model pins expire then too."""
         return name_end(self._deployment.chain_id, project.open_until + KEPT_BLOCKS)
 
     async def find_model_in_turn(self, project_id: ProjectId, query: Mapping[str, str]) -> Cid | None:
-        """Return the CID of the competition model that is up for verification, if the query proves its authorship.
+        """Return the CID of the competition model that operators verify next, if the request comes from its author.
 
-        The query's `cid` and `salt` must match the best claim's commitment. Only the claimant knows both before the
-        reveal. Any other query gives None.
+        The query parameters `cid` and `salt` prove authorship: they must match the hash that the leading entrant
+        registered, and only that entrant knows both before the model is revealed. Returns None for any other request.
         """
         try:
             cid, salt = Cid(query["cid"]), bytes.fromhex(query["salt"].removeprefix("0x"))

@@ -76,7 +76,8 @@ class Quotas:
 class Caller:
     """The client and project of an upload request.
 
-    `model_in_turn` is set if the client proved that its competition model is the one that is up for verification.
+    `model_in_turn` is the CID of the competition model that operators verify next. It is set only if the client has
+    proved that it is that model's author.
     """
 
     client: str
@@ -131,7 +132,10 @@ class DropBox:
         return web.json_response({"max_bytes": max_bytes})
 
     async def on_submission(self, request: web.Request) -> web.Response:
-        """Validate and store an uploaded model. It is garbage-collected unless it is revealed (see `pinning`)."""
+        """Validate and store an uploaded model.
+
+        The file is garbage-collected later unless its CID is revealed on chain (see `pinning`).
+        """
         caller = await self._admit(request)
         architecture = await self._fetch_architecture(caller.project)
         length = validate_length(request.content_length, compute_max_parameters_bytes(architecture))
@@ -143,7 +147,10 @@ class DropBox:
         return web.json_response({"cid": cid}, status=201)
 
     async def on_test_set(self, request: web.Request) -> web.Response:
-        """Store and pin a released test set. A project has only one, so the project's quota does not apply."""
+        """Store and pin a competition's test set, after checking it against the CID that the owner published.
+
+        Only that one file is accepted, so it does not count against the project's storage quota.
+        """
         caller = await self._admit(request)
         if self._competitions is None:
             raise Invalid(Reason.NOT_FOUND, "this service does not accept test sets")

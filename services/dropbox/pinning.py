@@ -86,9 +86,9 @@ class Pinner:
             await pause(self._runtime.stop, POLL_SECONDS)
 
     async def pin_revealed(self) -> None:
-        """Pin revealed files that are in the store, and release expired pins.
+        """Pin uploaded files whose CIDs have appeared on chain, and remove expired pins.
 
-        Raises Retry if store or chain is down.
+        Raises Retry if the IPFS store or the RPC node is down.
         """
         await self._probe_store()  # otherwise every file would look missing
         head = await self._fetch_head()
@@ -106,7 +106,10 @@ class Pinner:
             await self._writer.release(name_end(self._chain_id, head))
 
     def _list_due(self) -> list[Reveal]:
-        """Return the missing files to retry in this pass, with exponential backoff, and give up on the oldest."""
+        """Return the files that were missing from the store earlier and should be looked for again now.
+
+        The interval between tries doubles each time, and a file that stays missing for too long is forgotten.
+        """
         ages = {reveal: self._passes - missed for reveal, missed in self._missing.items()}
         for reveal in [reveal for reveal, age in ages.items() if age > LAST_PASSES]:
             del self._missing[reveal]

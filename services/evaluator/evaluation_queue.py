@@ -30,7 +30,10 @@ GRACE_FRACTION = 0.05
 
 @dataclass
 class Received:
-    """A request body and its SHA-256, which is the cache key. The caller's `input_hash` cannot be trusted for that."""
+    """A request body and its SHA-256 hash, which is the key for caching the result.
+
+    The `input_hash` field in the request is not used as the key, because the caller could forge it.
+    """
 
     key: bytes
     body: bytearray
@@ -99,9 +102,9 @@ class EvaluationQueue:
 
     @asynccontextmanager
     async def receive(self, body: AsyncIterator[bytes]) -> AsyncIterator[Received]:
-        """Collect a body, and count its bytes against the memory limit until the block ends.
+        """Context manager that reads a request body, and counts its size against the memory limit until exit.
 
-        Raises Invalid(OVERSIZE), Retry(EVALUATOR_BUSY), and what `body` raises.
+        Raises Invalid(OVERSIZE) or Retry(EVALUATOR_BUSY). Errors from reading `body` propagate.
         """
         held, digest, size = bytearray(), hashlib.sha256(), 0
         try:

@@ -34,7 +34,10 @@ MAX_KEPT = 64  # small requests would not reach the memory limit
 
 @dataclass(frozen=True)
 class Replica:
-    """An evaluator replica's id, build and workers. Only equal builds cooperate, as they compute the same bits."""
+    """An evaluator replica's id, software build, and numbers of total and idle workers.
+
+    Replicas share work only if their builds are equal, because only then are their results bit-identical.
+    """
 
     id: str
     build: str
@@ -69,7 +72,7 @@ class Lender:
         ]
 
     async def drop_unused(self, stop: asyncio.Event) -> None:
-        """Periodically free stored requests that their replica no longer uses, until stopped."""
+        """Periodically free the requests that other replicas stored here and no longer use, until stopped."""
         while not stop.is_set():
             for key, kept in list(self._kept.items()):
                 if not kept.running and time.monotonic() - kept.used > KEEP_SECONDS:

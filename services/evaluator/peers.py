@@ -51,7 +51,10 @@ class Peers:
         runtime.metrics.gauge("peers", "Other replicas that work with this one.").set_function(lambda: len(self._peers))
 
     async def discover(self) -> None:
-        """Poll the replicas until stopped. Known ones are polled too, so that an outage of DNS loses none."""
+        """Keep the list of other evaluator replicas up to date, until the service stops.
+
+        Replicas that are already known are polled by address, so that a DNS outage does not remove them from the list.
+        """
         while not self._runtime.stop.is_set():
             urls = {url for url, _ in self._peers.values()}
             urls = urls.union(*await asyncio.gather(*(_resolve(*address) for address in self._addresses)))
@@ -111,7 +114,10 @@ class Peers:
                 await asyncio.sleep(POLL_SECONDS)
 
     async def _keep_borrowing(self, peer: str, request: EvaluateRequest, scoring: Scoring) -> None:
-        """Borrow a peer's workers whenever that is worthwhile, with backoff because each attempt resends the files."""
+        """Use another replica's idle workers for an evaluation whenever enough of it remains to be worthwhile.
+
+        Retries use exponential backoff, because each attempt uploads the evaluation's files again.
+        """
         backoff = POLL_SECONDS
         while True:
             _, replica = self._peers.get(peer, ("", None))
@@ -155,7 +161,10 @@ def _is_worth_spreading(scoring: Scoring) -> bool:
 
 
 async def _use_worker(scoring: Scoring, score: ScoreRemotely) -> None:
-    """Keep one remote worker busy. A peer's own evaluations go first, so wait while it has no idle worker."""
+    """Run parts of an evaluation on one worker of another replica.
+
+    That replica serves its own evaluations first, so this waits and retries while it has no idle worker.
+    """
     while True:
         try:
             return await scoring.use_remote_worker(score)

@@ -83,7 +83,10 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 
 def list_engines(*, has_gpu: bool, takes_large: bool = False) -> list[str]:
-    """Return the engines whose projects this service evaluates. All but the exact ones need torch."""
+    """Return the names of the inference engines that this evaluator can run.
+
+    The bit-exact engines are built in. The `cpu` and `cuda` engines need PyTorch.
+    """
     exact = [FLOAT32, EXACT, FLOAT32_LARGE, LARGE] if takes_large else [FLOAT32, EXACT]
     if find_spec("torch") is None:
         return exact

@@ -57,7 +57,10 @@ def group_of(deployment: Deployment) -> str:
 
 
 def build_jobs(settings: Settings, runtime: Runtime, source: BlockSource, lease: Lease) -> dict[str, Job]:
-    """Build the indexer's long-running jobs from an open block source and leader election, which tests can fake."""
+    """Build the indexer's background job, which publishes contract events while this replica is the leader.
+
+    `source` reads the blocks, and `lease` is the leader election. Tests can pass fakes for both.
+    """
     sink = BusSink(lease.send, runtime.metrics, chain_id=source.deployment.chain_id)
     replica = Replica(lease, sink, ChainFollower(source, sink, confirmations=settings.confirmations))
     poll_s = settings.poll_interval_ms / 1_000

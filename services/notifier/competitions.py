@@ -68,7 +68,7 @@ class Competitions:
         return frozenset(fact.author for fact in facts if isinstance(fact, events.ModelRegistered))
 
     def list_claimants(self, project_id: ProjectId, number: int) -> frozenset[Address]:
-        """Return the entrant who made a competition claim, or nobody if the claim's event was not seen."""
+        """Return a set with the entrant who made a competition's claim `number`, or an empty set if it is unknown."""
         facts = (one.fact for one in self.list_events(project_id))
         return frozenset(fact.author for fact in facts if isinstance(fact, events.ClaimMade) and fact.number == number)
 

@@ -77,9 +77,10 @@ class Teller:
             self._competitions.set_wakeup(project_id, min(later, default=None))
 
     def _add_reminder(self, planned: Planned, now_ms: int) -> list[int]:
-        """Queue a reminder on the channels where it is due now, and return its due times on the others.
+        """Queue a reminder on every channel where it is due now, and return the later due times of other channels.
 
-        It is not queued in advance, because it would then be sent even if the person has acted in the meantime.
+        A reminder is not queued in advance, because it would then be sent even if its recipient has acted in the
+        meantime.
         """
         reminder, start_ms = planned.reminder, planned.start_s * SECOND_MS
         if now_ms >= planned.end_s * SECOND_MS:
@@ -118,7 +119,10 @@ async def keep_reminding(teller: Teller, runtime: Runtime) -> None:
 
 
 def _limit_delay(due_ms: int, start_ms: int, end_s: int) -> int:
-    """Limit a delay from quiet hours or a digest to half of the time that the recipient has to act."""
+    """Return when to send a reminder, so that its recipient keeps at least half of the time to act.
+
+    Quiet hours or a digest interval could otherwise delay the reminder until after its deadline.
+    """
     return min(due_ms, max(start_ms, (start_ms + end_s * SECOND_MS) // 2))
 
 
@@ -170,6 +174,9 @@ class Courier:
 
 
 def _group_messages(messages: Sequence[Message]) -> list[list[Message]]:
-    """Group messages for sending: all that can be combined form one group, and each other one forms its own."""
+    """Split messages into groups that are each sent as one notification.
+
+    All messages that may be combined share one group. Every other message is sent alone.
+    """
     gathered = [one for one in messages if one.is_gathered]
     return [*([gathered] if gathered else []), *([one] for one in messages if not one.is_gathered)]

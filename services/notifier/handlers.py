@@ -92,9 +92,11 @@ class Notifier:
         hear: Hear | None = None,
         now_ms: Callable[[], int] = now_ms,
     ) -> None:
-        """Create a notifier. `deliver` is None without a webhook, and `hear` is None without rules.
+        """Create a notifier.
 
-        Anyone who can write to Kafka can sign a message, so only those from `trusted_operators` are passed to either.
+        `deliver` sends to the webhook, and `hear` applies the notification rules. Each is None if it is not configured.
+        Anyone who can write to Kafka can sign a message, so only messages from `trusted_operators` reach these
+        callbacks.
         """
         self._deliver = deliver
         self._hear = hear
@@ -116,7 +118,10 @@ class Notifier:
         return ()
 
     async def on_certificate(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `certificates.v1`. Those from untrusted operators are rate-limited and only logged."""
+        """Report an aggregator's message from the Kafka topic `certificates.v1`.
+
+        Messages from untrusted operators are rate-limited and only logged.
+        """
         claimed = delivery.record.headers.get(Header.OPERATOR, b"")
         if claimed not in self._trusted and not self._untrusted_quota.admit(delivery.record, self._now_ms()):
             return ()

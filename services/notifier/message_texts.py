@@ -103,7 +103,10 @@ _TIMES: Final = frozenset({"deadline", "release_from", "claims_until", "turn_unt
 
 
 def describe(fact: Fact | Message | Reminder, subject: Subject, token: Address | None, *, is_retracted: bool) -> str:
-    """Return the notification text for an event or reminder. `token` is the project's, or None if unknown."""
+    """Return the notification text for an event or reminder.
+
+    `token` is the address of the currency that the project pays in, or None if it is unknown.
+    """
     values = {name: _format_field(name, value, fact, token) for name, value in vars(fact).items()}
     template = (subject.is_competition and IN_COMPETITION.get(type(fact))) or _TEMPLATES[type(fact)]
     text = template.format(place=_describe_subject(subject), meaning=_explain_event(fact, token), **values).strip()

@@ -116,10 +116,10 @@ class Outbox:
         )
 
     def list_due(self, channel: str, now_ms: int) -> list[Message]:
-        """Return a channel's due messages, oldest first.
+        """Return the messages that are due on a notification channel, oldest first.
 
-        A retraction waits until its event has been delivered. In the opposite order, the recipient would believe the
-        event.
+        A message that retracts an event after a reorg waits until the event's own message has been delivered. In the
+        opposite order, the recipient would believe that the event still holds.
         """
         rows = self._connection.execute(
             "SELECT notification, text, is_gathered, sequence, since_ms, tries FROM messages AS one"

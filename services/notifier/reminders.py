@@ -27,7 +27,10 @@ class ReleaseDue:
 
 @dataclass(frozen=True)
 class ClaimDue:
-    """Reminder for entrants who have not claimed a win that only a third of the time for claims is left."""
+    """Reminder for a competition's entrants to report (claim) their scores before the deadline.
+
+    It goes to entrants who have made no claim when only a third of the claim period is left.
+    """
 
     project_id: ProjectId
     claims_until: int
@@ -35,9 +38,9 @@ class ClaimDue:
 
 @dataclass(frozen=True)
 class TurnStarted:
-    """Reminder for the entrant with the best claim to submit and reveal its model for verification.
+    """Reminder for the entrant with the best claimed score to reveal its model, so that operators can verify it.
 
-    A pause of the network extends the deadline `turn_until`.
+    `turn_until` is the deadline. An emergency pause of the contracts extends it.
     """
 
     project_id: ProjectId
@@ -59,7 +62,10 @@ class Planned(NamedTuple):
 
 
 def plan_reminders(history: Sequence[TimedFact], owner: Address | None) -> list[Planned]:
-    """Return the reminders that apply unless another event happens. `history` is one competition's, oldest first."""
+    """Return a competition's upcoming reminders, assuming that no further event happens.
+
+    `history` holds the competition's events, oldest first.
+    """
     opened, released = (
         _filter_events(history, events.CompetitionOpened),
         _filter_events(history, events.HoldoutReleased),
@@ -89,9 +95,10 @@ def _plan_claim_reminder(
 
 
 def _plan_reveal_reminder(history: Sequence[TimedFact], released: events.HoldoutReleased) -> list[Planned]:
-    """Plan the reminder for the entrant with the best claim to reveal its model.
+    """Plan the reminder for the entrant with the best claimed score to reveal its model.
 
-    That entrant's time starts after the claim period, or when another claim ends or is requeued.
+    That entrant's time starts when the period for claiming scores ends. It starts again whenever a claim is decided or
+    is returned to the queue for verification.
     """
     best = _find_best_claim(history)
     if best is None:
@@ -110,7 +117,10 @@ def _plan_reveal_reminder(history: Sequence[TimedFact], released: events.Holdout
 
 
 def _find_best_claim(history: Sequence[TimedFact]) -> events.ClaimMade | None:
-    """Return the best claim still in the running, ranked as on chain: by gain, registration time and number."""
+    """Return the undecided competition claim with the highest claimed score gain, or None.
+
+    As in the contract, ties go to the model that was registered first, and then to the earlier claim.
+    """
     registered = {
         (fact.author, fact.commitment): time_s for fact, time_s in _filter_events(history, events.ModelRegistered)
     }

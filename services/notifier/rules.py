@@ -115,9 +115,10 @@ class Rules:
 
 
 def load_rules(path: Path, *, known: frozenset[str], default: frozenset[str]) -> Rules:
-    """Load the rules file. `known` holds all valid event names, and `default` those for rules without `facts`.
+    """Load the notification rules from a TOML file.
 
-    Raises Invalid(BAD_SETTING) naming the bad key. Errors never show channel URLs or secrets.
+    `known` holds all valid event names, and `default` the events for a rule that lists none in its `facts` key. Raises
+    Invalid(BAD_SETTING) naming the bad key. Errors never show channel URLs or secrets.
     """
     try:
         document = parse_toml(decode_text(path.read_bytes()))

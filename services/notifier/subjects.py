@@ -73,7 +73,7 @@ class Subjects:
         return Address(found[0]) if found else None
 
     def find_token(self, project_id: ProjectId | None) -> Address | None:
-        """Return the token that a project pays in; None if its creation was not seen."""
+        """Return the address of the currency that a project pays in, or None if the project is unknown."""
         found = self._query_first_row("SELECT token FROM projects WHERE id = ?", project_id)
         return Address(found[0]) if found else None
 

@@ -26,7 +26,7 @@ REORG_BLOCKS: Final = 64  # a reorg up to this depth cannot make us miss a claim
 
 
 class _ObservedPhase(NamedTuple):
-    """A competition's phase and best claim, and the block in which they were first seen."""
+    """A competition's phase, the number of its leading entry (claim), and the block since which both are unchanged."""
 
     phase: Phase = Phase.NONE
     best: int = 0
@@ -47,7 +47,10 @@ class CompetitionWatcher:
         self._scanned: BlockNumber | None = None
 
     async def discover(self, projects: Sequence[ProjectId], head: BlockNumber) -> None:
-        """Start watching competitions with new claims. The first call checks all `projects`, to avoid old logs."""
+        """Start watching the competitions in which an entrant has claimed a win since the last call.
+
+        The first call watches every project in `projects` that could be a competition, so no old event logs are needed.
+        """
         if self._scanned is None:
             found = [one for one in reversed(projects) if market_of(one) in self._deployment.holdouts]
         else:
@@ -71,7 +74,10 @@ class CompetitionWatcher:
         return {project_id: competition.phase for project_id, competition in zip(batch, competitions, strict=True)}
 
     async def find_due(self, phases: dict[ProjectId, Phase]) -> list[HoldoutCall]:
-        """Return the maintenance calls that would succeed now, for the polled competitions and a page of claims."""
+        """Return the competition maintenance calls that would succeed now.
+
+        `skip` and `settle` are checked for the competitions in `phases`, and bond refunds for one page of entrants.
+        """
         functions = {Phase.TURN: "skip", Phase.VERIFICATION: "settle"}
         calls = [
             HoldoutCall(market_of(project_id), functions[phase], (project_id,))
@@ -91,10 +97,11 @@ class CompetitionWatcher:
             self._refunding[project_id] = 1  # check once more, in case a reorg undid a refund
 
     async def _find_refunds_or_sweep(self) -> list[HoldoutCall]:
-        """Return the refunds that are due on the next page of claims, or the `sweep` call after the last page.
+        """Return the due bond refunds for the next page of a competition's entrants.
 
-        A page is repeated until no refund on it is due, so a failed refund is retried. The sweep is not repeated,
-        because an attacker could keep it due by sending dust to the contract.
+        A page is checked again until none of its refunds is due, so a failed refund is retried. After the last page,
+        this returns the contract's `sweep` call if it is due. That call is not retried, because an attacker could keep
+        it due forever by sending tiny amounts to the contract.
         """
         project_id = next(iter(self._refunding), None)
         if project_id is None:

@@ -14,9 +14,10 @@ from zarathustra.wire.evaluator import Priority
 
 
 class Evaluations:
-    """Async context manager that runs at most one assessment per priority, and cancels them all on exit.
+    """Async context manager that runs a task's evaluations in the background, and cancels them on exit.
 
-    The evaluator deduplicates equal requests, so a second assessment only raises the priority of the first.
+    Each input is requested at most once per priority. The evaluator service merges equal requests, so a second request
+    for the same input only raises the priority of the running evaluation.
     """
 
     def __init__(self, assess: Assess) -> None:
@@ -35,7 +36,10 @@ class Evaluations:
                 raise end  # a bug
 
     def start_early(self, task: Task, seed: Seed, slots: asyncio.Semaphore) -> None:
-        """Start a background evaluation, once per input, so that our validator finds the result in the cache."""
+        """Start evaluating a task in the background before any result is proposed, at most once per input.
+
+        Our validator then finds the result in the evaluator's cache when it has to vote.
+        """
         wanted = input_hash(task.input_root, seed)
         if all(started != wanted for started, _ in self._started):
             self._start(task, seed, Priority.EARLY, slots)

@@ -19,9 +19,10 @@ LATER_KEYS: Final = frozenset({"difference_range", "bytes_per_token"})
 
 
 async def needs_second_release(architecture: bytes, evaluator: bytes, artefacts: ArtefactReader) -> bool:
-    """Return whether a project needs release 0.2.0: for the `exact` engine, or a newer feature of `cpu` or `cuda`.
+    """Return whether a project uses a feature that was added in release 0.2.0, which 0.1.0 cannot evaluate.
 
-    Raises Invalid for an artefact that every release rejects, and Retry if the data set cannot be fetched.
+    Those features are the `exact` engine and some additions to the `cpu` and `cuda` engines. Raises Invalid for a file
+    that every release rejects, and Retry if the data set cannot be fetched.
     """
     parsed = parse_any_architecture(architecture)
     if isinstance(parsed, OpenArchitecture) or parsed.is_exact:

@@ -18,10 +18,11 @@ from zarathustra.store.port import ArtefactReader
 def require_enabled(
     assess: Assess, artefacts: ArtefactReader, enabled: Collection[str], *, may_lack_exact: bool
 ) -> Assess:
-    """Wrap `assess` so that it raises Invalid(NOT_ENABLED), before any work, if a task needs a disabled format.
+    """Wrap the evaluation function `assess` so that it rejects tasks that need a format that is not `enabled`.
 
-    `may_lack_exact` means that the network may still have operators on release 0.1.0, which has no `exact` engine. Only
-    baseline tasks are checked for that engine: a quorum that approved a project's baseline must support its engine.
+    The wrapper raises Invalid(NOT_ENABLED) before it evaluates anything. `may_lack_exact` means that some operators may
+    still run release 0.1.0, which has no `exact` engine. That engine is checked only for a project's baseline model: if
+    a quorum of operators approved the baseline, they support the project's engine.
     """
 
     async def assess_enabled(task: Task, seed: Seed, *, gives_up_on_challenger: bool) -> Assessment:

@@ -69,7 +69,7 @@ Send = Callable[[Sequence[Record]], Awaitable[None]]
 
 
 class Market(Protocol):
-    """The market reads that the performer needs. Implemented by `chain.market.MarketReader`."""
+    """Interface for the performer's reads of the market contract. Implemented by `chain.market.MarketReader`."""
 
     async def fetch_stored_project(self, project_id: ProjectId) -> StoredProject: ...
 
@@ -98,7 +98,10 @@ class Ports:
 
 @dataclass(frozen=True)
 class Evaluated:
-    """An evaluation that is not published yet. `proof_of_task` is the report's CID; `reason_code` is empty if VALID."""
+    """An evaluation result that is not published yet.
+
+    `proof_of_task` is the CID of the evaluation report. `reason_code` says why the evaluation failed, if it did.
+    """
 
     evaluation: Evaluation
     proof_of_task: Cid
@@ -130,10 +133,10 @@ class Performer:
         )
 
     async def on_chain_event(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a `chain-events.v1` record by tracking the new task in the background. Returns no records.
+        """Handle a contract event from Kafka: if it opens a task, start tracking that task in the background.
 
-        Waiting for the task to end would let 256 open tasks block all later records. After a restart, the sweep finds
-        the task again.
+        The handler returns at once, with no records to publish. If it waited for the task to end, 256 open tasks would
+        block all later records. After a restart, the periodic poll of the RPC node (`sweep`) finds the task again.
         """
         match read_chain_event(delivery):
             case ChainEvent(fact=TaskOpened(task_id=task_id)):
@@ -242,9 +245,10 @@ class Performer:
             await ports.moves.wait(task_id, after=head, until=attempt_end(task, attempt) + 1)
 
     def _update_priority(self, task: Task, evaluations: Evaluations) -> None:
-        """Deprioritize a project if its task expired with a score that operators may not reproduce exactly.
+        """Lower a project's priority if its task expired and operators may have disagreed on the score.
 
-        The project gets its priority back when one of its tasks is settled.
+        They can disagree if the evaluation is not bit-exact. The priority is restored when a task of the project is
+        settled.
         """
         if task.status is TaskStatus.SETTLED:
             self._deprioritized.discard(task.project_id)
@@ -279,7 +283,7 @@ class Performer:
             return True
 
     def _deprioritize_task(self, task_id: TaskId) -> None:
-        """Give a task the lowest priority. While its files are withheld, it is unlikely to pay a fee."""
+        """Give a task the lowest priority, because it is unlikely to earn a fee while its files are unavailable."""
         origin = self._origins.get(task_id)
         if origin is not None:
             self._origins[task_id] = replace(origin, price=0)
@@ -328,7 +332,7 @@ class Performer:
     def _may_give_up(self, task: Task, attempt: Attempt, error: Retry) -> bool:
         """Return whether to stop retrying a failed evaluation, and report the failure as the task's result.
 
-        The head is read again, because a slow download may have failed long after it started.
+        The latest block number is read again, because a slow download may have failed many blocks after it started.
         """
         head = self._ports.clock.head
         if isinstance(error, ChallengerAbsent):
@@ -352,10 +356,11 @@ class Performer:
         )
 
     async def _store_inputs(self, task: Task, assessment: Assessment, end: PinEnd) -> None:
-        """Copy the evaluated artefacts to our store, so that a contributor cannot serve them to only some attesters.
+        """Copy a task's files to our IPFS store, so that all validators can fetch them.
 
-        A challenger is pinned only if it may become the champion, or losing models would fill the store. Raises Retry
-        if an artefact that the evaluation depends on cannot be stored.
+        A contributor could otherwise serve its model to only some validators. The submitted model is pinned only if it
+        may become the champion, or losing models would fill the store. Raises Retry if a file that the evaluation
+        depends on cannot be stored.
         """
         writer, scores = self._ports.writer, assessment.scores
         owners = (task.input.architecture_cid, task.input.evaluator_cid, task.input.champion_cid)
@@ -398,7 +403,7 @@ class Performer:
         return self._is_wanted(task_id, origin) or self._ports.clock.head >= origin.next_look
 
     def _start(self, task_id: TaskId) -> None:
-        """Track a task in the background. `sweep` collects the asyncio task and re-raises any bug."""
+        """Start tracking an evaluation task in the background. Unexpected errors are re-raised later by `sweep`."""
         self._running.add(asyncio.create_task(self._perform_and_log(task_id)))
 
     async def _perform_and_log(self, task_id: TaskId) -> None:

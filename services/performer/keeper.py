@@ -58,7 +58,10 @@ class Sets(Protocol):
 
 
 class Market(Protocol):
-    """The market reads that the keeper needs. Implemented by `chain.market.MarketReader`."""
+    """Interface for reading the market state from which due maintenance transactions are found.
+
+    Implemented by `chain.market.MarketReader`.
+    """
 
     async def fetch_project_ids(self) -> Sequence[ProjectId]: ...
 
@@ -91,7 +94,10 @@ class KeeperPorts:
 
 @dataclass(frozen=True)
 class _DueCall:
-    """A maintenance call that is due, and waits until this operator is next to send. `subject` holds its log fields."""
+    """A maintenance transaction that is due, and waits for this operator's turn to send it.
+
+    `subject` holds the fields that identify the call in the log.
+    """
 
     name: str
     subject: dict[str, object]
@@ -155,7 +161,10 @@ class Keeper:
         await run_concurrently(lambda thing: self._try_and_log(do(thing)), things, at_once=MAX_AT_ONCE)
 
     async def _schedule_changed_projects(self, last_scan: BlockNumber, head: BlockNumber) -> None:
-        """Schedule `advance` for projects with events since `last_scan`. Full scans catch any that a reorg hides."""
+        """Schedule an `advance` call for each project whose submission queue has changed since block `last_scan`.
+
+        A reorg can hide a change from this query. The periodic scan of all projects then finds it.
+        """
         for project_id in await self._ports.market.fetch_moved_projects(BlockNumber(last_scan + 1), head):
             self._polls.pop(project_id, None)
             self.poke(project_id)
@@ -200,7 +209,10 @@ class Keeper:
         self._log.info("Project advanced", project_id=project_id, transaction_hash=receipt.transaction_hash)
 
     async def _send_with_backoff(self, name: str, subject: object, send: Send) -> Receipt | None:
-        """Make a call that may run untrusted code. Return None if there is nothing to do, or during its backoff."""
+        """Send a maintenance transaction that may run untrusted code, backing off after each one that wastes gas.
+
+        Returns None if there is nothing to do, or if the backoff has not ended yet.
+        """
         call, clock = (name, subject), self._ports.clock
         if self._backoff.is_waiting(call, clock.head):
             return None
@@ -267,7 +279,10 @@ class Keeper:
         return await self._send_with_backoff(call.view.function, call.view.arguments, partial(restaking.send, call))
 
     async def _sweep(self) -> None:
-        """Check all tasks and projects that may have due work. Untrusted users control how many there are."""
+        """Scan the open tasks, the projects and the withheld rewards for maintenance transactions that are due.
+
+        Anyone can create tasks and projects, so there may be very many.
+        """
         head = self._ports.clock.head
         open_tasks = await self._ports.reader.fetch_open_tasks()
         self._deadlines = {task_id: self._deadlines.get(task_id, head) for task_id in open_tasks}
@@ -292,7 +307,8 @@ class Keeper:
     async def _needs_seal(self) -> bool:
         """Return whether a new snapshot (seal) of the operator set would change who votes, or with what stake.
 
-        A set below the minimum size opens no tasks, so it is sealed only to end votes whose restaked stake is gone.
+        Tasks cannot use a snapshot with fewer than the minimum number of operators. Such a snapshot is taken only to
+        remove voting power whose restaked funds are gone.
         """
         coming = await self._ports.sets.fetch_next_operators()
         if coming is None or coming == (sealed := await self._fetch_current_operators()):
@@ -350,10 +366,11 @@ class Keeper:
         self._plan_call("expireTask", partial(self._expire, task), task_id=task_id)
 
     async def _is_worth_expiring(self, task: Task) -> bool:
-        """Return whether to pay for expiring a baseline's task: only if its files are available for another try.
+        """Return whether to spend gas on expiring an overdue evaluation of a project's baseline model.
 
-        Only the project's owner waits for this call. An owner who withholds the files could otherwise make keepers pay
-        more than half of what each project cost to create.
+        This is done only if the project's files are available for another try. Only the project's owner waits for this
+        call. An owner who withholds the files could otherwise make operators spend more than half as much gas as the
+        owner spent on creating the project.
         """
         given = task.input
         try:

@@ -52,14 +52,14 @@ class RestakingWatcher:
         self.backings = await self._tracker.fetch()
 
     def list_readings(self, *, is_sealing: bool) -> list[SourceCall]:
-        """Return the calls that update operators' restaked amounts on chain, as due at the last `refresh`."""
+        """Return the contract calls that update operators' outdated restaked amounts, as of the last `refresh`."""
         stale = self.backings.list_stale(is_sealing=is_sealing)
         return [SourceCall(ViewCall(self._governance, "readBacking", (operator,)), READ_GAS) for operator in stale]
 
     def has_unbacked_votes(self, sealed: Sequence[Operator]) -> bool:
         """Return whether an operator in the current set now has less than half of the stake that it votes with.
 
-        No single slash takes that much, so the stake is leaving, and may soon be beyond the reach of a slash.
+        No single slash takes that much, so the stake is being withdrawn and may soon be impossible to slash.
         """
         votes = {one.slot: one.stake for one in sealed}
         return any(

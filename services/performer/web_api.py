@@ -50,7 +50,10 @@ def parse_question(body: bytes) -> TaskId:
 
 
 def build_document(evaluated: Evaluated) -> dict[str, object]:
-    """Build the response's `data`, which is also the request body for an attester's `/task/validate`."""
+    """Build the `data` field of a `/task/execute` response.
+
+    The same JSON object can be sent as the request body of a validator's `/task/validate` route.
+    """
     return {
         "proofOfTask": evaluated.proof_of_task,
         "data": format_data(encode_evaluation(evaluated.evaluation)),

@@ -55,7 +55,7 @@ Find = Callable[[str], Awaitable[object]]
 
 
 class Wanted(NamedTuple):
-    """A file or token that is not in the database yet."""
+    """An IPFS file, or an ERC-20 token's symbol and decimals, that the portal still has to fetch."""
 
     kind: str
     cid: str
@@ -69,7 +69,10 @@ class Failures(NamedTuple):
 
 
 def build_finders(artefacts: ArtefactReader, rpc: Rpc | None) -> Mapping[str, Find]:
-    """Build the fetch function for each kind of file. Token names need an RPC node."""
+    """Build the function that fetches and parses each kind of IPFS file.
+
+    With `rpc`, the result also has a function that reads an ERC-20 token's symbol and decimals.
+    """
 
     def build_fetcher(max_bytes: int, describe: Callable[[bytes], object]) -> Find:
         async def fetch_and_parse(cid: str) -> object:
@@ -120,9 +123,9 @@ def describe_architecture(raw: bytes) -> ParametersForm:
 
 
 def find_open_terms(raw: bytes) -> tuple[Ceilings, float] | None:
-    """Return the model size and compute limits of a project that accepts any architecture, and its output scale.
+    """Return a project's limits on model size and compute cost, and the scale factor of the model's first output.
 
-    The scale is that of the first output. Returns None if the project has a fixed architecture.
+    Only projects that accept any architecture have these limits. Returns None if the architecture is fixed.
     """
     if not is_open_architecture(raw):
         return None
@@ -136,14 +139,20 @@ def find_reason(raw: bytes) -> str:
 
 
 def _build_row(wanted: Wanted, document: bytes) -> dict[str, object]:
-    """Return a row of `files`. A metadata row also records its preprocessing file, so that this is fetched next."""
+    """Build the row that stores a fetched document in the `files` table.
+
+    The row for a project's metadata also holds the CID of its preprocessing file, so that the portal fetches that next.
+    """
     fields = msgspec.json.decode(document) if wanted.kind == METADATA else None
     linked = fields["preprocessing_cid"] if isinstance(fields, dict) else None
     return {**wanted._asdict(), "document": document, "preprocessing_cid": linked}
 
 
 class FileKeeper:
-    """Stores parsed files and token names in the database. An invalid file is never fetched again."""
+    """Background job that fetches projects' IPFS files and ERC-20 token symbols, and stores them in the database.
+
+    A file that turns out to be invalid is never fetched again.
+    """
 
     def __init__(
         self, database: Database, finders: Mapping[str, Find], runtime: Runtime, *, announce: Callable[[], None]

@@ -121,9 +121,10 @@ class Submission:
 
 @dataclass(frozen=True)
 class Claim:
-    """An entrant's bonded claim that its registered model beats the baseline on the hidden test set.
+    """A competition entrant's claim, backed by a bond, that its model beats the baseline on the hidden test set.
 
-    Claims rank by gain, then by the time of registration. Only the best standing claim is verified.
+    Claims are ranked by the claimed score gain, then by when the model was registered. Operators verify only the best
+    claim that has not failed.
     """
 
     project_id: int
@@ -148,8 +149,8 @@ class Claim:
 class Competition:
     """The state of a competition with a hidden test set, as of the newest block.
 
-    The owner knows the test rows, and no rule stops it from calling the competition off or winning it. The entrants'
-    work is then wasted, but their models stay private.
+    The project's owner knows the test set, and no rule stops the owner from cancelling the competition or winning it.
+    The entrants' effort is then wasted, but their models stay private.
     """
 
     phase: Annotated[
@@ -402,7 +403,10 @@ class PendingSlash:
 
 @dataclass(frozen=True)
 class Restaked:
-    """An operator's stake at the stake source, such as EigenLayer. Amounts have the unit of its own stake."""
+    """An operator's restaked funds, which an external contract such as EigenLayer holds.
+
+    Amounts are in the same unit as the stake that the operator deposits directly.
+    """
 
     operator_id: Account
     account: Annotated[str, Meta(description="The operator's address in EigenLayer.")]

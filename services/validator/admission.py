@@ -38,7 +38,10 @@ class _ProposalDecision:
 
 
 class Decisions:
-    """Remembers one decision per (task, attempt, input), so that further proposals for it cost no evaluation."""
+    """Remembers the validator's response to each proposed result, so that repeated proposals cost no evaluation.
+
+    One response is kept per task, attempt and input.
+    """
 
     def __init__(self) -> None:
         self._decided = BoundedDict[DecisionKey, _ProposalDecision](MAX_DECISIONS)
@@ -46,11 +49,11 @@ class Decisions:
         self._waiting = PerBlockLimiter(MAX_WAITING)
 
     def find_answer(self, evaluation: Evaluation) -> Sequence[Record] | None:
-        """Return the records to resend for a duplicate proposal, or None if the proposal is new.
+        """Return the Kafka records to resend if a proposed result is a duplicate, or None if it is new.
 
-        Duplicates arrive after a performer failover or a rebalance, when our response may have been lost. It is resent
-        at most MAX_REPEATS times, and not while the decision is still pending. Raises Invalid(ALREADY_VOTED) for a
-        different proposal in the same attempt.
+        Duplicates arrive after the proposing operator fails over or Kafka rebalances, when our vote may have been lost.
+        The vote is resent at most MAX_REPEATS times, and nothing is sent while we are still deciding. Raises
+        Invalid(ALREADY_VOTED) if a different result was already proposed in the same attempt.
         """
         decided = self._decided.get(_decision_key(evaluation))
         if decided is None:

@@ -81,10 +81,11 @@ class Case:
 
     @property
     def last_block(self) -> int:
-        """The block from which the validator no longer votes on this proposal.
+        """The block from which the validator no longer votes on this proposed result.
 
-        A rejection counts only during its attempt. UNAVAILABLE gets one more attempt's time: it is never rejected, and
-        confirming that a file is missing can take minutes.
+        This is normally the end of the proposal's attempt, because a vote to reject counts only until then. A proposal
+        that reports a missing model file (UNAVAILABLE) gets the time of one more attempt: validators never vote to
+        reject it, and confirming that a file is missing can take minutes.
         """
         is_unavailable = self.evaluation.code is Code.UNAVAILABLE
         return attempt_end(self.task, Attempt(self.evaluation.attempt + is_unavailable))
@@ -189,7 +190,7 @@ class Validator:
         return Case(evaluation, proof_of_task, task, seed)
 
     async def _check_members(self, evaluation: Evaluation, task: Task) -> OperatorSet:
-        """Return the task's operator set. Raises Invalid unless the performer and we are in it."""
+        """Return a task's operator set. Raises Invalid unless both the proposing operator and ours are members."""
         operators = await self._ports.view.fetch_operators(task.set_version)
         if operators.find(evaluation.performer) is None:
             raise Invalid(Reason.UNKNOWN_OPERATOR, "performer is not in the task's set")
@@ -208,10 +209,11 @@ class Validator:
             self._unsettled.admit(evaluation.performer, evaluation, self._ports.clock.head)
 
     async def _find_vote(self, case: Case) -> Decision | None:
-        """Return an approval that we already signed for this proposal, possibly before a restart, or None.
+        """Return our approval of a proposed result if we have already signed one, possibly before a restart.
 
-        A rejection is evaluated again to recover its reason. Raises Invalid(ALREADY_VOTED) if we voted on a different
-        proposal, since evaluating could change nothing.
+        Returns None if we have not voted, or if we voted to reject: the task is then evaluated again to recover the
+        reason. Raises Invalid(ALREADY_VOTED) if we voted on a different proposal in this attempt, because we may not
+        vote twice.
         """
         evaluation = case.evaluation
         vote = await self._ports.signer.find_vote(evaluation.task_id, evaluation.attempt, evaluation.input_hash)
@@ -246,9 +248,9 @@ class Validator:
                 return Decision(Answer.ABSTAIN, failures[-1])
 
     def _update_priority(self, case: Case, decision: Decision) -> None:
-        """Deprioritize a project after an inconclusive mismatch between our score and a proposal's.
+        """Lower a project's evaluation priority if we abstained because our score differs from the proposed score.
 
-        The project gets its priority back when we agree with another operator on one of its scores.
+        The priority is restored when we approve another operator's result for that project.
         """
         if decision == Decision(Answer.ABSTAIN, Reason.SCORE_MISMATCH):
             self._deprioritized.add(case.task.project_id)
@@ -256,7 +258,11 @@ class Validator:
             self._deprioritized.discard(case.task.project_id)  # our own performer has the same cached result
 
     async def _decide_in_time(self, case: Case, failures: list[Reason]) -> Decision:
-        """Decide on a proposal, retrying at each block and adding to `failures`. Abstain when the attempt ends."""
+        """Decide how to vote on a proposed result, retrying at each block after a temporary failure.
+
+        The reason for each failure is appended to `failures`. If the time for voting runs out, the decision is to
+        abstain.
+        """
         clock = self._ports.clock
         while True:
             try:

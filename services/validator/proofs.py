@@ -25,10 +25,11 @@ class _ReceivedProof(NamedTuple):
 
 
 class ProofChecker:
-    """Checks other operators' evaluation proofs, and counts each as `valid`, `wrong`, `missing` or `optional`.
+    """Checks other operators' proofs that they ran an evaluation themselves, and counts the outcomes in a metric.
 
-    Only an operator's first attestation of a proposal counts. Earlier releases send no proofs, so a proof is `missing`
-    only in an approval of a format that they cannot evaluate.
+    The outcomes are `valid`, `wrong`, `missing` and `optional`. Only an operator's first vote on a proposal is checked.
+    Older software releases send no proofs. An absent proof therefore counts as `missing` only if the vote approves a
+    task that those releases cannot evaluate, and otherwise as `optional`.
     """
 
     def __init__(self, metrics: Metrics) -> None:
@@ -63,7 +64,10 @@ class ProofChecker:
                 self._check(operator, evaluation_hash, claims[evaluation_hash])
 
     def get_proof(self, operator: OperatorId, evaluation_hash: bytes) -> bytes:
-        """Return the proof that the operator's attestation must carry; empty if we have no bit-exact result."""
+        """Return the proof that an operator's vote must carry to show that it ran the evaluation itself.
+
+        Returns empty bytes if we have no bit-exact result from which to compute the proof.
+        """
         ours = self._results.get(evaluation_hash)
         return b"" if ours is None else compute_proof(operator, evaluation_hash, ours.losses_digest)
 

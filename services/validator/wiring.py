@@ -73,7 +73,10 @@ def build_jobs_with(
     *,
     hold: Callable[[RunLoop], Awaitable[None]] | None = None,
 ) -> dict[str, Job]:
-    """Build the validator's jobs for any signer. `hold`, if given, runs the loop only while this replica may vote."""
+    """Build the validator's background jobs around a given local or remote signer.
+
+    If `hold` is given, it wraps the Kafka consumer loop, and runs it only while this replica is allowed to vote.
+    """
     validator = Validator(
         Ports(
             view=ChainView(parts.chain.reader, parts.chain.clock, parts.seeds),

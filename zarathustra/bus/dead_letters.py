@@ -45,7 +45,7 @@ class PutBack:
 
 
 def build_retry(delivery: Delivery, error: ZarathustraError, *, topic: str, attempt: int, not_before_ms: int) -> Record:
-    """Build the record for the retry topic. `attempt` is the next delivery attempt, `delivery` the original one."""
+    """Build the record that requeues a failed `delivery` on the retry topic. `attempt` numbers the next try."""
     return _copy_with_origin(
         delivery,
         topic,
@@ -66,10 +66,11 @@ def build_dead_letter(
     attempt: int = 1,
     reason: Reason | None = None,
 ) -> Record:
-    """Build a dead letter: the original key and value, with the reason and origin in headers.
+    """Build a record for the dead-letter topic: the failed record's key and value, with error details in headers.
 
-    If `reason` (too_many_failures) is given, the error's own reason moves to the `cause` header. A record larger than
-    MAX_KEPT_BYTES is truncated, and the `cut-from` header holds the original length of its value.
+    If `reason` is given, for example after too many retries, it is reported as the reason and the error's own reason
+    goes in the `cause` header. A record larger than MAX_KEPT_BYTES is truncated, and the `cut-from` header holds the
+    original length of its value.
     """
     added: dict[str, bytes] = {
         Header.REASON: (reason or error.reason).code.encode(),

@@ -52,10 +52,9 @@ class Term:
 class Lease:
     """One replica's handle on a lease: the exclusive right to do a job, won in a leader election on Kafka.
 
-    Use it as an async context manager, nested inside that of its consumer.
-
-    `name` is the record key of claims, and must differ from every state key. Call `renew` in a loop, at least once a
-    minute, or the replica is evicted from the consumer group.
+    Use it as an async context manager, inside the `async with` block of its Kafka consumer. `name` is the key of the
+    records with which replicas bid for leadership, so the job must not store its state under that key. Call `renew` in
+    a loop, at least once a minute, or the replica is evicted from the consumer group.
     """
 
     def __init__(self, name: str, topic: str, consumer: Consumer, open_fenced: OpenFenced) -> None:
@@ -159,10 +158,10 @@ class Lease:
                 self._term = Term(delivery.offset, {key: value for key, value in self._state.items() if value})
 
     def _is_own_claim(self, record: Record) -> bool:
-        """Return whether a record is this replica's pending bid for leadership, so all earlier state has been read.
+        """Return whether a Kafka record is this replica's current bid for leadership.
 
-        Without a producer there is no pending claim. The marker is then from an earlier term, reread after a rebalance,
-        and newer state may follow it.
+        Reading that bid back shows that all earlier leaders' state has been read. A bid is current only while its
+        producer is open. Otherwise it is an old bid that was reread after a rebalance, and newer state may follow it.
         """
         return self._producer is not None and self._term is None and record.value == self._marker
 

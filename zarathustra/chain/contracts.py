@@ -155,9 +155,9 @@ def find_fact(executed: Executed, fact_class: type[F]) -> F:
 async def _send_each_if_due(
     nothing: str, calls: Iterable[tuple[SendingContract, str, tuple[object, ...]]]
 ) -> list[Executed]:
-    """Send each call, skipping those that revert with the Solidity error whose name is in `nothing`.
+    """Send several contract calls, skipping any that revert because there is nothing to do.
 
-    Raises that error if every call was skipped.
+    `nothing` is the name of the Solidity error that signals this. If every call is skipped, that error is raised.
     """
     done, refusals = [], []
     for contract, function, arguments in calls:
@@ -274,7 +274,10 @@ class CenterContract:
         return (await self._contract.send("expireTask", task_id)).receipt
 
     async def prove_conflict(self, first: SignedVote, second: SignedVote, header: SeedHeader) -> Receipt:
-        """Slash every operator that signed both conflicting votes, for a fixed reward. `header` is the seed block's."""
+        """Slash every operator that signed both of two conflicting votes. The sender earns a fixed reward.
+
+        `header` is the header of the block from which the task's random seed is derived.
+        """
         return (await self._contract.send("proveConflict", first, second, header.encoded)).receipt
 
     async def claim(self, operator: OperatorId, up_to: int) -> Receipt:
@@ -349,7 +352,7 @@ class MarketContract:
     async def commit_for(
         self, project_id: ProjectId, commitment: bytes, author: Address, signature: bytes, *, value: Wei
     ) -> SubmissionIndex:
-        """Commit to a model on its author's behalf, and pay the bond. Needs contracts 0.2.0.
+        """Submit a model's hash on behalf of its author, and pay the bond. Needs version 0.2.0 of the contracts.
 
         `signature` is the author's single-use consent. `value` is the bond if the project pays in ETH, else 0.
         """
@@ -394,26 +397,30 @@ class MarketContract:
         salt: bytes,
         signature: EcdsaSignature,
     ) -> Receipt:
-        """Reveal another account's submission, with `signature` as its consent. Needs contracts 0.2.0."""
+        """Reveal the model CID of another account's submission. Needs version 0.2.0 of the contracts.
+
+        `signature` is that account's signed consent.
+        """
         return (
             await self._bind_market(project_id).send("revealFor", project_id, index, parameters_cid, salt, signature)
         ).receipt
 
     async def forfeit(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
-        """Abandon an unrevealed submission for one evaluation fee, instead of losing the whole bond.
+        """Abandon a submission without revealing its model, and lose one evaluation fee instead of the whole bond.
 
-        The submission must be first in the queue, and the champion must have changed since its commit. Needs contracts
-        0.3.0.
+        The submission must be first in the queue, and another model must have become the champion since it was
+        submitted. Needs version 0.3.0 of the contracts.
         """
         return (await self._bind_market(project_id).send("forfeit", project_id, index)).receipt
 
     async def extend(
         self, project_id: ProjectId, index: SubmissionIndex, tasks: int, token: Address, fee: Wei
     ) -> Receipt:
-        """Prepay `tasks` more evaluations of a submission that has no verdict yet, so that it stays in the queue.
+        """Prepay more evaluation attempts for a submission that has no verdict yet, so that it stays in the queue.
 
-        Each costs the project's `fee`, and an ERC-20 token must be approved first. Unused fees are credited to the
-        contributor when the submission is final. Needs contracts 0.3.0.
+        `tasks` is the number of extra evaluations, and each costs the project's `fee`. If the project pays in an ERC-20
+        token, approve the amount first. Unused fees are credited to the contributor when the submission is final. Needs
+        version 0.3.0 of the contracts.
         """
         value = Wei(tasks * fee) if token == COIN else NO_VALUE
         market = self._bind_market(project_id)

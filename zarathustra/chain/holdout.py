@@ -61,7 +61,7 @@ class HoldoutReader:
         return view.parse_structs(await fetch_view(self._rpc, view), Claim)
 
     async def fetch_entry(self, project_id: ProjectId, author: Address, commitment: bytes) -> Registration:
-        """Return when a model's hash was registered for a competition, and the number of the claim made with it."""
+        """Return when a model was registered for a competition, and the number of its author's claim to win."""
         view = self._build_view(project_id, "entryOf", project_id, author, commitment)
         return Registration(*view.parse(await fetch_view(self._rpc, view)))
 
@@ -85,11 +85,17 @@ class HoldoutContract:
         self._deployment = deployment
 
     async def open(self, project_id: ProjectId, seal: bytes, deadline: int) -> Receipt:
-        """Open a competition by storing the test set's hash (its seal) and the deadline. Only the owner may call."""
+        """Start a competition by storing its deadline and the hidden test set's hash (`seal`) on chain.
+
+        Only the project's owner may call.
+        """
         return (await self._bind_holdout(project_id).send("open", project_id, seal, deadline)).receipt
 
     async def release(self, project_id: ProjectId, data: bytes) -> Receipt:
-        """Release the hidden test set by publishing the digest from its CID. This starts the claim period."""
+        """Publish a competition's hidden test set on chain. `data` is the hash part of the file's CID.
+
+        This starts the period in which entrants score their models and claim a win.
+        """
         return (await self._bind_holdout(project_id).send("release", project_id, data)).receipt
 
     async def validate_release(self, project_id: ProjectId, data: bytes) -> None:
@@ -109,14 +115,14 @@ class HoldoutContract:
         return find_fact(mined, ClaimMade).number
 
     async def enter(self, project_id: ProjectId) -> SubmissionIndex:
-        """Turn the sender's claim into a submission for the operators to verify, and return its index.
+        """Submit the sender's competition model for the operators to verify, and return the submission's index.
 
-        The claim must be the competition's best one.
+        The sender must be the entrant with the best claimed score.
         """
         return find_fact(await self._bind_holdout(project_id).send("enter", project_id), ClaimEntered).index
 
     async def refund(self, project_id: ProjectId, number: int) -> Receipt:
-        """Pay a competition entrant back the part of its claim's bond that was not lost."""
+        """Return the bond that a competition entrant paid with claim `number`, minus any part that was forfeited."""
         return (await self._bind_holdout(project_id).send("refund", project_id, number)).receipt
 
     def _bind_holdout(self, project_id: ProjectId) -> SendingContract:

@@ -121,7 +121,10 @@ class MarketReader:
         )
 
     async def validate_newest_market(self) -> None:
-        """Raise Invalid(BAD_SETTING) if AttestationCenter has not admitted the newest market, so no task can open."""
+        """Raise Invalid(BAD_SETTING) if the administrators have not yet authorized the newest market contract.
+
+        Until they do, projects in that market cannot be evaluated.
+        """
         newest = self._deployment.newest_market
         if newest == FIRST_MARKET:
             return
@@ -192,7 +195,7 @@ class MarketReader:
         return int(await self._fetch_value(self._deployment.get_market(project_id), "prepaidTasks", project_id, index))
 
     async def fetch_is_extension_due(self, project_id: ProjectId, index: SubmissionIndex) -> bool:
-        """Return whether a revealed submission is on its last evaluation task, and `extend` can prepay another."""
+        """Return whether a submission is on its last evaluation task, and its contributor can still pay for another."""
         if index == BASELINE_INDEX or await self.fetch_prepaid_tasks(project_id, index) != 0:
             return False
         submission = await self.fetch_stored_submission(project_id, index)
@@ -309,7 +312,7 @@ class MarketReader:
         return SetVersion(await self._fetch_value(self._governance, "latestVersion"))
 
     async def fetch_settlement_count(self) -> int:
-        """Return how many evaluation tasks have been settled. An operator can claim fees up to that number."""
+        """Return how many evaluation tasks have been settled. Operators collect their fees by ranges of these tasks."""
         return int(await self._fetch_value(self._center, "settlementCount"))
 
     async def fetch_balance(self, account: Address) -> Wei:
@@ -329,7 +332,7 @@ class MarketReader:
 
 
 def _matches_storage(params: ProjectParams, stored: StoredProject) -> bool:
-    """Return whether project parameters match the contract's storage, in both the terms hash and the plain fields."""
+    """Return whether project parameters from an event match the hash and the fields that the contract stores."""
     return terms_hash(params) == stored.terms_hash and all(
         getattr(params, name) == getattr(stored, name) for name in STORED_FIELDS
     )

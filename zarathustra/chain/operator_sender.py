@@ -94,7 +94,7 @@ class HoldoutCall(NamedTuple):
 class HoldoutSender:
     """Sends maintenance calls to the competition contract (Holdout).
 
-    They run no entrant's code, but all except `skip` may call a token contract.
+    None of these calls runs code that an entrant controls, but all except `skip` may call an untrusted ERC-20 token.
     """
 
     def __init__(self, sender: Sender, deployment: Deployment) -> None:
@@ -153,10 +153,10 @@ class ChainTaskSender:
         return await _send_unless_done(self._center, "NothingToSlash", "proveConflict", *votes, header.encoded)
 
     async def advance(self, project_id: ProjectId, max_steps: int) -> Receipt | None:
-        """Advance a project's submission queue within the keeper's gas cap. Return None if no step is due.
+        """Send the transaction that moves a project's submission queue forward. Return None if no step is due.
 
-        Takes fewer steps if necessary. Raises Invalid(GAS_CAP) if even one exceeds MAX_KEEPER_GAS, and
-        Invalid(NO_EFFECT) if the transaction achieved nothing.
+        If `max_steps` steps need more than MAX_KEEPER_GAS, fewer are taken. Raises Invalid(GAS_CAP) if a single step
+        needs more, and Invalid(NO_EFFECT) if the transaction achieved nothing.
         """
         market = self._market_of(project_id)
         try:
@@ -217,10 +217,12 @@ class ChainTaskSender:
         return SendingContract(self._sender, self._deployment.get_market(project_id))
 
     async def _post_certificates(self, ready: Sequence[_CertificateToPost]) -> Receipt:
-        """Post certificates in one transaction. All must be for one market, and contracts 0.1.0 accept only one.
+        """Post one or more certificates (the operators' signed verdicts) on chain in a single transaction.
 
-        For a batch, the contract verifies only the sum of the signatures. We still include each one, so that anyone can
-        verify a single verdict, or prove a vote against its signers, from the calldata.
+        All certificates must belong to the same market contract. Version 0.1.0 of the contracts accepts only one
+        certificate per transaction. For a batch, the contract verifies only the sum of the BLS signatures. Each
+        certificate's own signature is still in the calldata, so that anyone can verify it separately or use it as
+        evidence for slashing.
         """
         tasks = [CertifiedTask(build_task_info(one.certificate), self._build_certificate(*one)) for one in ready]
         if len(tasks) == 1:
@@ -247,8 +249,8 @@ async def _send_capped(
 ) -> Mined:
     """Send a call that runs untrusted code, with a fixed gas limit.
 
-    Such code can detect a simulation and behave differently, so the call gets all of `gas` regardless of its estimate.
-    Raises Invalid(GAS_CAP) if the estimate is higher, and Invalid(NO_EFFECT) if it reverts.
+    Such code can detect a simulation and behave differently, so the limit is `gas` even if the estimate is lower.
+    Raises Invalid(GAS_CAP) if the estimate exceeds `gas`, and Invalid(NO_EFFECT) if the call reverts.
     """
     data = abi.encode_call(contract.abi, function, *arguments)
     try:

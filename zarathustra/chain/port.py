@@ -87,7 +87,7 @@ class Deployment:
         return market
 
     def get_release(self, project_id: ProjectId) -> Release:
-        """Return the release of a project's market, which may be newer than that of the first market."""
+        """Return the contract version of the market that holds a project. Markets added later may be newer."""
         number = market_of(project_id)
         return next((market.release for market in self.later_markets if market.number == number), self.release)
 
@@ -152,7 +152,7 @@ class TaskReader(Protocol):
         ...
 
     async def fetch_head_time(self) -> int:
-        """Return the latest block's Unix timestamp. The node cannot know about anything that happened after it."""
+        """Return the Unix timestamp of the RPC node's latest block, which shows how up to date the node is."""
         ...
 
     async def fetch_seed_header(self, number: BlockNumber) -> SeedHeader:
@@ -187,7 +187,7 @@ class TaskReader(Protocol):
         ...
 
     async def fetch_turn_blocks(self) -> int:
-        """Return for how many blocks each operator is the designated sender of certificates, in the rotation."""
+        """Return the length in blocks of each operator's turn to post verdicts on chain."""
         ...
 
     async def fetch_min_operators(self) -> int:
@@ -201,10 +201,9 @@ class TaskSender(Protocol):
     async def submit_certificate(self, certificate: CertificateIssued, slot: Slot, header: SeedHeader) -> Receipt:
         """Post the operators' signed verdict (a certificate) on chain, and wait until it is mined.
 
-        Raises Invalid(REVERTED) with the contract error's name.
-
-        `slot` is our slot in the task's operator set, and `header` is its seed block's. Concurrent certificates may
-        share a transaction, in which case the receipt has this certificate's share of the gas.
+        `slot` is this operator's index in the task's operator set, and `header` is the header of the block from which
+        the task's random seed is derived. Concurrent certificates may share a transaction, in which case the receipt
+        has this certificate's share of the gas. Raises Invalid(REVERTED) with the contract error's name.
         """
         ...
 
@@ -212,7 +211,8 @@ class TaskSender(Protocol):
         """Call `proveConflict` to slash an operator that signed two conflicting votes.
 
         Returns None if the operator has no stake, or was already slashed for this task or recently. `slot` is the
-        offender's slot in the task's operator set, and `header` is the seed block's.
+        offender's index in the task's operator set. `header` is the header of the block from which the task's random
+        seed is derived.
         """
         ...
 

@@ -169,7 +169,7 @@ class ChainTaskReader:
         return posting
 
     async def fetch_turn_blocks(self) -> int:
-        """Return for how many blocks each operator is the designated sender of certificates, in the rotation."""
+        """Return the length in blocks of each operator's turn to post verdicts on chain."""
         return (await self._fetch_parameters()).turn_blocks
 
     async def fetch_min_operators(self) -> int:
@@ -243,9 +243,9 @@ def _parse_set(code: bytes, version: SetVersion, sealed: SealedSet) -> OperatorS
 
 
 def _hash_model(index: SubmissionIndex, parameters_cid: Cid, terms: bytes) -> bytes:
-    """Return the hash that stands for a model in a task's input hash.
+    """Return the hash that identifies a model in the input of an evaluation task.
 
-    That is the hash of the model's CID or, for the baseline, the hash of the project's terms.
+    This is the hash of the model's CID. For the owner's baseline model, it is the hash of the project's terms instead.
     """
     return terms if index == BASELINE_INDEX else cid_hash(parameters_cid)
 

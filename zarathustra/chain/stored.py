@@ -98,7 +98,8 @@ class StoredProject:
 class StoredSubmission:
     """ModelSubmission's `Submission` struct: a submission's on-chain state.
 
-    `content` is the commitment until the reveal, and then the CID's hash. For the baseline it is `terms_hash`.
+    `content` is the contributor's salted hash of the model until the model is revealed, and then the hash of its CID.
+    For the owner's baseline model, `content` is the hash of the project's terms.
     """
 
     contributor: Address

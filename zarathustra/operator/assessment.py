@@ -169,7 +169,10 @@ class Assessor:
 
     async def _evaluate_task(self, task: Task, seed: Seed, files: "_TaskFiles", gives_up: bool) -> EvaluateResult:
         async def fetch(cid: Cid) -> bytes:
-            """Fetch weights that were measured earlier. A file that was missing then has no memory reserved."""
+            """Fetch a weights file, or re-raise the error from the earlier attempt to download and measure it.
+
+            A file that was missing then is not tried again, because no memory was reserved for it.
+            """
             if isinstance(absence := files.sizes[cid], Retry):
                 raise absence
             return await self._artefacts.fetch(cid, max_bytes=files.max_bytes)
@@ -200,10 +203,10 @@ class Assessor:
 
     @asynccontextmanager
     async def _reserve(self, size: int, project_id: ProjectId) -> AsyncIterator[AbstractAsyncContextManager[None]]:
-        """Reserve memory for a request, and yield a context manager that waits for an evaluator slot.
+        """Reserve memory for an evaluation, and yield a context manager that waits until the evaluator has capacity.
 
-        Urgent work fetches its files while it waits for the slot. Other work takes the slot first, so that its files do
-        not fill the memory.
+        Urgent evaluations get their memory first, so that they can load their files while they wait. The others wait
+        for the evaluator first, so that their files do not fill the memory in the meantime.
         """
         priority = get_priority()
         turns = self._turns[priority]
@@ -247,7 +250,10 @@ class Assessor:
 
 @dataclass(frozen=True)
 class _TaskFiles:
-    """Metadata of a task's files: the base and data CIDs, each file's size or download error, and size limits."""
+    """What is known about a task's files before they are loaded: their sizes, download errors and size limits.
+
+    `base_cid` identifies the base model and `data_cid` the data set, if the task has them.
+    """
 
     base_cid: Cid | None
     data_cid: Cid | None
@@ -259,7 +265,10 @@ class _TaskFiles:
 
 
 def _find_data_cid(evaluator: bytes, digest: bytes) -> Cid | None:
-    """Return the CID of a task's data set, using the digest from the project's gate contract if there is one."""
+    """Return the CID of the data set on which a task is evaluated, or None if it has none.
+
+    A non-empty `digest` is the hash of test data that was chosen on chain, and overrides the evaluator file's data set.
+    """
     if digest and find_holdout(evaluator):
         return find_test_set_cid(evaluator, digest)
     return choose_data(find_named_cid(evaluator), digest)

@@ -33,9 +33,10 @@ def use_priority(priority: Priority) -> Iterator[None]:
 
 
 class Deprioritized:
-    """Projects on whose results operators could not agree. That work is unpaid, so it gets the lowest priority.
+    """The set of projects that are evaluated last, because operators could not agree on their results.
 
-    They are not blocked, because a single lying or silent operator can get an honest project on this list.
+    Operators earn no fee for an evaluation without agreement. These projects are not blocked entirely, because a single
+    lying or silent operator can get an honest project into this set.
     """
 
     def __init__(self, metrics: Metrics) -> None:

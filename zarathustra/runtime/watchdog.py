@@ -46,7 +46,11 @@ class Watchdog:
 
     @contextmanager
     def guarding(self) -> Iterator[None]:
-        """Enforce the shutdown deadline on the block, and then on Python's exit, which waits for all threads."""
+        """Context manager around a service's run that kills the process if shutting down takes too long.
+
+        The deadline also covers the interpreter's exit after the `with` block, which could wait forever for a stuck
+        thread.
+        """
         try:
             yield
         finally:

@@ -45,7 +45,8 @@ class Refusal:
 class _Request:
     """The inputs of a preview or converted download, which are also its cache key.
 
-    `recovered` is the preprocessing rebuilt from the description of a project that published no such file.
+    If a project published no preprocessing file, `recovered` holds one that was reconstructed from the column formulas
+    in the project's description.
     """
 
     output: Output

@@ -20,9 +20,8 @@ class Output(StrEnum):
 class Job:
     """The input files for one run of the portal's worker process. A file that the project lacks is empty.
 
-    `content` is the data set or the model.
-
-    `is_approximate` means that the preprocessing was recovered from a description, which has six significant digits.
+    `content` is the data set or the model. `is_approximate` means that the preprocessing was reconstructed from the
+    project's description, where numbers have only six significant digits.
     """
 
     output: Output
@@ -61,10 +60,10 @@ class Column:
 
 @dataclass(frozen=True)
 class Preview:
-    """The contents of a Data tab. Every part is optional, and has a bounded size.
+    """The preview of a project's data that the portal's Data tab shows. Every part is optional and limited in size.
 
-    `recipe` says how inputs and targets are generated or augmented, and `source` is a Python evaluator. `sprite` is a
-    PNG file with one tile for each of `captions`, side by side.
+    `recipe` says how inputs and targets are generated or augmented. `source` is the owner's evaluation code, if it is
+    written in Python. `sprite` is a PNG file with the sample images side by side, one for each of `captions`.
     """
 
     figures: dict[str, str]

@@ -27,10 +27,10 @@ OTHER: Final = "(other)"  # a column with two categories names only the second
 
 @dataclass(frozen=True)
 class Description:
-    """A project's description, split into the owner's own text and the generated formula of each column.
+    """A project's description, split into the owner's own text and generated formulas for preprocessing each column.
 
-    `target` is None if the description was truncated before the target's formula. `table` is None unless every input
-    has a formula too.
+    `target` is None if the description was cut off before the target column's formula. `table` is the reconstructed
+    preprocessing, or None if any column's formula is missing.
     """
 
     text: str
@@ -72,7 +72,8 @@ def summarize(project: Project) -> str:
 def parse_description(description: str) -> Description:
     """Split a project's description into the owner's text and the generated column formulas.
 
-    It is treated as plain text unless it has at least two formulas, of which the last is the target's.
+    The whole description counts as the owner's text unless it has at least two formulas, and the last one is for the
+    target column.
     """
     lines = [(line, FORMULA.fullmatch(line)) for line in description.split("\n")]
     formulas = tuple((found[1], found[2]) for _, found in lines if found)

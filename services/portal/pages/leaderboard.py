@@ -36,7 +36,10 @@ def build_routes(server: PageServer) -> list[web.RouteDef]:
 
 
 async def find_leaders(connection: AsyncConnection, asked: Question) -> dict[str, Any]:
-    """Load each contributor's best submission or, in a competition, best claim."""
+    """Load the data of a project's leaderboard: each contributor's best submission.
+
+    In a competition, the leaderboard shows each entrant's best claimed score instead.
+    """
     project = await queries.find_project(connection, asked.get_number("project"))
     if project.competition is not None:
         winner = project.competition.winner

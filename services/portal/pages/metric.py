@@ -12,7 +12,11 @@ SCIENTIFIC: Final = (1e-7, 1e12)  # numbers outside this range are too long for 
 
 @dataclass(frozen=True)
 class Metric:
-    """A project's metric. Its value is the on-chain score in whole units times `factor`, negative for a loss."""
+    """The familiar metric, such as RMSE, in which the portal shows a project's scores.
+
+    The metric's value is the on-chain score divided by 1,000,000 and multiplied by `factor`. The factor is negative if
+    lower values are better.
+    """
 
     name: str = "score"
     factor: float = 1.0
@@ -35,7 +39,7 @@ class Metric:
         return "–" if score is None else show_number(self.to_value(score))
 
     def gain(self, gain: int | None) -> str:
-        """Format a difference of scores. An improvement is positive, also for a loss."""
+        """Format the difference between two scores. An improvement is positive, even if lower values are better."""
         return "–" if gain is None else show_number(abs(self.factor) * gain / ONE, trim=True)
 
     def score(self, score: int | None) -> str:
@@ -48,7 +52,10 @@ class Metric:
 
 
 def find_metric(project: Project) -> Metric:
-    """Return a project's metric; a plain "score" until the portal has read the evaluator."""
+    """Return the metric in which a project's scores are shown, such as RMSE.
+
+    Until the portal has fetched the project's evaluator file, the metric is just called "score".
+    """
     measure, about = project.measure, project.about
     if measure is None:
         return Metric()

@@ -31,10 +31,9 @@ def build_verdict(
 ) -> VerdictPicture | None:
     """Lay out a diagram of a submission's gain and confidence interval; None if it has no scores.
 
-    The diagram marks the thresholds for winning the reward and for losing the bond. In a competition, the `claimed`
-    gain is both thresholds.
-
-    The axis is compressed far from zero, because the interval can be a thousand times further away than the thresholds.
+    The diagram marks the thresholds for winning the reward and for losing the bond. In a competition, both thresholds
+    equal the gain that the entrant `claimed`. The axis is logarithmic far from zero, because the interval can be a
+    thousand times further from zero than the thresholds are.
     """
     bound = submission.gain_lower_bound
     if submission.challenger_score is None or submission.champion_score is None or bound is None:

@@ -150,7 +150,10 @@ class WalletPages:
 
 
 def find_origin(url: str) -> tuple[str, ...]:
-    """Return the origin of an untrusted URL for a content security policy; nothing if it could alter the policy."""
+    """Return the origin of an untrusted URL as a one-element tuple, for use in a Content Security Policy.
+
+    The tuple is empty if the URL is malformed, or if its origin has characters that could alter the policy.
+    """
     try:
         origin = str(URL(url).origin())
     except ValueError:
@@ -167,7 +170,10 @@ async def _find_project(connection: AsyncConnection, asked: Question) -> Project
 
 
 async def _has_exact_scores(connection: AsyncConnection, project: Project) -> bool:
-    """Return whether operators will compute exactly the entrant's own score, so that an honest claim cannot fail."""
+    """Return whether operators will compute exactly the same score for a model as its author does locally.
+
+    If so, an entrant who reports its score honestly cannot fail verification.
+    """
     of_baseline = and_(facts.c.project_id == project.project_id, facts.c.submission_index == 0)
     created = [one.fact for one in await read_events(connection, of_baseline) if isinstance(one.fact, ProjectCreated)]
     return project.test_data is DataSource.HIDDEN and not any(fact.params.tolerance for fact in created)

@@ -31,7 +31,10 @@ UNBLOCK: Final = "Operators normally record that within minutes, but you can als
 
 
 class ActionKind(StrEnum):
-    """A step that an account can take. All but CLAIM, which needs a local score, can be taken with a wallet."""
+    """The kinds of item on an account's to-do list.
+
+    All can be done with a browser wallet except CLAIM, for which the entrant must score its model locally.
+    """
 
     REVEAL = "REVEAL"
     FORFEIT = "FORFEIT"
@@ -122,7 +125,7 @@ def _list_reveal_actions(
 def _is_unpayable(project: Project, release: Release) -> bool:
     """Return whether a project is suspended or out of funds, so that its queued submissions will be cancelled.
 
-    Before contracts 0.3.0, `budget_left` is only a lower bound, so it is not checked.
+    The evaluation budget is not checked on contracts older than 0.3.0, where the portal knows only its lower bound.
     """
     lacks_budget = release.protects_contributors and int(project.budget_left) < int(project.terms.fee)
     lacks_pool = int(project.pool_left) < int(project.terms.max_reward)
@@ -130,7 +133,10 @@ def _is_unpayable(project: Project, release: Release) -> bool:
 
 
 def list_expiry_actions(project: Project, first: Submission, queue: QueueState, head: int) -> list[Action]:
-    """Return the step that unblocks a queue if its `first` submission is overdue. `head` is the newest block."""
+    """Return a to-do item for unblocking a project's submission queue, if the `first` submission has timed out.
+
+    `head` is the number of the newest block.
+    """
     if first.status == SubmissionStatus.EVALUATING.name and queue.task and head > queue.task.deadline:
         text, task_id = f"The evaluation of submission {first.index} timed out.", f"0x{queue.task.task_id.hex()}"
     elif first.reveal_until is not None and head > first.reveal_until:
@@ -145,7 +151,10 @@ def list_expiry_actions(project: Project, first: Submission, queue: QueueState, 
 
 
 def list_skip_actions(project: Project, competition: Competition, account: str, now: datetime) -> list[Action]:
-    """Return the to-do item that skips another entrant's best claim, if its model was not revealed in time."""
+    """Return a to-do item for skipping a competition's leading entrant, if it did not reveal its model in time.
+
+    The leading entrant itself does not get this item.
+    """
     best, until = competition.best_claim, competition.turn_until
     if best is None or best.author == account or until is None or now < until:
         return []
@@ -165,7 +174,10 @@ def build_reward_action(project: Project, submission: Submission, head: int) -> 
 
 
 def list_entrant_actions(project: Project, competition: Competition, claims: Sequence[Claim]) -> list[Action]:
-    """Return the actions of an account that has registered a model in a competition, and has made these claims."""
+    """Return the to-do items of an account that has registered a model in a competition.
+
+    `claims` holds the scores that the account has reported in that competition so far.
+    """
     if claims:
         found = [(claim, _find_claim_action(project, competition, claim)) for claim in claims]
         return [replace(action, claim_number=claim.number, amount=claim.locked) for claim, action in found if action]

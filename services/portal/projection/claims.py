@@ -55,7 +55,10 @@ class Claim(NamedTuple):
 
 @dataclass(frozen=True)
 class Snapshot:
-    """The expected contract state after one block. The next snapshot continues after the submission `last`."""
+    """The contract state that the portal's database expects at one block, for one batch of submissions.
+
+    `last` is the cursor from which the next batch continues.
+    """
 
     block: BlockNumber
     block_hash: BlockHash
@@ -104,7 +107,10 @@ async def take_snapshot(connection: AsyncConnection, deployment: Deployment, aft
 
 
 def find_last(entered: Sequence[Submission]) -> Place:
-    """Return the cursor for the next snapshot: this batch's last submission, or the start after the final batch."""
+    """Return the cursor from which the next batch of submissions is compared with the chain.
+
+    The cursor is this batch's last submission. After the final batch, it wraps around to the beginning.
+    """
     return (entered[-1].project_id, entered[-1].index) if len(entered) == MAX_SUBMISSIONS else START
 
 

@@ -30,7 +30,7 @@ OBSTACLES: Final[Mapping[str, str]] = {
 
 
 def change_competition(old: Competition | None, fact: events.Fact, time_s: int) -> Competition | None:
-    """Return a project's competition after one of its events; None until one is opened."""
+    """Apply a contract event to a competition's state. Return None if the competition has not been opened yet."""
     if isinstance(fact, events.CompetitionOpened):
         deadline, release_from = to_date(fact.deadline), to_date(fact.release_from)
         return Competition(Phase.REGISTRATION.name, fact.seal != ZERO32, deadline, release_from)
@@ -63,9 +63,9 @@ def _change_competition(old: Competition, fact: events.Fact, time_s: int) -> Com
 
 
 def advance_phase(stored: Competition, *, now_s: int, paused_until_s: int, is_open: bool) -> Competition:
-    """Update a competition's phase to a block's time, as the contract's `competitionOf` does.
+    """Return a competition with its phase updated for the deadlines that have passed by `now_s`.
 
-    `is_open` says whether the project still accepts submissions.
+    This mirrors the contract's `competitionOf` function. `is_open` says whether the project still accepts submissions.
     """
     phase = _find_phase(stored, to_date(now_s), is_open=is_open)
     turn_until = None
@@ -88,7 +88,10 @@ def _find_phase(stored: Competition, now: datetime, *, is_open: bool) -> Phase:
 
 
 def fold_claim(made: events.ClaimMade, later: Iterable[events.Fact], *, bond: str, registered_s: int) -> Claim:
-    """Build a claim from its `ClaimMade` event and all later events. `bond` is the project's bond."""
+    """Rebuild the state of an entrant's claim to have won a competition, from its contract events.
+
+    `made` is the event that created the claim, and `bond` is the deposit that the project requires for it.
+    """
     claim = Claim(
         project_id=made.project_id,
         number=made.number,

@@ -237,7 +237,7 @@ def _find_submission_index(fact: events.Fact) -> int | None:
 
 
 def _find_cid(fact: events.Fact) -> str | None:
-    """Return the CID by which a search finds an event."""
+    """Return the CID in a contract event under which the site search indexes it, or None if it has none."""
     match fact:
         case events.ProjectCreated():
             return fact.params.parameters_cid

@@ -17,10 +17,11 @@ LOSES_BOND: Final = frozenset({Outcome.WORSE, Outcome.INVALID, Outcome.UNREVEALE
 
 @dataclass(frozen=True)
 class Money:
-    """A project's remaining pool and budget, including amounts reserved for running tasks, and its paid rewards.
+    """A project's remaining reward pool and evaluation budget, and the total of the rewards that it has paid.
 
-    Amounts are decimal strings, because they exceed JSON's integers. Before contracts 0.3.0 the budget on chain is
-    slightly larger: fees that no operator earned return to it, and no event reports them.
+    The remaining funds include amounts that are reserved for running evaluations. Amounts are decimal strings, because
+    they exceed JSON's integers. On contracts older than 0.3.0, the real budget is slightly larger: unearned fees return
+    to it without an event.
     """
 
     pool: str = "0"
@@ -59,9 +60,10 @@ def fold_money(before: Money, terms: Terms, seen: Iterable[events.Fact]) -> Mone
 
 
 def find_lost(submission: Submission, terms: Terms, claim: Claim | None = None) -> int:
-    """Return the lost part of a submission's bond. It is 0 before the verdict, and for the baseline, which has none.
+    """Return how much of a submission's bond its contributor has lost.
 
-    In a competition the market returns bonds to the Holdout contract, so only the `claim` records its author's loss.
+    The result is 0 before the verdict, and for the owner's baseline model, which has no bond. In a competition, the
+    Holdout contract holds the bond, so the loss is taken from the entrant's `claim` instead.
     """
     if claim is not None:
         return int(claim.lost) if claim.submission_index == submission.index else 0

@@ -115,7 +115,10 @@ def _validate(parameters: Mapping[str, str]) -> None:
 
 
 def _take_hosts(parameters: dict[str, str]) -> tuple[tuple[str, str], ...]:
-    """Remove the lists `host`, `hostaddr` and `port`, and return pairs of host and port. Either may be empty."""
+    """Remove `host`, `hostaddr` and `port` from the connection parameters, and return them as (host, port) pairs.
+
+    A host or port that the URL does not specify is an empty string.
+    """
     names, addresses, ports = (parameters.pop(name, "").split(",") for name in ("host", "hostaddr", "port"))
     hosts = []
     for at in range(max(len(names), len(addresses))):

@@ -51,7 +51,10 @@ async def _mark_copies(connection: AsyncConnection, project_id: int, cids: set[s
 
 
 async def _mark_best(connection: AsyncConnection, project_id: int, contributors: set[str]) -> None:
-    """Mark each contributor's highest score. The baseline is marked too, because it has a row of its own."""
+    """Set the `is_best` flag on the highest-scoring submission of each of these contributors.
+
+    The owner's baseline model is flagged separately, because it has its own row on the leaderboard.
+    """
     column = submissions.c
     query = select(column.index, column.contributor, column.score, column.is_copy, column.is_overturned, column.is_best)
     is_theirs = and_(column.project_id == project_id, column.contributor.in_(contributors))

@@ -96,10 +96,10 @@ def answer_project(
     is_awaited: bool,
     best_claim: Claim | None = None,
 ) -> Project | None:
-    """Build a project's API document from its snapshot; None if the project was not created.
+    """Build a project's API response from its stored state. Return None if its creation event is missing.
 
-    `is_awaited` says whether it has a pending submission. A closed project without one shows no remaining funds: nobody
-    can win them, and the owner's withdrawal emits no event that names the project.
+    `is_awaited` says whether the project has a pending submission. A closed project with no pending submission is shown
+    with no remaining funds: nobody can win them, and the event of the owner's withdrawal does not name the project.
     """
     if stage.project is None:
         return None
@@ -131,7 +131,10 @@ def add(score: int | None, gain: int) -> int | None:
 
 
 def build_offer(project: Project, block: BlockNumber | None) -> Offer:
-    """Return the reward and conditions for a model that is submitted after `block` (None if that is unknown)."""
+    """Return the reward and conditions that a project offers for a model that is submitted after `block`.
+
+    If `block` is None, the project is assumed not to have ended.
+    """
     return Offer(
         status=ProjectStatus[project.status],
         is_over=block is not None and block >= project.open_until,
@@ -176,7 +179,10 @@ def fold_operator(before: OperatorStage, seen: Iterable[Dated]) -> OperatorStage
 
 
 def find_stakes(seen: Iterable[Dated], versions: Container[SetVersion]) -> dict[SetVersion, dict[OperatorId, Wei]]:
-    """Replay governance events to find each signing key's stake in sealed operator sets. Unknown sets are omitted."""
+    """Replay operator registry events to find each signing key's stake in the given versions of the operator set.
+
+    A version whose snapshot event is not in `seen` is left out of the result.
+    """
     found: dict[SetVersion, dict[OperatorId, Wei]] = {}
     stakes: dict[OperatorId, Wei] = {}
     keys: dict[OperatorId, OperatorId] = {}

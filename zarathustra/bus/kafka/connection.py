@@ -154,7 +154,10 @@ def build_options(access: BusAccess) -> dict[str, Any]:
 
 
 async def _connect(*address: Any, **options: Any) -> Any:
-    """Connect to a broker, and report why it rejected the login during startup. Later failures are just retried."""
+    """Connect to a Kafka broker. If it rejects the login during startup, raise Retry with the broker's error.
+
+    After startup, errors are passed on unchanged to aiokafka, which retries.
+    """
     try:
         return await conn.create_conn(*address, **options)
     except BrokerResponseError as error:

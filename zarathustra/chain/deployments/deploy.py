@@ -117,13 +117,13 @@ async def deploy(
 
 
 async def deploy_market(sender: Sender, rpc: Rpc, record: DeploymentRecord, number: int) -> DeploymentRecord:
-    """Deploy an additional market for a deployment's operators, and return the extended deployment.
+    """Deploy an additional market (the contracts that hold projects), and return the updated deployment record.
 
-    The market uses the newest contracts, so it has a Holdout even if the first market has none. It copies the first
-    market's limits. It cannot open tasks until `administration.admit_market` is executed.
-
-    The key must send nothing else meanwhile. Raises Invalid(BAD_SETTING | REVERTED | WRONG_DEPLOYMENT) for the same
-    causes as `deploy`, and Invalid(EARLIER_CONTRACTS) if the deployment does not support several markets.
+    The new market shares the deployment's operators and copies the first market's limits. It uses the newest contract
+    code, so it supports competitions even if the first market does not. It cannot request evaluations until the call
+    from `administration.admit_market` is executed. The deploying key must send no other transaction meanwhile. Raises
+    Invalid(BAD_SETTING | REVERTED | WRONG_DEPLOYMENT) for the same causes as `deploy`, and Invalid(EARLIER_CONTRACTS)
+    if the deployment does not support several markets.
     """
     encode_call(record.get_contract(abi.ATTESTATION_CENTER).abi, "admitMarket", number, ZERO_ADDRESS)
     nonce = await sender.fetch_next_nonce()

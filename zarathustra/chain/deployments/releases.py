@@ -43,10 +43,10 @@ def compute_codes(
 def find_desk(
     release: Release, chain_id: int, addresses: Mapping[str, Address], parameters: DeploymentParameters
 ) -> tuple[Address, bytes] | None:
-    """Return the address and expected code of ProjectDesk, or None if the release has no such contract.
+    """Return the address and expected code of the ProjectDesk contract, or None if this release does not have it.
 
-    ModelSubmission's constructor creates it, and ModelSubmission delegatecalls it. It is not in the deployment file,
-    and ModelSubmission's code hash does not cover it, so it must be verified separately.
+    The ModelSubmission contract creates ProjectDesk in its constructor and delegatecalls it. ProjectDesk must be
+    verified separately, because neither the deployment file nor ModelSubmission's code hash covers its code.
     """
     values = list_immutables(chain_id, addresses, parameters)
     if "_desk" not in release.load_abi(abi.MODEL_SUBMISSION).template.immutables:

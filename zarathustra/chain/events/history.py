@@ -49,9 +49,10 @@ class ChainHistory:
         self._params = BoundedDict[ProjectId, ProjectParams](MAX_REMEMBERED_PROJECTS)
 
     async def fetch_params(self, project_id: ProjectId, created_at: BlockNumber, is_stored: IsStored) -> ProjectParams:
-        """Return a project's parameters from its `ProjectCreated` event. `is_stored` checks them against storage.
+        """Return a project's parameters from its `ProjectCreated` event.
 
-        Cached parameters are checked too, because after a reorg the same id may belong to another project.
+        The callback `is_stored` checks parameters against the contract's storage. Cached parameters are checked too,
+        because after a reorg the same id may belong to another project.
         """
         known = self._params.get(project_id)
         if known is not None and is_stored(known):

@@ -69,7 +69,7 @@ class EventSearch:
         return await self._decode_with_timestamps(logs)
 
     async def find_claim(self, project_id: ProjectId, index: SubmissionIndex, first: BlockNumber) -> int | None:
-        """Return the number of the competition claim that this submission verifies, or None if there is none."""
+        """Return the number of the competition entry (claim) for which a submission was created, or None."""
         holdout = self._deployment.find_holdout(project_id)
         if holdout is None:
             return None
@@ -128,7 +128,10 @@ class EventSearch:
         return [fee for claim in claims for fee in await self._find_credits(claim)]
 
     async def _find_credits(self, claim: Log) -> list[Credited]:
-        """Return the `Credited` events of one fee claim: those after it in its transaction, up to the next claim."""
+        """Return the `Credited` events that resulted from one collection of an operator's fees.
+
+        These are the events that follow the log `claim` in its transaction, up to the next fee collection.
+        """
         block = claim.block_number
         claims = await self._scan(self._center, CLAIMS, block, last=block)
         credited = await self._scan_markets(("Credited",), block, last=block)

@@ -101,7 +101,10 @@ def set_stake_source(source: Address) -> AdminCall:
 
 
 def set_token(token: Address, min_fee: Wei) -> AdminCall:
-    """Set a token's minimum fee. Zero disallows the token for new projects."""
+    """Build the call that sets the minimum evaluation fee for projects that pay in an ERC-20 token or ETH.
+
+    A minimum of zero means that new projects cannot use that currency.
+    """
     return AdminCall(abi.MODEL_SUBMISSION, "setToken", (token, min_fee), Authority.PARAMETERS)
 
 
@@ -161,7 +164,10 @@ async def fetch_permission(rpc: Rpc, record: DeploymentRecord, account: Address,
 
 
 async def validate_holder(rpc: Rpc, record: DeploymentRecord, account: Address, role: Role) -> None:
-    """Raise Invalid(MISSING_ROLE) unless the account has the role. EXECUTOR can also be open to everyone."""
+    """Raise Invalid(MISSING_ROLE) unless the account has an access-control role.
+
+    The timelock's EXECUTOR role also counts if it has been granted to everyone.
+    """
     accounts = (account, ANYONE) if role is Role.EXECUTOR else (account,)
     if not any(await fetch_has_roles(rpc, record.addresses, [(role, holder) for holder in accounts])):
         raise Invalid(Reason.MISSING_ROLE, "check role", account=format_data(account), role=role.name)

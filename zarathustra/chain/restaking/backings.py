@@ -72,8 +72,8 @@ class BackedOperator:
     def compute_drift(self, block: BlockNumber) -> int:
         """Return the operator's current restaked amount minus the amount that is recorded on chain.
 
-        The result is 0 if calling `readBacking` in `block` could not record the difference, for example during the
-        waiting period of an increase.
+        The result is 0 if the contract would not accept an update in `block`, for example because an increase is still
+        in its waiting period.
         """
         votes, rising = self.backing.votes, self.backing.rising
         if self.stake is None or self.record.status is not OperatorStatus.ACTIVE:
@@ -129,7 +129,8 @@ class BackingTracker:
     async def fetch(self) -> Backings:
         """Return all operators' restaked funds and pending slashes at the latest block.
 
-        Raises Retry if no node responds. A stake source that fails does not raise.
+        Raises Retry if no RPC node responds. A failure of the external staking contract is reported in the result
+        instead.
         """
         head = await fetch_head(self._rpc)
         source, by_slot = await fetch_backings(self._rpc, self._governance, head.block_hash)

@@ -28,10 +28,11 @@ WAITS: Final = "this account has a pending transaction: wait until it is mined, 
 
 
 class PersonSender(Sender):
-    """Sender for a user's account. It waits for transactions sent from elsewhere instead of replacing them.
+    """Transaction sender for a user's account, which other programs may be using at the same time.
 
-    Only the transaction that reveals a model may replace such a transaction. The other transaction may be the same call
-    from an earlier command, so calls that must not happen twice are rejected after such a wait: see `Sender.send`.
+    It waits for their pending transactions instead of replacing them, except when it has to reveal a model. A pending
+    transaction may be the same call from an earlier command. After such a wait, a call that must not happen twice
+    therefore fails instead of being sent (see `Sender.send`).
     """
 
     async def fetch_next_nonce(self) -> int:

@@ -36,10 +36,10 @@ class _CachedFinalTask:
 
 
 class ChainView:
-    """Caches chain reads until the head changes. Safe for concurrent use within one event loop.
+    """Caches chain reads until a new block arrives. Safe for concurrent use within one event loop.
 
-    With `moves`, an open task is reread only when it may have changed. That suits a service that reads all its tasks at
-    every block.
+    If the change tracker `moves` is given, an open task stays cached across blocks until it may have changed. This
+    saves requests in a service that reads all its tasks at every block.
     """
 
     def __init__(

@@ -38,10 +38,10 @@ class Lanes:
     """Keeps records in order across retries. A lane is one ordered sequence, by default the records of one key."""
 
     def __init__(self, now_ms: Callable[[], int], *, patience_ms: int) -> None:
-        """Create the tracker. A record whose retry is more than `patience_ms` overdue stops blocking later ones.
+        """Create the tracker. A record whose retry is more than `patience_ms` overdue stops blocking later records.
 
-        That happens when the record goes to another consumer, because the retry topic's partition count differs from
-        its source's.
+        A retry can fail to come back here because another consumer receives it. That happens if the retry topic and the
+        source topic have different partition counts.
         """
         self._now_ms = now_ms
         self._patience_ms = patience_ms
@@ -82,9 +82,10 @@ class Lanes:
         waiting.opened[_position(delivery)] = due_ms
 
     def close(self, lane: LaneKey, delivery: Delivery) -> None:
-        """Unregister a requeued record that has finished, was requeued again, or moves to another consumer.
+        """Stop tracking a retried record, so that it no longer blocks later records with the same key.
 
-        This can happen twice for one record, if a consumer crashed between requeuing it and committing.
+        Call this when the record has finished, was requeued again, or moves to another consumer. It can be called twice
+        for one record, if a consumer crashed between requeuing the record and committing its offset.
         """
         waiting = self._waiting.get(lane, _PendingRetries())
         waiting.opened.pop(_position(delivery), None)

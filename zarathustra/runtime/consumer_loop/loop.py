@@ -166,7 +166,10 @@ class ConsumerLoop:
         )
 
     async def _check_retry_backlog(self) -> None:
-        """Let ordered records start once the retry topic has been read to its end, since older records may be there."""
+        """Allow records that must be handled in order to start, once the retry topic has been read to its end.
+
+        Until then, the retry topic may still hold an older record with the same key, which must be handled first.
+        """
         put_back = {part for part in self._consumer.get_assignment() if part.topic == self._topics.retry}
         self._read_to_end &= put_back
         for partition in put_back - self._read_to_end:
@@ -224,9 +227,9 @@ class ConsumerLoop:
 
     @asynccontextmanager
     async def _wait_for_retry_backlog(self, work: _PartitionWork, job: Job) -> AsyncIterator[None]:
-        """Context manager that holds an ordered record back until the retry topic's backlog has been read.
+        """Context manager that delays a record until the retry topic has been read, if the record's order matters.
 
-        While a requeued record is inside the block, later records with its key wait behind it.
+        If the record is itself a retry, later records with the same key wait until the `with` block exits.
         """
         if job.lane is None:
             yield

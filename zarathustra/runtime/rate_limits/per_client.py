@@ -70,10 +70,10 @@ class ConcurrencyLimiter:
 
 
 def list_limits(name: str, limit: int) -> dict[str, int]:
-    """Return the counters that a client's usage is charged to, each with its limit.
+    """Return the rate-limit counters that a client's usage is charged to, each with its limit.
 
-    One customer can have up to 65,536 IPv6 /64 networks for free, so a whole /48 is limited to twice one client's
-    limit.
+    An IPv6 client is identified by its /64 prefix, but one ISP customer can own a whole /48, which has 65,536 of those.
+    Each /48 therefore has a shared counter too, with twice the limit of a single client.
     """
     return {name: limit, name_site(name): 2 * limit} if ":" in name else {name: limit}
 

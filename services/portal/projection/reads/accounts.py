@@ -142,7 +142,7 @@ async def _read_entry(connection: AsyncConnection, row: RowMapping, project: Pro
 
 
 async def _read_competitions(connection: AsyncConnection, account: bytes, name: str) -> tuple[Participation, ...]:
-    """Return the competitions in which an account has claimed a win, and the latest that it has entered."""
+    """Return an account's competitions: those where it has claimed a win, and the most recent ones it has entered."""
     latest = (
         select(claims.c.document).where(claims.c.author == name).order_by(claims.c.project_id.desc(), claims.c.number)
     )

@@ -86,7 +86,10 @@ async def _list_submission_actions(
 async def _list_expiry_actions(
     connection: AsyncConnection, project: Project, account: str, clock: ChainClock
 ) -> list[Action]:
-    """Return the step that unblocks a project's queue, unless that step would cost the account its own bond."""
+    """Return a to-do item for expiring the overdue submission that blocks a project's queue, if there is one.
+
+    The item is left out if that is the account's own unrevealed submission, because the account would lose its bond.
+    """
     pending = select(submissions.c.document).where(
         submissions.c.project_id == project.project_id, ~submissions.c.is_final
     )
@@ -142,7 +145,10 @@ async def read_owned(connection: AsyncConnection, project: Project, clock: Chain
 
 
 async def _read_closed_escrow(connection: AsyncConnection, project_id: int) -> tuple[int, int]:
-    """Return the pool and budget that the owner has not withdrawn. Contracts 0.1.0 do not report withdrawals."""
+    """Return the reward pool and evaluation budget that a closed project's owner has not withdrawn yet.
+
+    Version 0.1.0 of the contracts emits no event for such a withdrawal, so there the funds always appear unwithdrawn.
+    """
     newest = select(stages.c.document).where(stages.c.subject == f"{facts.c.project_id.name} {project_id}")
     document = await connection.scalar(newest.order_by(stages.c.block_number.desc()).limit(1))
     money = msgspec.json.decode(document or b"{}", type=ProjectStage).money

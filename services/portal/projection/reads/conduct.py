@@ -94,11 +94,11 @@ async def _count_abstentions(
 
 
 async def _sum_earnings(connection: AsyncConnection, operator_id: bytes) -> tuple[Earning, ...]:
-    """Sum the fees that an operator has claimed, across all markets, by token.
+    """Sum the fees that an operator has collected from all markets, per currency.
 
-    Only the `Credited` logs directly after a claim belong to it. The rest of the transaction may concern other
-    accounts: anyone can batch a claim with other calls, and each of those emits its own event before it credits
-    anything.
+    Only the `Credited` events that directly follow the operator's fee claim event are counted. Later events in the same
+    transaction may concern other accounts, because anyone can batch a fee claim with other calls. Each such call emits
+    another event before it credits anything, which marks where the fee claim ends.
     """
     claims = await _read_chain_events(connection, and_(facts.c.operator == operator_id, facts.c.type.in_(FEE_CLAIMS)))
     blocks = {claim.block_number for claim in claims}

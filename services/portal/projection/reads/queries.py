@@ -123,7 +123,10 @@ async def find_project(connection: AsyncConnection, project_id: int) -> Project:
 
 
 async def find_parameters_form(connection: AsyncConnection, project_id: int) -> ParametersForm:
-    """Return the format of a project's model files. Raises Invalid(NOT_FOUND), also until it has been fetched."""
+    """Return the format that a project requires of model files.
+
+    Raises Invalid(NOT_FOUND) if the project is unknown, or if the portal has not fetched its architecture file yet.
+    """
     form = await read_parameters_form(connection, project_id)
     if form is None:
         raise Invalid(Reason.NOT_FOUND, "the project's architecture has not been fetched yet", project=project_id)
@@ -202,7 +205,10 @@ async def _read_leaders(
 
 
 def _is_ranked(project: Project) -> ColumnElement[bool]:
-    """Build the SQL condition for ranked submissions. A competition's baseline was not scored on the test set."""
+    """Build the SQL condition that selects the submissions on a project's leaderboard.
+
+    A competition's baseline model is left out, because it was not scored on the test set.
+    """
     is_scored = and_(submissions.c.project_id == project.project_id, submissions.c.score.is_not(None))
     return is_scored if project.competition is None else and_(is_scored, submissions.c.index > 0)
 
@@ -218,7 +224,10 @@ async def list_claims(connection: AsyncConnection, project_id: int, part: Part) 
 
 
 async def read_claim(connection: AsyncConnection, submission: Submission) -> Claim | None:
-    """Return the competition claim that a submission was made to verify; None for any other submission."""
+    """Return the score that a competition entrant claimed for a submitted model, as a `Claim`.
+
+    Returns None if the submission is not part of a competition.
+    """
     if submission.claim_number is None:
         return None
     is_it = and_(claims.c.project_id == submission.project_id, claims.c.number == submission.claim_number)
@@ -308,7 +317,10 @@ async def read_stats(connection: AsyncConnection) -> Stats:
 
 @cache  # building the joins takes longer than running them
 def select_projects() -> Any:
-    """Build a SELECT of projects with their fetched files, and the newest block, which decides their deadlines."""
+    """Build the SQL query for projects, joined with their fetched IPFS files.
+
+    Each row also has the newest block's number and time, which show whether the project's deadlines have passed.
+    """
     tip = (state.c.block_number, state.c.block_ms, state.c.paused_until)
     query = select(projects.c.document, *(select(column).scalar_subquery().label(column.name) for column in tip))
     source: FromClause = projects
@@ -370,7 +382,10 @@ def _build_project(document: bytes, tip: _Tip, fetched: _Files) -> Project:
 
 
 def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project:
-    """Fill in a competition's current phase and reward. It offers one reward, and only during registration."""
+    """Return a project with its competition's current phase and reward filled in.
+
+    A competition has a single reward, which is shown as available only while models can still be registered.
+    """
     is_open = not offer.is_over and offer.status in (ProjectStatus.BASELINE, ProjectStatus.OPEN)
     stored = project.competition or Competition(Phase.NONE.name)
     competition = advance_phase(stored, now_s=tip.time_s, paused_until_s=tip.paused_until_s, is_open=is_open)
@@ -383,7 +398,8 @@ def _add_competition_state(project: Project, offer: Offer, tip: _Tip) -> Project
 def find_data_source(project: Project, measure: Measure | None) -> DataSource:
     """Return where a project's test data come from, such as a generator, a public data set or a hidden test set.
 
-    A gate (the owner's contract that chooses test data) counts only if the evaluator file names a data set.
+    A gate is a contract that chooses each submission's test data. It is reported as the source only if the project's
+    evaluator file refers to a data set.
     """
     if measure is None:
         return DataSource.UNKNOWN

@@ -76,9 +76,10 @@ class Poster:
         self._gas = metrics.counter("gas_units", "Gas used for posting certificates")
 
     async def on_certificate(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle a record of `certificates.v1`, and return once the certificate is posted, rejected or unnecessary.
+        """Handle a Kafka record with a certificate (the operators' aggregated votes) by posting it on chain.
 
-        Our conflict proofs are submitted from here too, because they use the same key.
+        Returns once the certificate is posted, rejected or no longer needed. Proofs of conflicting votes are also
+        submitted from here, because they are sent with the same key.
         """
         if delivery.record.headers.get(Header.OPERATOR) != self._ports.signer.operator_id:
             return ()

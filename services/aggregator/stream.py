@@ -210,7 +210,10 @@ class FaustFold:
         return {partition: count + self._progress.count_unfolded(partition) for partition, count in unfetched.items()}
 
     async def _process_stream(self, stream: Any) -> None:
-        """The Faust agent. It must never return, or Faust would acknowledge the failed record and restart it."""
+        """Process each Kafka record that Faust delivers. This is the app's Faust agent.
+
+        It must not return or raise after an error, or Faust would acknowledge the failed record and restart the agent.
+        """
         async for event in stream.noack().events():
             try:
                 delivery = _to_delivery(event.message)

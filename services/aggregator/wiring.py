@@ -113,7 +113,10 @@ def build_fold_ports(
 
 
 def build_poster(settings: Settings, runtime: Runtime, chain: OperatorChain, bus: Bus, key: EcdsaSecretKey) -> Job:
-    """Build the job that posts certificates. Only the leader runs it, because replicas share the key's nonces."""
+    """Build the background job that posts the operators' aggregated votes (certificates) on chain.
+
+    Only the elected leader among the replicas runs the job, because they all send from the same account.
+    """
     sender = build_task_sender(chain, key, bus.candidate.lease, runtime, poll_seconds=settings.poll_seconds)
     filer = ConflictFiler(
         FilerPorts(chain.reader, sender, chain.clock, chain.deployment),

@@ -36,7 +36,7 @@ Reveal = tuple[ProjectId | None, str]
 
 
 class NoSource:
-    """A `port.BlockReader` that has no blocks, because the upload service never copies from other nodes."""
+    """An IPFS block reader that never finds a block, because the upload service copies nothing from other nodes."""
 
     async def fetch_block(self, block_id: BlockId) -> bytes:
         """Always raise Retry(UNAVAILABLE), because the upload service fetches no IPFS blocks from other nodes."""

@@ -164,7 +164,7 @@ class Courier:
                 self._ended.labels(channel=channel, ending="told").inc(len(messages))
 
     def _give_up_old(self, channel: str, messages: Sequence[Message], error: Retry) -> None:
-        """Drop the undelivered messages that are more than a day old. Newer ones in the same digest are retried."""
+        """After a failed delivery, drop the messages that are more than a day old. Newer messages are retried."""
         now_ms = self._runtime.now_ms()
         old = [one for one in messages if now_ms - one.since_ms >= PATIENCE_MS]
         if old:

@@ -175,10 +175,10 @@ class Performer:
                     await self._track_task(task_id, evaluations)
 
     async def execute(self, task_id: TaskId) -> Evaluated:
-        """Evaluate a task for `POST /task/execute`, without proposing the result.
+        """Evaluate a task for `POST /task/execute`, and return the result without proposing it to other operators.
 
-        Raises Invalid if the task is final or another operator performs the current attempt, and Retry if it cannot be
-        evaluated yet.
+        Raises Invalid if the task has ended or another operator is currently selected to evaluate it. Raises Retry if
+        the task cannot be evaluated yet.
         """
         ports = self._ports
         task = await fetch_announced_task(ports.reader, task_id)
@@ -374,7 +374,10 @@ class Performer:
         )
 
     async def _choose_pin(self, end: PinEnd) -> Callable[[Cid], Awaitable[None]]:
-        """Return a function that pins an artefact until `end`, or only copies it if our store is nearly full."""
+        """Return a function that stores a file in our IPFS node and pins it until `end`.
+
+        If the node is nearly full, the function stores the file without pinning it.
+        """
         writer = self._ports.writer
         try:
             await writer.validate_room(MIN_ROOM_BYTES, is_pinned=True)

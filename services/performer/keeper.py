@@ -52,7 +52,7 @@ Send = Callable[[], Awaitable[Receipt | None]]
 
 
 class Sets(Protocol):
-    """Previews the next operator set. Implemented by `chain.sealing.SealReader`."""
+    """Interface for previewing the next snapshot of the operator set. Implemented by `chain.sealing.SealReader`."""
 
     async def fetch_next_operators(self) -> tuple[Operator, ...] | None: ...
 
@@ -340,7 +340,10 @@ class Keeper:
         self._polls[project_id] = _PollSchedule(since, BlockNumber(min([next_look(since, head), *due])))
 
     def _end_if_abandoned(self, project_id: ProjectId, project: StoredProject, head: BlockNumber) -> None:
-        """Close a project after `open_until`. After a grace period, credit the remaining escrow to its owner."""
+        """Schedule the transactions that end a project whose deadline has passed, if its owner has not done so.
+
+        The project is closed first. After a grace period, its remaining funds are credited to the owner.
+        """
         is_idle = project.head == project.submission_count
         is_open = project.status is ProjectStatus.OPEN or (project.status is ProjectStatus.SUSPENDED and is_idle)
         if is_open and head >= project.open_until:
@@ -390,7 +393,10 @@ class Keeper:
         return receipt
 
     async def _fetch_rank(self, head: BlockNumber) -> int:
-        """Return how many operators are ahead of us in the current rotation, or 0 if we are not in the latest set."""
+        """Return how many operators have their turn to send a maintenance transaction before this operator does.
+
+        Returns 0 if this operator is not in the latest operator set.
+        """
         operators = await self._fetch_current_operators()
         order = [operator.operator_id for operator in operators]
         if self._ports.operator_id not in order:

@@ -14,9 +14,10 @@ from zarathustra.telemetry.log import get_logger
 
 
 def compute_pin_end(chain_id: int, project: StoredProject, task: Task) -> PinEnd:
-    """Return the expiry of a task's pins: late enough for disputes to end and the owner to download the champion.
+    """Return when the IPFS pins of a task's files expire.
 
-    A task's deadline can be later than the project's end.
+    The pins outlast both the project and the task, whose deadline can be later. That leaves time for disputes, and for
+    the owner to download the winning model.
     """
     return name_end(chain_id, max(project.open_until, task.deadline) + ESCROW_GRACE_BLOCKS)
 

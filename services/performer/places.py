@@ -22,10 +22,9 @@ MAX_REMEMBERED_TASKS: Final = 20_000  # the oldest are evicted, and read again w
 
 @dataclass(frozen=True)
 class Origin:
-    """A task's project, owner and fee, as the performer caches them.
+    """Cached facts that decide whether the performer takes on a task: its project, owner and fee.
 
-    They are fixed when the project is created. Only a reorg can change them, so they are read again at `next_look`, at
-    growing intervals.
+    Only a reorg can change these facts, so they are reread at growing intervals, next at block `next_look`.
     """
 
     project_id: ProjectId

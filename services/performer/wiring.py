@@ -41,7 +41,7 @@ async def start(settings: Settings, runtime: Runtime) -> None:
 
 @contextmanager
 def open_signer(settings: Settings, domain: Domain) -> Iterator[EcdsaSigner]:
-    """Load the operator's signing key. A performer never holds the voting key."""
+    """Load the operator's ECDSA signing key. The performer service never has access to the BLS voting key."""
     yield EcdsaSigner(load_operator_key(settings), domain)
 
 

@@ -51,7 +51,11 @@ class Agreement:
             await pause(stop, PAUSE_SECONDS)
 
     async def compare(self, rpc: Rpc) -> None:
-        """Compare the next batch with the chain, or repeat the last one if it differed. Raises Retry."""
+        """Compare one batch of submissions in the portal's database with the chain.
+
+        If a difference is found, the next call checks the same batch again. Raises Retry if the database or RPC node
+        fails.
+        """
         async with self._database.write() as connection:  # the write lock keeps the snapshot consistent
             snapshot = await take_snapshot(connection, self._deployment, self._after)
         if snapshot is None:

@@ -89,8 +89,8 @@ def build_portal(
 ) -> Portal:
     """Build the portal's jobs and routes from open Kafka, database and IPFS clients, which tests can fake.
 
-    Without `rpc`, the portal does not compare its data with the chain and serves no receipts. Without `record`, it
-    serves no network file.
+    Without `rpc`, the portal neither compares its data with the chain nor serves the signed evidence for verdicts.
+    Without the deployment `record`, it does not serve the network configuration file.
     """
     feed, bodies = Feed(database, runtime), Bodies(MAX_BODIES)
 

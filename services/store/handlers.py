@@ -213,7 +213,7 @@ class _Api:
         self._blocks.pin(root, name)
 
     def _list_pins(self, asked: str) -> dict[str, str]:
-        """Return pin names by CID: all of them, or only that of the CID `asked`."""
+        """Return the names of pins by CID: only the pin of the CID `asked`, or all pins if `asked` is empty."""
         if not asked:
             return {one.cid: self._blocks.get_pin_name(one) or "" for one in self._blocks.pins()}
         block_id = parse_cid(asked)

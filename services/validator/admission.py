@@ -78,7 +78,7 @@ class Decisions:
     def deciding(self, evaluation: Evaluation) -> Iterator["PendingAnswer"]:
         """Context manager that marks a proposal as under evaluation, and counts it against its sender's limit.
 
-        If the block ends without a response, the proposal is forgotten, so that a duplicate is evaluated again.
+        If the `with` block exits without a response, the proposal is forgotten, so that a duplicate is evaluated again.
         """
         decided = _ProposalDecision(evaluation)
         self._decided[_decision_key(evaluation)] = decided

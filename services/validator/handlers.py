@@ -68,7 +68,7 @@ class Ports:
 
 @dataclass(frozen=True)
 class Case:
-    """A proposal that is eligible for a vote, with its task and seed as read from our RPC node."""
+    """A proposed evaluation result that the validator may vote on, with its task and random seed from the chain."""
 
     evaluation: Evaluation
     proof_of_task: Cid
@@ -130,9 +130,10 @@ class Validator:
             return [answer.give(await say(case, decision))]
 
     async def on_attestation(self, delivery: Delivery) -> Sequence[Record]:
-        """Handle another operator's vote by checking its proof that it ran the evaluation itself.
+        """Handle another operator's vote by checking its proof that the operator ran the evaluation itself.
 
-        A bad record is never retried or dead-lettered: the aggregator reports it, and a missed check costs nothing.
+        An invalid Kafka record is ignored, not retried or dead-lettered. The aggregator already reports such records,
+        and skipping this check does no harm.
         """
         with suppress(Invalid, Retry):
             await self._check_claimed_sender(delivery)

@@ -105,7 +105,10 @@ def group_topics(group: str) -> GroupTopics:
 
 
 def lease_name(group: str) -> str:
-    """Return the name of a consumer group's leader election, which is also its Kafka group and transactional id."""
+    """Return the name of the leader election among the replicas in a consumer group.
+
+    The election uses this name as its own Kafka consumer group and as its transactional id.
+    """
     return f"{group}.lease"
 
 

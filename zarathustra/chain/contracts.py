@@ -186,7 +186,10 @@ class GovernanceContract:
     async def increase_stake(
         self, operator: OperatorId, amount: Wei, *, value: Wei, journal: Journal | None = None
     ) -> Receipt:
-        """Add stake, which counts from the next sealed operator set. `value` is the amount if in ETH, else 0."""
+        """Add to an operator's stake. The increase counts from the next snapshot of the operator set.
+
+        `value` must equal `amount` if the stake is in ETH, and be 0 if it is in an ERC-20 token.
+        """
         terms = operator, amount
         return (
             await self._contract.send("increaseStake", *terms, value=value, may_restart=False, journal=journal)
@@ -436,7 +439,7 @@ class MarketContract:
             await self.advance(project_id, 1)
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt:
-        """Credit a withheld reward once it can no longer be disputed. Anyone may call."""
+        """Credit a contributor's reward, which was withheld until its dispute period ended. Anyone may call."""
         return (await self._bind_market(project_id).send("release", project_id, index)).receipt
 
     async def set_metadata(self, project_id: ProjectId, metadata_cid: Cid) -> Receipt:

@@ -225,11 +225,11 @@ class TaskSender(Protocol):
         ...
 
     async def release(self, project_id: ProjectId, index: SubmissionIndex) -> Receipt | None:
-        """Call `release` for a reward that can no longer be disputed; return None when it is released already."""
+        """Credit a contributor's reward after its dispute period. Return None if that has already been done."""
         ...
 
     async def close_project(self, project_id: ProjectId) -> Receipt | None:
-        """Call `closeProject` for a project that no longer accepts commits. Return None if it is already closed."""
+        """Close a project whose submission deadline has passed. Return None if it is already closed."""
         ...
 
     async def withdraw_escrow(self, project_id: ProjectId) -> Receipt | None:

@@ -26,7 +26,7 @@ class Standing:
 
     @property
     def unclaimed(self) -> int:
-        """The number of settled tasks since the operator's last fee claim. Any of them may have earned it a fee."""
+        """The number of tasks settled since the operator last collected its fees. Each may have earned it a fee."""
         return self.settlements - self.claimed
 
 

@@ -73,7 +73,10 @@ class ChallengerAbsent(Retry):
 
 
 def give_up(task: Task, seed: Seed, reason: Reason) -> Assessment:
-    """Build the UNFINISHED or UNAVAILABLE assessment of a task that this operator could not evaluate."""
+    """Build the result that this operator reports for a task that it could not evaluate.
+
+    The result code is UNFINISHED if the evaluation exceeded this machine's limits, and otherwise UNAVAILABLE.
+    """
     is_unfinished = reason in MACHINE_REASONS
     result = EvaluateResult(Code.UNFINISHED, reason, (), ()) if is_unfinished else unavailable_result()
     conclusion = conclude(result, task_id=task.task_id, input_hash=input_hash(task.input_root, seed))

@@ -61,7 +61,10 @@ def open_voting_key(voting: VotingKey, signing_key: EcdsaSecretKey, domain: Doma
 
 
 class SharedSigner:
-    """A `Signer` whose voting key is shared with other replicas. It votes only as their leader, after `take_over`."""
+    """A vote signer for a key that several replicas share.
+
+    It signs only while this replica is the elected leader, and after `take_over` has copied earlier leaders' votes.
+    """
 
     def __init__(self, signer: LocalSigner, lease: Lease) -> None:
         self._signer = signer

@@ -141,7 +141,10 @@ def _read_text(variable: str, kind: Any, variables: Mapping[str, str]) -> str | 
 
 
 def _read_password(variable: str, text: str) -> str:
-    """Return a password without its line end. Quotes around it are ambiguous: they may be part of it."""
+    """Return a password from an environment variable, without its line ending.
+
+    A password in quotes raises ValueError, because it is unclear whether the quotes are part of the password.
+    """
     password = text.strip("\r\n")
     if not is_quoted(password.strip()):
         return password

@@ -64,9 +64,10 @@ class Feed:
         return response
 
     async def _find_start(self, request: web.Request) -> int:
-        """Return the sequence number to start after: `Last-Event-ID`, else `after`, else the newest event.
+        """Return the sequence number after which a client's event stream starts.
 
-        A number beyond the newest event dates from before a rebuild of the database, so it also means the newest.
+        It comes from the `Last-Event-ID` header, or else from the `after` parameter, and defaults to the newest event.
+        A number beyond the newest event dates from before a rebuild of the database, so it also means the newest event.
         """
         text = request.headers.get("Last-Event-ID") or request.query.get("after")
         if text is not None and not (text.isascii() and text.isdecimal() and len(text) < 19):

@@ -90,7 +90,10 @@ def _preview_json_evaluator(job: Job, arrays: Arrays) -> Preview:
 
 
 def _parse_matching_preprocessing(raw: bytes, arrays: Arrays) -> Preprocessing | None:
-    """Parse a preprocessing file, or return None if it does not fit the data set, which nothing else checks."""
+    """Parse a preprocessing file. Return None if it is invalid or does not match the data set's shape.
+
+    Nothing has checked earlier that the two files match.
+    """
     with suppress(Invalid, KeyError):
         found, inputs, targets = parse_preprocessing(raw), arrays[INPUT], arrays[TARGET]
         row = (len(list_features(found)),) if isinstance(found, Tabular) else inputs.shape[1:]

@@ -45,7 +45,8 @@ class Bar:
 class Column:
     """Statistics of a column over all rows. `kind` is "number", "date" or "category".
 
-    `missing` is None if missing values were filled in before publication. `cells` are the first rows.
+    `missing` is the number of missing values, or None if they were filled in before the data was published. `cells`
+    holds the column's values in the first few rows.
     """
 
     name: str

@@ -39,7 +39,10 @@ WITHOUT_TABLES: Final = MarkdownIt("commonmark", {"html": False, "breaks": True}
 
 @lru_cache(MAX_CACHED)
 def render_markdown(text: str) -> Markup:
-    """Return safe HTML that fits below a level-2 heading. A text that expands too much is shown as it is."""
+    """Convert untrusted Markdown to safe HTML, with headings that start at level 3.
+
+    If the HTML would be too large, the source is shown as plain text instead.
+    """
     lines = text.split("\n")
     parser = WITH_TABLES if len(lines) * max(line.count("|") for line in lines) <= MAX_CELLS else WITHOUT_TABLES
     tokens = parser.parse(text)

@@ -19,7 +19,10 @@ from zarathustra.core.types import Address
 def build_routes(
     server: PageServer, deployment: Deployment, agreement: Agreement, *, has_network: bool
 ) -> list[web.RouteDef]:
-    """Build the routes. `has_network` says whether the portal serves a network file."""
+    """Build the routes of the network status page and the operator pages.
+
+    `has_network` says whether the portal offers the network configuration file for download.
+    """
     contracts = {
         name: format_checksum(Address(value)) for name, value in vars(deployment).items() if isinstance(value, bytes)
     }

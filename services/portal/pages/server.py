@@ -36,7 +36,10 @@ class PageServer:
         self._find_url = find_url
 
     def show(self, template: str, find: Find, *, has_parts: bool = False, options: Sequence[str] = ()) -> PageHandler:
-        """Build a page's handler. `has_parts` allows the paging parameters, and `options` other query parameters."""
+        """Build the HTTP handler of a page, which renders `template` with the values that `find` loads.
+
+        `has_parts` enables the pagination parameters, and `options` lists any other allowed query parameters.
+        """
 
         async def render_page(question: Question, portal_url: str) -> bytes:
             async with self._database.read() as connection:

@@ -166,7 +166,10 @@ class Follower:
         return TakenEvent(record, parse_time(delivery.record.headers.get(Header.TIME, b"")))
 
     def _read_tip(self, delivery: Delivery) -> BlockHeader | None:
-        """Return the newest block in an indexer checkpoint. Sharded checkpoints and other records are skipped."""
+        """Return the newest block that the indexer has processed, from a Kafka record with its checkpoint.
+
+        Returns None for any other record, and for a checkpoint that is split across several records.
+        """
         if (
             delivery.record.key != self._deployment.chain_id.to_bytes(8, "big")
             or delivery.record.topic != Topic.INDEXER_CHECKPOINT

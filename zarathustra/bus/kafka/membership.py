@@ -72,7 +72,7 @@ class Membership(ConsumerRebalanceListener):  # type: ignore[misc]  # aiokafka h
         return taken
 
     def is_fetch_current(self) -> bool:
-        """Return whether the assignment is unchanged since the last `take`."""
+        """Return whether this consumer's partition assignment is unchanged since it last fetched records."""
         return self._fetched_epoch == self._epoch
 
     def is_owner_of(self, topic: str, key: bytes, *, partitions: int) -> bool:

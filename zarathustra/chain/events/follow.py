@@ -122,9 +122,10 @@ class ChainFollower:
         return Goal(target, final)
 
     async def _fetch_tracked_blocks(self, goal: Goal) -> View:
-        """Return the tracked blocks. After a fresh start, that is a single block from before the deployment.
+        """Return the recent blocks that the follower remembers in order to detect reorgs.
 
-        That block is treated as finalized, because a chain without it cannot contain this deployment.
+        Without a checkpoint, that is a single block from before the contracts were deployed. That block is treated as
+        finalized, because a chain without it cannot contain this deployment.
         """
         if self._checkpoint is not None:
             return self._checkpoint.view

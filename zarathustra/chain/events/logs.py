@@ -148,7 +148,11 @@ async def fetch_logs_of_block(
 def build_block_call(
     log_filter: LogFilter, block_hash: BlockHash, bloom: int | None, *, is_doubt_raised: bool = True
 ) -> Call:
-    """Build the `eth_getLogs` call for one block. A suspicious empty result raises EmptyDoubted, or becomes None."""
+    """Build the `eth_getLogs` call for one block.
+
+    If the result is empty although the block's `bloom` filter matches, the call raises EmptyDoubted. With
+    `is_doubt_raised=False`, its result is None instead.
+    """
 
     def parse(answer: Any) -> tuple[Log, ...] | None:
         logs = _parse_logs(answer, log_filter, lambda log: log.block_hash == block_hash)

@@ -94,6 +94,6 @@ class Flight:
     odd_since: float | None = None  # when the node's nonce count first disagreed with ours
 
     def note(self, transaction_hash: bytes) -> None:
-        """Add the hash of a broadcast that may be mined."""
+        """Remember the hash of one broadcast version of this transaction, since any version may be mined."""
         if transaction_hash not in self.hashes:
             self.hashes.append(transaction_hash)

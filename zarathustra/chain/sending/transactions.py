@@ -236,7 +236,7 @@ class Sender:
             await self._wait_for_poll()
 
     async def _launch(self, flight: Flight) -> Flight:
-        """Allocate a nonce and broadcast the transaction. The nonce is released if that fails."""
+        """Assign the next nonce to a transaction and broadcast it. If that fails, the nonce can be used again."""
         async with self._lock:
             flight.nonce = await self._find_nonce()
             try:

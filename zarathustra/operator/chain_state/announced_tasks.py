@@ -7,9 +7,10 @@ from zarathustra.core.types import TaskId
 
 
 async def fetch_announced_task(reader: TaskReader, task_id: TaskId) -> Task:
-    """Read a task at our RPC node's head.
+    """Read a task that another service has announced, at our RPC node's latest block.
 
-    Raises Retry if the node does not know the task yet. The consumer loop then retries, and finally dead-letters.
+    Raises Retry if the node does not know the task, because the node may just be behind. The Kafka consumer loop then
+    retries the record, and eventually moves it to the dead-letter topic.
     """
     try:
         return await reader.fetch_task(task_id)

@@ -70,7 +70,7 @@ async def _read_verdicts(connection: AsyncConnection) -> list[tuple[int, SetVers
 
 
 async def _read_terms(connection: AsyncConnection, numbers: set[int]) -> dict[int, tuple[str, int]]:
-    """Return each project's token and evaluation fee."""
+    """Return the currency address and the evaluation fee of each of these projects."""
     documents = await connection.scalars(select(projects.c.document).where(projects.c.project_id.in_(numbers)))
     found = [msgspec.json.decode(document, type=Project) for document in documents]
     return {project.project_id: (project.token, int(project.terms.fee)) for project in found}

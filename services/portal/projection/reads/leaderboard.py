@@ -20,7 +20,7 @@ async def count_entries(connection: AsyncConnection, project_id: int, contributo
 
 
 async def read_usages(connection: AsyncConnection, project: Project, shown: Iterable[Submission]) -> dict[int, Usage]:
-    """Return the file size and compute cost (work) of the models measured so far, by submission index."""
+    """Return the file size and compute cost of the submitted models measured so far, by submission index."""
     if project.ceilings is None:
         return {}
     names = {one.index: f"{project.terms.architecture_cid}/{one.parameters_cid}" for one in shown if one.parameters_cid}
@@ -44,7 +44,10 @@ async def list_best_claims(connection: AsyncConnection, project_id: int, limit: 
 
 
 async def list_failed_claims(connection: AsyncConnection, project_id: int, limit: int) -> Sequence[Claim]:
-    """Return a competition's claims that were false, overturned or never revealed, the highest gain first."""
+    """Return the failed claims to have won a competition, ordered by claimed score gain, highest first.
+
+    A claim fails if verification disproves it, if a dispute overturns it, or if its model is never revealed.
+    """
     query = select(claims.c.document).where(claims.c.project_id == project_id, claims.c.has_failed)
     documents = await connection.scalars(query.order_by(*CLAIM_RANKING).limit(limit))
     return [msgspec.json.decode(document, type=Claim) for document in documents]

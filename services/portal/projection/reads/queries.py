@@ -290,7 +290,7 @@ async def find_task(connection: AsyncConnection, task_id: bytes) -> Task:
 
 
 async def read_latest_task(connection: AsyncConnection, submission: Submission) -> Task | None:
-    """Return a submission's latest task; None before its first."""
+    """Return the most recent evaluation task for a submission, or None if it has not had one yet."""
     is_its = and_(facts.c.project_id == submission.project_id, facts.c.submission_index == submission.index)
     is_opening = and_(facts.c.type == events.TaskOpened.__name__, facts.c.is_live)
     query = select(facts, _task_status().label("status")).where(is_its, is_opening)

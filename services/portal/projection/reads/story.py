@@ -59,7 +59,10 @@ async def read_story(connection: AsyncConnection, project_id: int, index: int) -
 
 
 def explain_submission(submission: Submission, reason: Reason | None = None) -> str:
-    """Explain a submission's outcome to its contributor. An overturned verdict still has the outcome IMPROVED."""
+    """Return the text that explains a submission's outcome to its contributor.
+
+    A win that a dispute overturned gets its own text, although its stored outcome is still IMPROVED.
+    """
     is_claim = submission.claim_number is not None
     if submission.reward_status == "RETURNED":
         bond = " The claim loses its bond." if is_claim else ""

@@ -114,7 +114,7 @@ class SharedSigner:
         return self._signer.sign_envelope(topic, value)
 
     def _build_record(self, vote: Vote, input_hash: bytes) -> Record:
-        """Build the signed Kafka record that tells later leaders about a vote."""
+        """Build the signed Kafka record of a vote, so that a replica that takes over after a failover knows it."""
         key, choice = encode_key(vote.task_id, vote.attempt, input_hash), encode_choice(vote)
         return Record(self._lease.topic, key, choice + self.sign_envelope(self._lease.topic, key + choice))
 

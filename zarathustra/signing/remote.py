@@ -37,10 +37,10 @@ def signer_path(domain: Domain, operator: OperatorId) -> str:
 
 
 class RemoteSigner:
-    """A `Signer` that has votes signed by the remote signer service, and makes ECDSA signatures locally.
+    """A `Signer` that sends votes to the remote signer service for signing, and makes ECDSA signatures locally.
 
-    Given several signer addresses, it finds the active one. Requests are rare, so each opens a new connection, which
-    also reaches a restarted signer immediately.
+    Given several host:port endpoints, it uses the active one. Requests are rare, so each opens a new connection,
+    which also reaches a restarted signer immediately.
     """
 
     def __init__(

@@ -92,7 +92,7 @@ class Lanes:
         self._drop_if_empty(lane, waiting)
 
     def forget_announced(self) -> None:
-        """Forget requeued records that have not come back yet. After a rebalance, another consumer may get them."""
+        """Stop waiting for Kafka to redeliver requeued records: after a rebalance, another consumer may get them."""
         for lane, waiting in list(self._waiting.items()):
             waiting.announced.clear()
             waiting.last_ms = max(waiting.opened.values(), default=0)

@@ -63,7 +63,7 @@ def _shrink_shape(shape: Array, x: Value, batch_size: int) -> Array:
     boundaries = set(accumulate(x.shape, mul))
 
     def score_candidate(axis: int) -> tuple[int, bool, bool]:
-        """Score a candidate shape by how many axis boundaries it preserves, as a reshape only splits or merges axes."""
+        """Rate how plausible a candidate shape is as a reshape of the input, which only splits or merges axes."""
         return len(boundaries & set(accumulate(candidates[axis], mul))), given[axis] == batch_size, given[axis] == -1
 
     return np.array(candidates[max(axes, key=score_candidate)])

@@ -21,7 +21,7 @@ class EventSource {
 const main = { dataset: { live: "1" }, querySelector: () => null, querySelectorAll: () => [] };
 vm.runInNewContext(fs.readFileSync(process.argv[2], "utf8"), {
   EventSource,
-  document: { hidden: false, getElementById: () => main, querySelectorAll: () => [], addEventListener() {} },
+  document: { hidden: false, getElementById: () => main, querySelector: () => null, querySelectorAll: () => [], addEventListener() {} },
   addEventListener: (name, handler) => (handlers[name] = handler),
   setTimeout: (run, milliseconds) => timers.set(timers.size + 1, { run, milliseconds }).size,
   setInterval: (run) => intervals.push(run),

@@ -111,7 +111,7 @@ async def test_check_and_publish__network_cannot_run_the_competition__refuse_bef
 async def test_check__node_does_not_answer__checks_the_rest_and_says_so(owner: Owner) -> None:
     no_node = replace(owner.network, rpc_urls=(owner.network.ipfs_api_url,))  # a server that does not speak JSON-RPC
     document = json.loads((await owner.run("check", "--json", network=no_node)).stdout)
-    assert "the node did not answer" in document["not_checked"]
+    assert "the RPC node did not answer" in document["not_checked"]
     assert document["baseline"]["test_score"] < 0
     assert "not enabled" in str((await owner.run("check", network=replace(no_node, formats=()))).exception)
 

@@ -98,7 +98,7 @@ def test_read_forest__damaged_tensors__refused_or_safe_to_walk() -> None:
         ({}, {"kind": [0, 1, 0, 2, 0, 0]}, "no parent"),
         ({}, {"kind": [1, 0, 0, 3, 0, 0]}, "unknown kind"),
         ({}, {"kind": [1, 0, 0, 1, 0, 0]}, "sets is not"),
-        ({}, {"kind": [1, 2, 0, 0, 0, 0]}, "another number of splits"),
+        ({}, {"kind": [1, 2, 0, 0, 0, 0]}, "do not match tree_splits"),
         ({}, {"tree_splits": [3, -1]}, "does not add up to splits"),
         ({}, {"feature": [0, 1]}, "feature that does not exist"),
         ({}, {"threshold": [1e-42]}, "denormal"),

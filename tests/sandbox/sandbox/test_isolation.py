@@ -195,7 +195,7 @@ def test_jail__process_with_threads__refuses() -> None:
         (isolation.SYS_LANDLOCK_CREATE_RULESET, 2, 0, "cannot create Landlock ruleset"),
         (isolation.SYS_LANDLOCK_RESTRICT_SELF, 1, 0, "cannot enforce Landlock ruleset"),
         (isolation.SYS_SECCOMP[MACHINE], 0, isolation.SECCOMP_SET_MODE_FILTER, "cannot load seccomp filter"),
-        (SYS_PRCTL[MACHINE], 0, isolation.PR_SET_DUMPABLE, "call prctl"),
+        (SYS_PRCTL[MACHINE], 0, isolation.PR_SET_DUMPABLE, "cannot call prctl"),
     ],
     ids=["no_landlock", "ruleset", "landlock", "seccomp", "prctl"],
 )

@@ -55,6 +55,7 @@ def embed(rows: int) -> bytes:
         (build(AFFINE, scale=np.ones(1, "i4")), Reason.BAD_SHAPE),
         (build(AFFINE, scale=np.full(1, np.inf, "f4")), Reason.NOT_FINITE),
     ],
+    ids=lambda value: "file" if isinstance(value, bytes) else None,  # safetensors writes metadata in random order
 )
 def test_read_model__bad_file__is_refused(raw: bytes, reason: Reason) -> None:
     with pytest.raises(Invalid) as caught:

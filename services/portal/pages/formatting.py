@@ -193,6 +193,11 @@ def show_seconds(seconds: float | None) -> str:
     return f"{whole // size:,} {name}" + (f" {rest} {name_of_smaller}" if rest else "")
 
 
+def name_submission(index: int) -> str:
+    """Return a submission's display name. Number 0 is the owner's baseline."""
+    return f"Submission {index}" if index else "Baseline"
+
+
 def shorten(text: str) -> str:
     """Abbreviate a long address, hash or CID to its two ends."""
     return text if len(text) <= 14 else f"{text[:6]}…{text[-4:]}"

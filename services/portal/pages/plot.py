@@ -6,6 +6,7 @@ from datetime import datetime
 from math import ceil, floor, log10
 from typing import Final, NamedTuple
 
+from services.portal.pages.formatting import name_submission
 from services.portal.pages.metric import Metric
 from services.portal.schemas import Submission
 
@@ -24,6 +25,11 @@ class Dot(NamedTuple):
     y: float
     off_scale: int
     submission: Submission
+
+    def describe(self, metric: Metric) -> str:
+        """Return the dot's tooltip."""
+        text = f"{name_submission(self.submission.index)}: {metric.score(self.submission.challenger_score)}"
+        return f"{text} (off the scale)" if self.off_scale else text
 
 
 class Mark(NamedTuple):

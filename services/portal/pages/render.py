@@ -51,6 +51,7 @@ class Renderer:
         )
         self._templates.globals.update(
             static=address_static,
+            submission_name=formatting.name_submission,
             metric_of=find_metric,
             explorer_url=explorer_url,
             seconds_left=formatting.estimate_seconds_left,

@@ -26,6 +26,12 @@ from zarathustra.sdk.profiles import Profile
 COUNT_MODULES = "import sys, zarathustra; {}; print(*{{name.split('.')[0] for name in sys.modules}})"
 
 
+WITHOUT_EXTRAS = """
+import sys
+sys.modules |= dict.fromkeys(["sklearn", "onnx", "pandas", "torch", "PIL", "scipy"])
+from zarathustra import *
+create_competition("folder", "rows.csv", deadline="1d")
+"""
 LOGGING = """
 import logging, sys
 from zarathustra.telemetry.log import get_logger
@@ -55,6 +61,13 @@ def test_import__sdk__loads_neither_torch_nor_web3() -> None:
 def test_exports__each_public_name__resolves_and_is_listed() -> None:
     assert [getattr(zarathustra, name).__name__ for name in zarathustra.__all__] == zarathustra.__all__
     assert set(zarathustra.__all__) < set(dir(zarathustra))
+
+
+def test_exports__without_extras__import_and_name_the_missing_extra() -> None:
+    ended = subprocess.run(  # noqa: S603
+        [sys.executable, "-c", WITHOUT_EXTRAS], cwd=ROOT, capture_output=True, text=True, check=False
+    )
+    assert "pip install 'zarathustra-avs[data]'" in ended.stderr.splitlines()[-1]
 
 
 def test_logging__in_another_program__goes_to_its_handlers_and_not_to_stdout() -> None:

@@ -3,12 +3,14 @@
 import time
 from collections.abc import Sequence
 from dataclasses import replace
+from importlib.util import find_spec
 from os import PathLike
 from pathlib import Path
 from typing import Any
 
+from zarathustra.core.errors import Invalid
+from zarathustra.core.reasons import Reason
 from zarathustra.sdk.client import OpenReader, open_reader
-from zarathustra.sdk.creating.competition import init_competition
 from zarathustra.sdk.creating.deadlines import Deadline, parse_deadline
 from zarathustra.sdk.creating.drafts import Draft, Options
 from zarathustra.sdk.creating.network_defaults import (
@@ -80,6 +82,10 @@ def create_competition(  # noqa: PLR0913  (the options of `project init`)
         rows = pandas.read_csv("diamonds.csv")
         print(zarathustra.create_competition("diamonds", rows, target="price", deadline="30d"))
     """
+    if find_spec("sklearn") is None:
+        raise Invalid(Reason.BAD_SETTING, "scikit-learn is not installed: pip install 'zarathustra-avs[data]'")
+    from zarathustra.sdk.creating.competition import init_competition  # needs the extra `data`
+
     options = Options(
         deadline=parse_deadline(deadline, now=time.time()),
         holdout=holdout,

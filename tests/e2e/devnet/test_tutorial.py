@@ -15,6 +15,7 @@ from io import StringIO
 from pathlib import Path
 
 import pytest
+import structlog
 
 from tests.kit.paths import ROOT
 from zarathustra import Zarathustra
@@ -82,6 +83,7 @@ def run_network(command: str) -> Iterator[str]:
 
 @pytest.mark.skipif(os.environ.get("TUTORIAL") != "all", reason="takes minutes; `make nightly` runs it")
 def test_tutorial__followed_as_written__prints_what_it_shows(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    structlog.reset_defaults()  # as in a notebook, where nothing has configured it
     (tmp_path / "devnet").symlink_to(ROOT / "devnet")
     (tmp_path / "tutorial").mkdir()
     monkeypatch.chdir(tmp_path / "tutorial")
